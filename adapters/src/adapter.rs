@@ -43,20 +43,20 @@ pub trait Adapter: Send + Sync {
         limits::DESTINATION_CONCURRENCY_DEFAULT
     }
 
-    /// Returns the parts of a secret field that are sent separately, such as the key in a connection string. They are
-    /// masked in replies, like the whole field.
+    /// Returns the secrets inside a credential field that are sent on their own, such as the key in a connection
+    /// string. Like the whole field, they are masked if a response repeats them.
     fn secret_parts(&self, _credential: &Values) -> Vec<String> {
         Vec::new()
     }
 
-    /// Returns the fields that older nodes, which support only data format 2, do not know, such as
-    /// `settings.mandatory`.
+    /// Returns the fields that need data format 3, such as `settings.mandatory`. Older nodes support only format 2 and
+    /// do not know these fields.
     fn format_3_fields(&self) -> &'static [&'static str] {
         &[]
     }
 
-    /// Returns the name of a field whose value in this destination would be rejected or misread by older nodes. Those
-    /// nodes support only data format 2: they know the field, but not all of its values.
+    /// Returns the name of a field whose value in `given` needs data format 3. Older nodes support only format 2. They
+    /// know the field, but would reject or misread this value.
     fn format_3_value(&self, _given: &Given) -> Option<&'static str> {
         None
     }
@@ -70,14 +70,15 @@ pub trait Link: Send + Sync {
         Batch::SINGLE
     }
 
-    /// Returns how long a request may exceed the time limits of [`Net`] because it has to wait for a driver process.
+    /// Returns the time that a request may take in addition to the time limits of [`Net`], to allow for waiting for a
+    /// driver process.
     fn extra_time(&self) -> Duration {
         Duration::ZERO
     }
 
     /// Makes one attempt to send these events, within the time limits of [`Net`]. The caller passes at most as many
-    /// events as [`Link::batch`] allows. An attempt may need several requests, such as a lookup or a second upload, but
-    /// it is the node that schedules retries.
+    /// events as [`Link::batch`] allows. One attempt may make several requests, such as a lookup or a second upload.
+    /// Retries are scheduled by the node, not by this method.
     async fn send(&self, batch: &[Dispatch<'_>]) -> Reply;
 
     /// Returns the request that [`Link::send`] would send, for display. Returns `None` if the type cannot show one.
@@ -196,7 +197,8 @@ impl Reply {
         )
     }
 
-    /// Creates the reply for a destination whose settings or credential this node's version rejects.
+    /// Creates the reply for a destination that cannot be opened, because this node's version of Pushrail rejects its
+    /// settings or credential.
     pub fn unopened(invalid: &[Invalid]) -> Self {
         let fields: Vec<String> = invalid.iter().map(Invalid::to_string).collect();
         Self::failed(Fault::Unopened, &fields.join("; "))

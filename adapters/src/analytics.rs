@@ -37,15 +37,17 @@ const DEVICE: Field = Field {
 struct Properties(Vec<(String, Box<RawValue>)>);
 
 impl Properties {
-    /// Lists the attributes, and then the payload's fields, which replace attributes of the same name. A payload that
-    /// is not a JSON object becomes `payload`, or `payload_base64` if it is not UTF-8.
+    /// Builds the properties from the event's attributes, followed by the payload's fields. A field replaces an
+    /// attribute of the same name. A payload that is not a JSON object becomes one property named `payload`, or
+    /// `payload_base64` if it is not UTF-8.
     fn of(dispatch: &Dispatch<'_>) -> Self {
         let string = |text: &str| to_raw_value(text).ok();
         let body = &dispatch.body;
         let fields = serde_json::from_slice::<BTreeMap<String, &RawValue>>(body);
         let fields: Vec<_> = if let Ok(fields) = fields {
             let mut fields = Vec::from_iter(fields);
-            // The values are slices of the payload, so their addresses give the original order.
+            // Restore the order that the fields have in the payload. The values are slices of the payload, so sorting
+            // by memory address gives that order.
             fields.sort_by_key(|(_, value)| value.get().as_ptr());
             let fields = fields.into_iter();
             fields.map(|(name, value)| (name, value.to_owned())).collect()

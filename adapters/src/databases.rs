@@ -16,8 +16,8 @@ pub mod mongodb;
 pub mod mysql;
 pub mod postgres;
 
-/// Converts a statement's result to a reply. A server's error message can quote the event, so the message is stored as
-/// the response excerpt.
+/// Converts a statement's result to a `Reply`. A server's error message can quote the event. The message is therefore
+/// stored as the response excerpt, not as the attempt's detail, which must not contain payloads.
 fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
     let reply = match outcome {
         Ok(()) => Reply::default(),
@@ -52,8 +52,8 @@ fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
 
 /// Cancels a statement that exceeded `limit` by running `cancellation`, and returns the attempt's failure.
 ///
-/// This waits briefly for the cancellation, because the relay that carries its connection may close when the attempt
-/// ends. A cancellation that takes longer continues in the background.
+/// This function waits briefly for the cancellation to finish. The cancellation connects through the node's relay (a
+/// local proxy), which may close when the attempt ends. A cancellation that takes longer continues in the background.
 async fn cancelled(
     server: &str,
     limit: Duration,
@@ -75,7 +75,7 @@ fn login_timed_out(server: &str) -> Failed {
     }
 }
 
-/// Returns a URL's host as a certificate names it: an IPv6 address has no brackets.
+/// Returns a URL's host in the form that certificates use, which has no brackets around an IPv6 address.
 fn tls_name(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }

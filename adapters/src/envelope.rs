@@ -28,8 +28,8 @@ struct Line<'a> {
     payload: Payload<'a>,
 }
 
-/// An event's payload within its line of JSON. A JSON payload is embedded with all digits of its numbers, other text
-/// becomes a string, and binary data is encoded in base64.
+/// The payload as it appears in the event's line of JSON. A JSON payload is embedded as JSON, without rounding its
+/// numbers. Other text becomes a string, and binary data is encoded in base64.
 #[derive(Serialize)]
 pub(crate) enum Payload<'a> {
     #[serde(rename = "payload")]

@@ -58,8 +58,8 @@ pub(crate) trait HttpKind: Send + Sync {
         0
     }
 
-    /// Returns whether any response body is acceptable, because the receiver is the tenant's own program. For other
-    /// receivers, a 2xx response with an HTML page is a failure.
+    /// Returns whether a 2xx response counts as a success whatever its body contains. This is true if the receiver is
+    /// the tenant's own program. For other receivers, a 2xx response with an HTML page is a failure.
     fn accepts_any_body(&self) -> bool {
         false
     }
@@ -69,14 +69,14 @@ pub(crate) trait HttpKind: Send + Sync {
         None
     }
 
-    /// Extracts the result of each event from a response, without I/O. An empty list means that all have the same
-    /// result.
+    /// Extracts the result of each event from a response, without I/O. An empty list means that all events have the
+    /// same result.
     fn events(&self, _answer: &Answer, _events: usize) -> Vec<EventReply> {
         Vec::new()
     }
 }
 
-/// The link of an HTTP destination type, which sends its requests over its own connections.
+/// The `Link` implementation for HTTP destination types. Each `HttpLink` has its own connections.
 pub(crate) struct HttpLink<K> {
     pub(crate) kind: K,
     pub(crate) connections: Connections,
@@ -107,8 +107,9 @@ impl<K: HttpKind> Link for HttpLink<K> {
 }
 
 impl<K: HttpKind> HttpLink<K> {
-    /// Sends a request and returns the reply. `began` is the attempt's start time, which is used instead of this
-    /// machine's clock because that clock may be wrong. `began` is `None` if there is no attempt, as for a probe.
+    /// Sends a request and returns the reply. `began` is the attempt's start time. It is used as the current time when
+    /// authenticating the request, because this machine's clock may be wrong. `began` is `None` if the request is not
+    /// an attempt, such as a probe.
     pub(crate) async fn exchange(&self, request: Request, began: Option<Timestamp>, events: usize) -> Reply {
         self.fetch(request, began, events).await.0
     }

@@ -1,5 +1,5 @@
-//! Masks a credential's secrets in the replies of a link, for every destination type. Servers repeat secrets in error
-//! messages, error codes, bodies and headers, all of which are recorded or shown.
+//! Masks a credential's secrets in the replies that a `Link` (a configured destination) returns, for every destination
+//! type. Servers repeat secrets in error messages, error codes, bodies and headers, all of which are recorded or shown.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,8 +15,8 @@ use crate::settings::form::Form;
 use crate::settings::values::Values;
 use crate::spec::{Batch, Spec};
 
-/// A message of at least this length may have been truncated in the middle of a secret. Error codes are truncated at
-/// this length, and error details at a greater length.
+/// A message of at least this length may have been truncated in the middle of a secret. This is the shorter of two
+/// limits: error codes are truncated at this length, and error details at a greater one.
 const CUT_FROM_BYTES: usize = 64;
 
 /// A link whose replies contain no secret.

@@ -71,8 +71,8 @@ pub struct NetConfig {
     pub total_timeout: Duration,
     /// How host names are resolved.
     pub names: Names,
-    /// Certificates in DER that are trusted in addition to the public authorities. Each belongs to a private authority
-    /// or to a receiver.
+    /// DER-encoded certificates that are trusted in addition to the public authorities. Each is the certificate of a
+    /// private authority or a receiver's own certificate.
     pub extra_roots: Vec<Vec<u8>>,
     /// The proxy for all connections, or `None` to connect directly.
     pub proxy: Option<Proxy>,
@@ -118,8 +118,8 @@ pub struct Net {
     parent: Option<RelayClient>,
 }
 
-/// The HTTP connections of one link. Links do not share connections, so a receiver that hangs delays only its own
-/// requests. Dropping this closes the connections that are not in use.
+/// The HTTP connections of one `Link` (a configured destination). Destinations do not share connections, so a receiver
+/// that hangs delays only its own requests. Dropping this closes the connections that are not in use.
 pub(crate) struct Connections {
     asking: Asking,
     total_timeout: Duration,
@@ -134,7 +134,7 @@ pub(crate) struct Request {
     pub(crate) body: Bytes,
 }
 
-/// An HTTP response, with as much of its body as is kept.
+/// An HTTP response, with its body truncated to the size limit.
 #[derive(Debug)]
 pub(crate) struct Answer {
     pub(crate) status: StatusCode,
@@ -206,8 +206,8 @@ impl Net {
         }
     }
 
-    /// Returns the relay through which one link's third-party driver connects, so that the address guard and proxy
-    /// apply.
+    /// Returns the relay (a local proxy) through which one destination's third-party driver connects. The relay applies
+    /// the address guard and the node's proxy setting to the driver's connections.
     pub(crate) fn relay(&self) -> RelayClient {
         let own = || RelayClient(Arc::new(Relay::new(self.streams(), "", || {})));
         self.parent.clone().unwrap_or_else(own)
@@ -218,12 +218,12 @@ impl Net {
         self.drivers.clone()
     }
 
-    /// Returns the connector for links that use a protocol other than HTTP.
+    /// Returns the connector for destinations that use a protocol other than HTTP.
     pub(crate) fn streams(&self) -> Streams {
         self.streams.clone()
     }
 
-    /// Creates the HTTP connection pool for one link.
+    /// Creates the HTTP connection pool for one `Link` (a configured destination).
     pub(crate) fn connections(&self) -> Connections {
         Connections {
             asking: Asking::over(self.connector.for_a_link()),
@@ -263,7 +263,7 @@ fn wire(request: Request) -> Result<Wanted, Failed> {
     *wire.method_mut() = request.method;
     *wire.uri_mut() = uri;
     *wire.headers_mut() = request.headers;
-    // Set the length of an empty body too, because many servers respond with 411 to a POST without it.
+    // Set `Content-Length` even for an empty body, because many servers respond with 411 to a POST without that header.
     if let Some(length) = length {
         wire.headers_mut().insert(CONTENT_LENGTH, length.into());
     }

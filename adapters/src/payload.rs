@@ -17,7 +17,7 @@ pub fn open(payload: &Payload) -> Result<Bytes, Fault> {
         Encoding::Identity => payload.bytes.clone(),
         Encoding::Age => return Err(Fault::Unsendable),
         Encoding::Lz4 => {
-            // The recorded size determines the allocation, so check it first.
+            // Check the recorded size first, because a buffer of that size is allocated.
             if promised > limits::PAYLOAD_BYTES_HARD_MAX {
                 return Err(Fault::Unsendable);
             }

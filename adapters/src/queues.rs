@@ -12,8 +12,8 @@ pub mod rabbitmq;
 mod servers;
 pub mod sqs;
 
-/// The prefix for an attribute's message header if the attribute's name is a reserved header name. The result cannot
-/// collide with another attribute, because attribute names never contain `~`.
+/// If an attribute's name is a reserved header name, the attribute is sent in a message header with this prefix. The
+/// prefixed name cannot collide with another attribute, because attribute names never contain `~`.
 const RESERVED_PREFIX: &str = "attribute~";
 
 /// The setting that selects a message's body.

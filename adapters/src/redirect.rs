@@ -23,13 +23,14 @@ const TLS_MODES: [(&str, &str); 2] = [("sslmode", "verify-full"), ("ssl-mode", "
 #[derive(Debug)]
 pub struct Redirect {
     spec: &'static Spec,
-    /// The names of the changed settings that affect where secrets are sent. The list includes `transform` if a changed
-    /// transform can do so.
+    /// The names of the changed settings that affect where secrets are sent. The list includes `transform` if the
+    /// transform changed and could now set the request's URL.
     pub causes: Vec<&'static str>,
 }
 
 impl Redirect {
-    /// Compares the settings and the transform of a destination before and after a change.
+    /// Compares a destination's settings and transform before and after a change. Returns `None` if the change
+    /// redirects no secrets.
     pub fn between(before: &DestinationSpec, after: &DestinationSpec) -> Option<Self> {
         let spec = registry::adapter(&before.kind)?.spec();
         let [old, new] = [before, after].map(|one| Settings::parse(&one.settings).unwrap_or_default());
@@ -38,8 +39,8 @@ impl Redirect {
         let has_handler = spec.kind == "webhook" && after.transform.contains("handler");
         let redirects = |field: &&Field| {
             let (old, new) = (text(field, old.object()), text(field, new.object()));
-            // With a transform, every change to the URL counts, because the transform can compute a host from any part
-            // of it.
+            // If there is a transform, treat every change to the URL as a redirect, because the transform can compute a
+            // host from any part of the URL.
             let is_input = has_handler && field.name == "url";
             old != new && (is_input || !is_harmless(spec, field, &old, &new))
         };

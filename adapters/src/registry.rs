@@ -1,4 +1,5 @@
-//! Lists all destination types, and turns a caller's settings and credential into a link that can send events.
+//! Lists all destination types, and turns a destination's settings and credential into a `Link` (a configured
+//! destination that is ready to send).
 
 use std::sync::Arc;
 
@@ -64,7 +65,8 @@ pub fn adapter(kind: &str) -> Option<&'static dyn Adapter> {
     ALL.iter().copied().find(|adapter| adapter.spec().kind == kind)
 }
 
-/// Validates a destination and creates its link, without any I/O. The error lists every invalid field.
+/// Validates a destination and creates the `Link` that sends its events, without any I/O. The error lists every invalid
+/// field.
 pub fn open(spec: &DestinationSpec, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
     open_with(spec, &[], net)
 }
@@ -128,8 +130,8 @@ pub fn open_with(
     }
 }
 
-/// Returns the name of a field that makes this valid destination require data format 3, because older nodes would
-/// reject or misread the field.
+/// Returns the name of a field that needs data format 3, because older nodes would reject or misread it. `spec` must be
+/// a valid destination.
 pub fn format_3_field(spec: &DestinationSpec) -> Option<&'static str> {
     let adapter = adapter(&spec.kind)?;
     let settings = Settings::parse(&spec.settings).ok()?;
@@ -205,8 +207,8 @@ pub fn separate(kind: &str, settings: &str, credential: &str) -> Option<(String,
     Some((settings.to_json(), credential.to_json()))
 }
 
-/// Rejects a password that [`separate`] left among the options of a URL, where anyone who can view the destination
-/// could read it.
+/// Rejects a URL whose query still contains a password after [`separate`] has run. Anyone who can view the destination
+/// could read such a password.
 pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
     let fields = adapter(kind).map_or(&[][..], |adapter| adapter.spec().credential);
     let settings = Settings::parse(settings.as_bytes()).unwrap_or_default();
@@ -282,7 +284,8 @@ pub fn follow_credential(kind: &str, given: &[u8], before: &[u8]) -> Result<Byte
     Ok(following.over(before).to_json().into())
 }
 
-/// Returns the fields that a rotation with `given` leaves unchanged, each with the default value that means "not set".
+/// Returns the optional credential fields that `given` omits, which a rotation therefore leaves unchanged. Each field's
+/// name is paired with its default value, which means "not set".
 pub fn kept_fields(kind: &str, given: &[u8]) -> Result<Vec<(&'static str, &'static str)>, Vec<Invalid>> {
     let adapter = known(kind)?;
     let given = filled(adapter, given)?;
@@ -294,9 +297,9 @@ pub fn kept_fields(kind: &str, given: &[u8]) -> Result<Vec<(&'static str, &'stat
     Ok(kept.collect())
 }
 
-/// Returns those fields of the stored credential `kept` that are in the caller's credential `given` or that Pushrail
-/// generates. The other fields are omitted, because they may be secrets that someone else set. Returns `None` if a
-/// field in `given` has a different value in `kept`.
+/// Returns the part of the stored credential `kept` that the caller may see: the fields that the caller supplied in
+/// `given`, and the fields that Pushrail generates. The other fields are omitted, because they may be secrets that
+/// someone else set. Returns `None` if a field in `given` has a different value in `kept`.
 pub fn brought_credential(kind: &str, given: &[u8], kept: &[u8]) -> Result<Option<Bytes>, Vec<Invalid>> {
     let adapter = known(kind)?;
     let given = Credential::parse(given).map_err(|invalid| vec![invalid])?;

@@ -43,7 +43,8 @@ pub enum On {
     Codes(&'static str),
     /// The provider returned any error code. Place this after the rules for known codes.
     OtherCode,
-    /// The status is in this inclusive range, and there is no fault other than a response-level error code.
+    /// The status is in this inclusive range, and the reply has either no fault or only a provider's error code for the
+    /// whole response.
     Status(u16, u16),
     /// There is neither a status nor a fault. This is a success in protocols that have no status codes.
     Done,
@@ -104,8 +105,8 @@ pub const DRIVER: &[Rule] = &[rule(
     "the server's response made the driver crash, hang or exceed its memory limit",
 )];
 
-/// The fallback rule for an unknown error code from a wire protocol or SQL API, where no 5xx status shows whether the
-/// error is transient. The error is retried, and the node splits the batch if the error repeats.
+/// The fallback rule for an unknown error code from a wire protocol or SQL API. These have no 5xx status to show
+/// whether an error is transient. The node retries the request, and splits the batch if the error repeats.
 pub const OTHER_CODE: &[Rule] = &[rule(
     On::OtherCode,
     Class::Transient(Cause::Unknown),
@@ -301,7 +302,8 @@ impl On {
             Self::Code(code) => code_of(fault).is_some_and(|seen| seen == code),
             Self::Codes(first) => code_of(fault).is_some_and(|seen| seen.starts_with(first)),
             Self::OtherCode => code_of(fault).is_some(),
-            // A status rule also matches a reply that has an error code, because no earlier rule matched that code.
+            // A status rule also matches a reply that has an error code. Rules for codes come first, so this is reached
+            // only if none of them matched.
             Self::Status(from, to) => {
                 let bare = matches!(fault, None | Some(Fault::Code(_)));
                 bare && reply

@@ -48,7 +48,7 @@ mod tests {
 
     use super::*;
 
-    /// A link that misbehaves in the chosen way.
+    /// A mock `Link` that misbehaves. Each variant is one way of misbehaving.
     enum Bad {
         Panics,
         Hangs,

@@ -130,7 +130,7 @@ impl Credential {
         })
     }
 
-    /// Removes the fields that are `null` in this credential and have a generated value in `made`.
+    /// Removes each `null` field for which `made` has a generated value.
     #[must_use]
     pub fn unless_made(mut self, made: &Self) -> Self {
         self.0.retain(|name, value| !value.is_null() || !made.has(name));

@@ -1,7 +1,7 @@
-//! Divides a limited resource, such as connections or bytes, among the tenants that compete for it.
+//! Divides a limited resource, such as connections or bytes, among the tenants (the *holders*) that compete for it.
 //!
-//! Invariant: a holder gets at most half of the capacity that other holders are not using, so it cannot take
-//! everything.
+//! Invariant: a holder can grow its share to at most half of the capacity that other holders are not using, so some is
+//! left for them.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,8 +33,8 @@ impl Shares {
         })))
     }
 
-    /// Takes `amount` of the resource for a holder. Returns `None` if too little is free, or if the holder already has
-    /// a share and would then hold more than remains free.
+    /// Takes `amount` of the resource for `holder`. Returns `None` if less than `amount` is free. Also returns `None`
+    /// if `holder` already has a share, and its new total would exceed the amount left free.
     pub fn take(&self, holder: &str, amount: usize) -> Option<Share> {
         let mut share = Share {
             shares: self.clone(),

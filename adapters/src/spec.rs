@@ -26,12 +26,14 @@ pub struct Spec {
     pub credential: &'static [Field],
     /// The default batch limits.
     pub batch: Batch,
-    /// The provider's rate limit for every account, in events per second. Zero means that no such limit is known.
+    /// The rate limit that the provider applies to all of its accounts, in events per second. Zero means that no such
+    /// limit is known.
     pub rate: u32,
     /// A description of how a receiver detects duplicate events.
     pub repeat: &'static str,
     /// The type's own rules, including those that it shares with other types of the same provider. They are tried
-    /// before the base rules, and error codes must come before statuses. Read them through [`Spec::rules`].
+    /// before the base rules. Rules for error codes must be listed before rules for statuses. Use [`Spec::rules`]
+    /// instead of reading this field.
     pub own_rules: &'static [&'static [Rule]],
 }
 

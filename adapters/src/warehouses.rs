@@ -28,7 +28,7 @@ async fn within(limit: Duration, requests: impl Future<Output = Reply>) -> Reply
     }
 }
 
-/// Returns the code of a reply that failed as a whole.
+/// Returns the error code of a reply, if the request failed as a whole.
 fn code_of(reply: &Reply) -> Option<&str> {
     match &reply.fault {
         Some(Fault::Code(code)) => Some(code),
@@ -62,7 +62,7 @@ const fn throttled(code: &'static str, why: &'static str) -> Rule {
     }
 }
 
-/// Classifies a response as an attempt would: `None` if it is delivered.
+/// Classifies a response in the same way as a real attempt. Returns `None` if the response counts as delivered.
 #[cfg(test)]
 fn classified(
     spec: &Spec,

@@ -30,8 +30,8 @@ use crate::spec::{Batch, Family, Field, Presence, Spec};
 
 /// The maximum number of bytes to read from a response. A response lists the rejected events by index.
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
-/// The default batch limits. Amplitude accepts 2,000 events and 1 MB per request, including the fields around the
-/// payloads. If it rejects one event, it ingests none of the request's events.
+/// The default batch limits. Amplitude accepts 2,000 events and 1 MB per request. That size includes the fields that
+/// are sent with each payload. If Amplitude rejects one event, it ingests none of the request's events.
 const BATCH: Batch = Batch {
     events_max: 1_000,
     bytes_max: 640 * 1024,

@@ -39,7 +39,7 @@ const BATCH: Batch = Batch {
     // An import continues after an invalid event, so a batch does not keep its order.
     keeps_order: false,
 };
-/// The code of an event that Mixpanel imported although it rejected others in the request.
+/// The code given to an event that Mixpanel imported, when Mixpanel rejected other events in the same request.
 const IMPORTED: &str = "imported";
 const INVALID: &str = "invalid event";
 /// The most characters in `$insert_id`.
@@ -285,8 +285,8 @@ impl HttpKind for Configured {
             .iter()
             .filter(|record| record.index < events);
         let records: BTreeMap<usize, &Record> = records.map(|record| (record.index, record)).collect();
-        // If Mixpanel's list of failed events is incomplete, return no results for single events. The HTTP status then
-        // applies to all events, and the node splits the batch.
+        // If Mixpanel's list of failed events is incomplete, return no per-event results. The HTTP status then applies
+        // to all events, and the node splits the batch.
         let unlisted = events - records.len();
         if records.is_empty()
             || import

@@ -32,7 +32,7 @@ const ROLE_TIME: Duration = Duration::from_secs(3600);
 const ANSWER_BYTES: usize = 16 * 1024;
 /// The maximum size of a session token. Amazon says that it is typically below 4,096 bytes, but sets no limit.
 const SESSION_TOKEN_BYTES_MAX: usize = 8192;
-/// The maximum size of a session token that nodes of data format 2 accept.
+/// The maximum size of a session token that is accepted by older nodes, which support only data format 2.
 const FORMAT_2_SESSION_TOKEN_BYTES_MAX: usize = 1024;
 
 /// The region name in the request signature. AWS-compatible services use names such as `default:eu`.
@@ -96,7 +96,8 @@ pub(crate) const SESSION_TOKEN: Field = Field {
     example: "IQoJb3JpZ2luX2VjEXAMPLE",
 };
 
-/// The credential's access key. `docs` names the permissions that its user needs.
+/// Returns the credential field for the access key id. `docs` is the field's documentation, which names the permissions
+/// that the key's user needs.
 pub(crate) const fn access_key_id(docs: &'static str) -> Field {
     Field {
         name: "access_key_id",
@@ -123,8 +124,8 @@ pub(crate) fn is_amazons(url: &Url) -> bool {
     url.host_str().and_then(hosts::service_labels).is_some()
 }
 
-/// Returns the name of a field whose value would be rejected or misread by older nodes, which support only data format
-/// 2. This is for destination types that have the settings `endpoint` and `region`.
+/// Returns the name of a field whose value needs data format 3, because older nodes would reject or misread it. Use
+/// this for destination types that have the settings `endpoint` and `region`.
 pub(crate) fn format_3_value(given: &Given) -> Option<&'static str> {
     let settings = &given.settings;
     let setting = match settings.url("endpoint") {
@@ -178,7 +179,8 @@ impl Role {
 }
 
 impl Identity {
-    /// Reads the credential and the role. A compatible service, such as MinIO, serves STS at its own `endpoint`.
+    /// Reads the credential and the role. If the destination is an AWS-compatible service, such as MinIO, STS requests
+    /// go to the service's own `endpoint`.
     pub(crate) fn of(
         given: &Given,
         region: &str,
@@ -293,7 +295,7 @@ fn refused(answer: &Answer) -> Failed {
     }
 }
 
-/// Returns the lifetime of temporary keys that expire at `ends`. Without an expiry time, returns the lifetime that was
+/// Returns the lifetime of temporary keys that expire at `ends`. If `ends` is missing, returns the lifetime that was
 /// requested from STS.
 fn life(ends: Option<&str>, now: Timestamp) -> Duration {
     let ends = ends.and_then(|ends| ends.parse::<jiff::Timestamp>().ok());

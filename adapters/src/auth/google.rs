@@ -94,8 +94,8 @@ pub(crate) struct Account {
     key: Key,
     key_id: String,
     scope: &'static str,
-    /// The audience of a self-signed token. It is set only for an endpoint outside Google, which receives a self-signed
-    /// token instead of a token issued by Google.
+    /// The audience of a self-signed token. It is set only if the endpoint does not belong to Google. Such an endpoint
+    /// is sent a self-signed token instead of one that Google issued.
     audience: Option<String>,
     connections: Connections,
     tokens: Tokens<HeaderValue>,
@@ -209,7 +209,7 @@ pub(crate) fn error_reason(answer: &Answer) -> Option<String> {
     Some(first.reason.chars().take(64).collect())
 }
 
-/// The rules for the error reasons that Google's services share.
+/// The rules that classify the error `reason` values that Google's services have in common.
 pub(crate) const RULES: &[Rule] = &[
     throttled("rateLimitExceeded"),
     throttled("userRateLimitExceeded"),

@@ -149,7 +149,8 @@ pub(crate) struct Client {
     secret: String,
     /// The body of a token request.
     form: String,
-    /// Whether the id and secret go in the body, because the provider does not support HTTP Basic authentication.
+    /// Whether the client's id and secret are sent in the form body, because the provider does not support HTTP Basic
+    /// authentication.
     logs_in_by_form: AtomicBool,
     connections: Connections,
     tokens: Tokens<HeaderValue>,
@@ -216,9 +217,9 @@ impl Client {
                 Ok(token)
             }
             Err(failed) if tokens::is_refusal(&failed) => Err(refused),
-            // The second way of sending the client's id and secret (HTTP Basic or the form body) failed without being
-            // rejected, for example with a timeout. The provider may accept only that way, so report this failure
-            // instead of calling the credential invalid.
+            // The id and secret can be sent in two ways: with HTTP Basic or in the form body. The provider rejected the
+            // first way, and the second failed for another reason, such as a timeout. The credential may still be
+            // valid, because the provider may accept only the second way. So report the second failure.
             Err(failed) => Err(failed),
         }
     }

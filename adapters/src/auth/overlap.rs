@@ -13,11 +13,11 @@ use crate::http::shown::ShownRequest;
 use crate::rules;
 use crate::spec::{Batch, Spec};
 
-/// A link that falls back to a destination's previous credentials.
+/// A `Link` (a configured destination that is ready to send) that falls back to the destination's previous credentials.
 pub(crate) struct Overlap {
     pub(crate) spec: &'static Spec,
     pub(crate) newest: Arc<dyn Link>,
-    /// The links for the previous credentials, newest first.
+    /// One `Link` for each previous credential, newest first.
     pub(crate) previous: Vec<Arc<dyn Link>>,
 }
 

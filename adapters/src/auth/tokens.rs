@@ -23,8 +23,8 @@ const PATIENCE: Duration = Duration::from_secs(5);
 const REFUSED: &str = "token denied";
 const UNAVAILABLE: &str = "token unavailable";
 
-/// The OAuth errors that are transient regardless of the HTTP status. Google's `google-auth` library retries them
-/// whether they appear as the error code or in its description.
+/// The OAuth errors that are transient regardless of the HTTP status. Google's `google-auth` library retries a request
+/// if one of them appears in either the error code or the error description.
 const TRANSIENT_ERRORS: [&str; 3] = ["internal_failure", "server_error", "temporarily_unavailable"];
 
 /// The rules for a failed token request.
@@ -53,7 +53,7 @@ pub(crate) fn refused(status: StatusCode, error: &str) -> Failed {
     }
 }
 
-/// Returns whether the provider has permanently denied a token.
+/// Returns whether the provider permanently refused to issue a token.
 pub(crate) fn is_refusal(failed: &Failed) -> bool {
     matches!(&failed.fault, Fault::Code(code) if code == REFUSED)
 }

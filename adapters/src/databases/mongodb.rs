@@ -43,8 +43,8 @@ const BATCH: Batch = Batch {
     // An unordered insert continues after a document fails, so a batch does not keep its order.
     keeps_order: false,
 };
-/// The maximum size of the connection pool for one server, and the maximum number of connections to all servers
-/// together, including the driver's monitoring connections.
+/// The maximum size of the connection pool for one server. `CONNECTIONS_MAX` below limits the connections to all
+/// servers together, including the driver's monitoring connections.
 const POOL_SIZE_MAX: u32 = 16;
 const CONNECTIONS_MAX: u32 = 200;
 /// How often the SRV records are read again, as in MongoDB's specification.

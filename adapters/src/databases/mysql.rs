@@ -143,9 +143,9 @@ impl Table {
         name.split('.').map(quoted).collect::<Vec<_>>().join(".")
     }
 
-    /// Builds the `INSERT` statement, which skips rows whose event id already exists. `ON DUPLICATE KEY` also applies
-    /// if a row conflicts with another event's row in any other unique key. That row is not a duplicate and must not be
-    /// skipped, so the statement then fails on purpose with an integer overflow.
+    /// Builds the `INSERT` statement, which uses `ON DUPLICATE KEY` to skip rows whose event id already exists. That
+    /// clause also runs if a row conflicts with a different event's row on another unique key. Such a row is not a
+    /// duplicate and must not be skipped, so the clause then fails on purpose with an integer overflow.
     fn statement(&self, batch: &[Dispatch<'_>]) -> String {
         let columns: Vec<String> = self.columns.keys().map(|column| quoted(column)).collect();
         let row = format!("({})", vec!["?"; columns.len()].join(", "));
@@ -312,7 +312,7 @@ fn existed(rows: u64, affected: u64, info: &str) -> u64 {
     rows.saturating_sub(affected.saturating_sub(changed.saturating_mul(2)))
 }
 
-/// Returns whether a connection is useless after this error.
+/// Returns whether this error leaves the connection unusable.
 fn ends_connection(error: &Error) -> bool {
     error.is_fatal() || matches!(error, Error::Server(error) if rules::ENDS_CONNECTION.contains(&error.code))
 }

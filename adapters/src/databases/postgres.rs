@@ -204,7 +204,7 @@ impl Table {
     }
 }
 
-/// Returns whether a connection is useless after this error.
+/// Returns whether this error leaves the connection unusable.
 fn ends_connection(error: &Error) -> bool {
     error.as_db_error().is_none_or(|error| {
         *error.code() == SqlState::READ_ONLY_SQL_TRANSACTION

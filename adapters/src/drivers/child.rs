@@ -77,7 +77,7 @@ pub(super) struct Session {
 
 impl Child {
     /// Starts a child process. When the child exits, `on_exit` is called with the destinations that were open in it.
-    /// This happens before their pending requests learn of the exit.
+    /// `on_exit` runs before the pending requests of those destinations fail.
     pub(super) fn start(
         program: &Path,
         memory_bytes_max: u64,

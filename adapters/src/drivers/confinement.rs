@@ -73,9 +73,11 @@ const ALLOWED: &[libc::c_long] = &[
     libc::SYS_shutdown,
 ];
 
-/// Confines all threads of this process permanently, and ends it once it uses more than `memory_bytes_max`.
+/// Permanently confines all threads of this process. From then on, the process exits if it uses more than
+/// `memory_bytes_max`.
 pub(super) fn confine(memory_bytes_max: u64) -> Result<(), Box<dyn Error>> {
-    // When memory runs out, the kernel should kill the child and not the node. Some containers do not allow this.
+    // Ask the kernel to kill this child rather than the node when memory runs out. Ignore a failure, because some
+    // containers do not allow this setting.
     drop(fs::write("/proc/self/oom_score_adj", "1000"));
     let status = File::open("/proc/self/status")?;
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
@@ -104,8 +106,8 @@ pub(super) fn confine(memory_bytes_max: u64) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-/// Returns the resident memory that is not backed by a file. Some sandboxes do not report it, and then only the
-/// kernel's limit applies.
+/// Returns the size of the resident memory that is not backed by a file. Returns `None` in sandboxes that do not report
+/// it. Only the kernel's memory limit applies there.
 fn resident_bytes(status: &File) -> Option<u64> {
     let mut text = [0; 4096];
     let length = status.read_at(&mut text, 0).ok()?;

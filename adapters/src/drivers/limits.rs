@@ -10,8 +10,9 @@ pub(super) fn shared_memory_bytes_max(attempts_max: usize) -> u64 {
     attempts_max.max(512) as u64 * 3 * MIB / 2
 }
 
-/// Divides the shared driver process's memory limit to give the limit of a spare process, which serves one destination.
-/// The limit is lower so that a destination that exhausted the shared process's memory also fails when it runs alone.
+/// The memory limit of a spare driver process is the shared process's limit divided by this number. A spare process
+/// serves one destination. Its limit is lower so that a destination that exhausted the shared process's memory also
+/// fails when it runs alone.
 pub(super) const SPARE_MEMORY_DIVISOR: u64 = 2;
 /// How much writable address space the kernel allows a driver process beyond its memory limit. The allocator and thread
 /// stacks reserve far more address space than they use.
@@ -38,16 +39,19 @@ pub(super) const SESSION_BLOCKED_MAX: Duration = Duration::from_secs(8 * 3600);
 /// The maximum number of spare driver processes at a time. A spare process serves a single destination that may have
 /// caused a crash. One tenant gets at most half of the spare processes.
 pub(super) const SPARES_MAX: usize = 6;
-/// The maximum number of spare driver processes for isolated destinations, which have crashed a process on their own.
-/// Destinations that are suspected of a crash and were already failing have a separate limit of the same size. Both
-/// groups can hang until their attempts time out, so the other spare processes are reserved for destinations that were
-/// healthy.
+/// The maximum number of spare driver processes for each of these two groups of destinations:
+///
+/// - Isolated destinations, which crashed a process that served only them.
+/// - Destinations that are suspected of a crash and were already failing before it.
+///
+/// Both groups can hang until their attempts time out. The limit leaves the other spare processes for destinations that
+/// were healthy.
 pub(super) const DOUBTFUL_SPARES_MAX: usize = 2;
 /// How long a spare driver process accepts requests for its one destination. It then exits, so that another destination
 /// can get a spare process.
 pub(super) const SPARE_TURN: Duration = Duration::from_secs(1);
 /// How long a request that needs a driver process of its own waits for one before the request is requeued.
 pub(super) const SPARE_WAIT: Duration = Duration::from_secs(1);
-/// How long the node remembers that a destination caused a driver crash, or is suspected of one, after the
-/// destination's last request. This exceeds any retry window.
+/// How long after a destination's last request the node still remembers that the destination caused a driver crash or
+/// is suspected of one. This is longer than any retry window.
 pub(super) const STANDING_KEPT: Duration = Duration::from_secs(8 * 24 * 3600);

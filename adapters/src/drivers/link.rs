@@ -1,6 +1,7 @@
-//! The node's link to a destination whose driver runs in a child process.
+//! The node's `Link` (a configured destination that is ready to send) for a destination whose driver runs in a child
+//! process.
 //!
-//! Invariant: a crash is a failed attempt only if the destination was alone in the child that crashed.
+//! Invariant: a crash counts as a failed attempt only if the destination was alone in the child that crashed.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -31,8 +32,8 @@ const CHILD_TIME: Duration = START_TIMEOUT.saturating_add(GRACE);
 type CachedSession = Mutex<Option<(Arc<Session>, Instant)>>;
 
 pub(crate) struct DriverLink {
-    /// A link to the same destination in the node's own process. It provides the batch limits and displays requests,
-    /// but never connects.
+    /// A `Link` for the same destination that runs in the node's own process. It is used only to get the batch limits
+    /// and to display requests, and never connects.
     local: Arc<dyn Link>,
     drivers: Arc<Drivers>,
     streams: Streams,
@@ -47,8 +48,8 @@ pub(crate) struct DriverLink {
 }
 
 impl DriverLink {
-    /// Returns a link that runs the requests of `local` in a driver process. Returns `local` itself if the destination
-    /// type has no third-party driver, or if `net` has no driver processes.
+    /// Returns a `Link` that runs the requests of `local` in a driver process. Returns `local` itself if the
+    /// destination type has no third-party driver, or if `net` has no driver processes.
     pub(crate) fn wrap(
         local: Arc<dyn Link>,
         spec: &DestinationSpec,

@@ -221,7 +221,8 @@ pub(super) struct Report {
     excerpt_cut: bool,
     #[prost(string, tag = "4")]
     remote: String,
-    /// One length-delimited [`Failure`] for each event. The node decodes no more of them than the batch has events.
+    /// One length-delimited [`Failure`] for each event. The node stops decoding once it has one for each event in the
+    /// batch.
     #[prost(bytes = "bytes", tag = "5")]
     events: Bytes,
 }
@@ -241,7 +242,7 @@ impl Report {
         }
     }
 
-    /// Reads the reply to a batch of this size. Returns `None` if the report is malformed.
+    /// Decodes a report into the `Reply` for a batch of `batch_size` events. Returns `None` if the report is malformed.
     pub(super) fn read(encoded: Bytes, batch_size: usize) -> Option<Reply> {
         let mut report = Self::decode(encoded).ok()?;
         let mut events = Vec::new();

@@ -70,7 +70,8 @@ fn read(input: &mut impl Read) -> io::Result<ToChild> {
     ToChild::decode(Bytes::from(bytes)).map_err(io::Error::other)
 }
 
-/// An open destination's link and time limit, or the reply that says why the destination could not be opened.
+/// The `Link` and the time limit of an open destination, or the `Reply` that says why the destination could not be
+/// opened.
 type Session = Result<(Arc<dyn Link>, Duration), Box<Reply>>;
 
 async fn serve(parent: Arc<Parent>, mut messages: mpsc::UnboundedReceiver<ToChild>) {

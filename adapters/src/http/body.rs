@@ -1,7 +1,9 @@
-//! The body of an outbound HTTP request. [`crate::http::exchange`] creates one for each exchange.
+//! The body of an outbound HTTP request. [`crate::http::exchange`] creates one for each exchange (a request and its
+//! response).
 //!
 //! Invariant: no event is sent after its exchange has ended. Over HTTP/2, the client may queue a request until the
-//! receiver allows another stream, and would otherwise send it long after the caller has given up.
+//! receiver allows another stream. Without this rule, the client could send the request long after the caller has given
+//! up.
 
 use std::pin::Pin;
 use std::sync::{Arc, Weak};
@@ -10,7 +12,8 @@ use std::task::{Context, Poll};
 use bytes::Bytes;
 use hyper::body::{Frame, SizeHint};
 
-/// A body that is returned as a single frame, but only while its exchange is in progress.
+/// A request body that yields all its bytes in one frame. It fails instead if the caller has already abandoned the
+/// request.
 pub(crate) struct Body {
     /// `None` if the request has no body, or if the body has already been returned.
     bytes: Option<Bytes>,
@@ -43,8 +46,8 @@ impl hyper::body::Body for Body {
         Poll::Ready(self.bytes.take().map(|bytes| Ok(Frame::data(bytes))))
     }
 
-    /// Returns `false` even for an empty body that is still pending. Otherwise the headers would end the stream, and
-    /// the request could no longer be cancelled.
+    /// Returns `false` until the body has been polled, even if the body is empty. Otherwise the client would end the
+    /// stream with the headers, and the request could no longer be cancelled.
     fn is_end_stream(&self) -> bool {
         self.bytes.is_none()
     }

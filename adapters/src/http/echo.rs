@@ -19,12 +19,13 @@ use crate::net::Answer;
 const HIDDEN: &[u8] = b"***";
 /// Shorter secrets are not masked, because they would match too much unrelated text.
 const LENGTH_MIN: usize = 6;
-/// The number of nested encodings that are decoded, such as a percent-encoded URL within JSON.
+/// How many layers of nested encoding are decoded when searching for a secret. For example, a percent-encoded URL
+/// inside JSON has two layers.
 const LAYERS_MAX: usize = 3;
 /// The length of the longest escape, `&#x10FFFF;`.
 const ESCAPE_BYTES_MAX: usize = 10;
 
-/// The secrets to mask, in all forms in which they are searched for.
+/// The secrets to mask, each in every form in which a response might repeat it.
 pub(crate) struct Echo {
     hidden: BTreeSet<Vec<u8>>,
 }
@@ -78,8 +79,8 @@ impl Echo {
         }
     }
 
-    /// Masks the secrets in a body. If the body was truncated (`cut`) in the middle of a secret, the remaining part of
-    /// that secret is masked too.
+    /// Masks the secrets in a body. If the body was truncated (`cut`) in the middle of a secret, the start of that
+    /// secret at the end of the body is masked too.
     pub(crate) fn without(&self, body: &Bytes, cut: bool) -> Bytes {
         let found = self.found(body, cut);
         if found.is_empty() {
@@ -126,8 +127,9 @@ impl Echo {
     }
 }
 
-/// Returns the strings to search for to find a secret inside longer base64 text. The secret can start at three offsets
-/// within a base64 group, so there are three strings. Each omits the characters that also depend on neighbouring bytes.
+/// Returns the search patterns that find a secret inside longer base64 text. Base64 encodes groups of three bytes, and
+/// the secret can start at any of the three, so there are three patterns. Each pattern omits the characters that also
+/// depend on the bytes before or after the secret.
 fn in_base64(secret: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     (0..3_usize).map(move |offset| {
         let padded = [&vec![0; offset], secret].concat();
@@ -146,7 +148,7 @@ struct Text<'a> {
 }
 
 impl<'a> Text<'a> {
-    /// Returns the original, and then the result of decoding each layer of escapes.
+    /// Returns the original text, followed by the text after each further layer of escapes has been decoded.
     fn layers(original: &'a [u8], cut: bool) -> impl Iterator<Item = Self> {
         let first = Self {
             bytes: original.into(),
@@ -250,8 +252,9 @@ fn basic(value: &str) -> Option<String> {
     scheme.eq_ignore_ascii_case("basic").then(|| password.to_owned())
 }
 
-/// Returns the secret parts of a header: the whole value, the part after a scheme (`Bearer …`), and the values of a
-/// list (`session=…; pin=…`). Names and schemes are not masked on their own, because many responses contain them.
+/// Returns the secret parts of a header: the whole value, the part after a scheme (`Bearer …`), and the values in a
+/// list (`session=…; pin=…`). A scheme such as `Bearer` or a name such as `session` is not masked on its own, because
+/// many responses contain these words.
 fn secrets(value: &str) -> impl Iterator<Item = &str> {
     let credentials = value.split_once(' ').map(|(_, rest)| rest.trim());
     let parts = value.split([';', ',']).filter_map(|part| part.split_once('='));

@@ -58,8 +58,8 @@ pub(crate) fn make_readable(answer: &mut Answer, needed: usize) {
     }
 }
 
-/// Reads up to `max` bytes, and returns them with a flag that is set if the result is incomplete. A truncated body
-/// yields its readable part. Returns `None` if nothing can be read.
+/// Reads up to `max` bytes, and returns them with a flag that is set if they are not the whole body. If the body is
+/// truncated, returns the part that could be read. Returns `None` if nothing can be read.
 fn beginning(plain: impl Read, max: usize) -> Option<(Bytes, bool)> {
     let mut bytes = Vec::new();
     let is_whole = plain.take(max as u64 + 1).read_to_end(&mut bytes).is_ok();

@@ -1,6 +1,7 @@
-//! Sends an HTTP request over a link's own connection pool and returns the response. [`crate::net`] sends its requests
-//! through this module. A request is retried at most once, and only if a connection problem prevented the response.
-//! Responses are parsed as leniently as in browsers, so that an event the receiver accepted is not sent again.
+//! Sends an HTTP request over one destination's own connection pool and returns the response. [`crate::net`] sends its
+//! requests through this module. A request is retried at most once, and only if a connection problem prevented the
+//! response. Responses are parsed as leniently as in browsers. A strict parser could reject the response to an event
+//! that the receiver accepted, and the event would be sent again.
 
 use std::error::Error;
 use std::future::{Future, poll_fn};
@@ -25,7 +26,8 @@ use crate::net::wire::Turn;
 
 /// How long an unused connection is kept.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
-/// The maximum number of idle connections for one link. [`crate::net::connector`] limits the total for all links.
+/// The maximum number of idle connections for one `Link` (a configured destination). [`crate::net::connector`] limits
+/// the total for all destinations.
 const IDLE_PER_LINK_MAX: usize = 32;
 /// The HTTP/2 flow control windows for responses, per stream and per connection.
 const STREAM_WINDOW_BYTES: u32 = 64 * 1024;
@@ -41,11 +43,12 @@ const PING_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// A request. The body is `None` if the method has no body.
 pub(crate) type Wanted = http::Request<Option<Bytes>>;
-/// A response. The body is already buffered if the client rejected the response and the lenient parser read it.
+/// A response. Its body is normally streamed. If the HTTP client could not parse the response and the lenient parser
+/// read it instead, the body is already in memory.
 pub(crate) type Answered = Response<Either<Incoming, Full<Bytes>>>;
 type Pooling = Client<Connector, Body>;
 
-/// The HTTP client of one link, with its connection pool.
+/// The HTTP client of one `Link` (a configured destination), with its connection pool.
 pub(crate) struct Asking {
     connector: Connector,
     kept: Pooling,
@@ -84,8 +87,8 @@ impl Asking {
             Flaw::None => return Err(error),
             // Bypass the pool, because its other connections may be stale too.
             Flaw::Stale => &self.once,
-            // All requests share the pool's single HTTP/2 connection. Retrying through the pool lets them share its
-            // replacement too.
+            // All requests share the pool's single HTTP/2 connection. Remove that connection from the pool and retry
+            // through the pool, so that the requests also share the new connection.
             Flaw::SharedAndStale => {
                 leave(&error);
                 &self.kept
@@ -93,7 +96,7 @@ impl Asking {
             Flaw::Http2 => {
                 let over_http1 = pooling(self.connector.for_one_over_http1(), 0);
                 let answer = ask_once(&over_http1, request).await;
-                // Switch the link to HTTP/1.1 only if the retry over HTTP/1.1 got a response.
+                // Switch this destination to HTTP/1.1 only if the retry over HTTP/1.1 got a response.
                 if answer.is_ok() {
                     self.connector.speak_http1();
                     leave(&error);
@@ -134,7 +137,7 @@ fn leave(failed: &ClientError) {
 /// The connection problem that caused an exchange to fail.
 #[derive(Clone, Copy)]
 enum Flaw {
-    /// There is no known connection problem, so the failure is the result of the exchange.
+    /// The failure was not caused by a known connection problem, so the request is not resent.
     None,
     /// A reused connection was closed. Receivers can close a keep-alive connection at any time, even while a request is
     /// on its way.
@@ -158,8 +161,8 @@ async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (Client
     let mut turn: Option<Turn> = None;
     let answer = poll_fn(|cx| {
         let polled = poll_for(&served, || asking.as_mut().poll(cx));
-        // The client moves a request to another connection if it could not write any of it, so check the connection on
-        // every poll.
+        // Check on every poll which connection the request uses. The client moves a request to another connection if it
+        // could not write any of it to the first one.
         if let Some(connected) = &*captured.connection_metadata() {
             served.store(true, Ordering::Relaxed);
             turn = turn
@@ -181,8 +184,8 @@ async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (Client
     if http2_failed(&error) {
         return Err((error, Flaw::Http2));
     }
-    // Ignore `turn`, which tracks the request's connection, if the client failed to open a replacement connection. In
-    // that case `turn` still describes the previous connection.
+    // `turn` tracks the connection that the request uses. Ignore it if the client failed to open a replacement
+    // connection, because it then still describes the previous connection.
     let Some(turn) = turn.filter(|_| !error.is_connect()) else {
         return Err((error, Flaw::None));
     };
@@ -201,8 +204,8 @@ async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (Client
     Err((error, flaw))
 }
 
-/// Returns whether the receiver requires HTTP/1.1, or sent a response that is valid only over HTTP/1.1. The latter has
-/// connection-specific headers (RFC 9113, section 8.2.2), which some HTTP/2 proxies pass on from their backends.
+/// Returns whether the receiver requires HTTP/1.1, or sent a response with connection-specific headers. HTTP/2 forbids
+/// such headers (RFC 9113, section 8.2.2), but some HTTP/2 proxies pass them on from their backends.
 fn http2_failed(error: &ClientError) -> bool {
     find::<h2::Error>(error).is_some_and(|error| {
         let reset_by_us = error.is_reset() && error.is_library();

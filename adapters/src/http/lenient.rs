@@ -1,6 +1,6 @@
-//! Parses the start of an HTTP/1 response that the client rejected. As in browsers, a readable status line is accepted
-//! regardless of what follows it. [`crate::http::exchange`] uses this parser when an exchange fails after receiving
-//! some data. The functions are pure.
+//! Parses the start of an HTTP/1 response that the HTTP client rejected as malformed. As in browsers, a readable status
+//! line is accepted regardless of what follows it. [`crate::http::exchange`] uses this parser when a request fails
+//! after some of the response has arrived. The functions are pure.
 
 use bytes::Bytes;
 use http::{HeaderName, HeaderValue, Response, StatusCode};

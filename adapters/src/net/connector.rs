@@ -1,6 +1,6 @@
-//! Creates a link's HTTP connections. All links share the TLS configuration, resolver, address guard and timeout, but
-//! each link tracks its own receiver's HTTP version and TLS session. This module also limits the number of pooled
-//! connections across all links.
+//! Creates the HTTP connections of a `Link` (a configured destination). All links share the TLS configuration,
+//! resolver, address guard and timeout, but each link tracks its own receiver's HTTP version and TLS session. This
+//! module also limits the number of pooled connections across all links.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -25,13 +25,13 @@ tokio::task_local! {
     static SERVED: Arc<AtomicBool>;
 }
 
-/// Polls a request's future, and makes `served` available to any connection that the poll starts. `served` says whether
-/// the request has been given a connection.
+/// Polls a request's future. If the poll starts opening a connection, that connection can read `served`, which says
+/// whether the request has already been given a connection.
 pub(crate) fn poll_for<T>(served: &Arc<AtomicBool>, poll: impl FnOnce() -> T) -> T {
     SERVED.sync_scope(Arc::clone(served), poll)
 }
 
-/// Opens HTTP connections for a link. Clones belong to the same link.
+/// Opens HTTP connections for one `Link` (a configured destination). Clones serve the same destination.
 #[derive(Clone)]
 pub(crate) struct Connector {
     shared: Arc<Shared>,
@@ -49,7 +49,7 @@ struct Shared {
     open: Arc<()>,
 }
 
-/// What a link has learned about its receiver.
+/// What the connector has learned about one destination's receiver.
 #[derive(Default)]
 struct Known {
     speaks_http1: AtomicBool,
@@ -82,7 +82,8 @@ impl Connector {
         }
     }
 
-    /// Returns a connector for a new link, which knows nothing about its receiver yet.
+    /// Returns a connector for a new `Link` (a configured destination). The connector knows nothing about the receiver
+    /// yet.
     pub(crate) fn for_a_link(&self) -> Self {
         Self {
             link: Arc::default(),
@@ -90,7 +91,7 @@ impl Connector {
         }
     }
 
-    /// Returns a connector for the same link whose connections are not pooled.
+    /// Returns a connector for the same destination that does not pool its connections.
     pub(crate) fn for_one_exchange(&self) -> Self {
         Self {
             life: Life::Once,
@@ -98,7 +99,8 @@ impl Connector {
         }
     }
 
-    /// Returns a connector for one exchange over HTTP/1.1, regardless of the link's protocol.
+    /// Returns a connector for a single request over HTTP/1.1, regardless of which HTTP version the destination
+    /// normally uses.
     pub(crate) fn for_one_over_http1(&self) -> Self {
         let one = self.for_a_link().for_one_exchange();
         one.speak_http1();
@@ -110,15 +112,17 @@ impl Connector {
         self.link.speaks_http1.store(true, Ordering::Relaxed);
     }
 
-    /// Returns whether this link should use its pool: it already has a pooled connection, or the limit allows another.
+    /// Returns whether this destination should use its connection pool. It should if it already has a pooled
+    /// connection, or if the shared limit allows another one.
     pub(crate) fn keeps(&self) -> bool {
         Arc::strong_count(&self.link.open) > 1 || self.shared.has_room()
     }
 }
 
 impl Shared {
-    /// Returns the TLS connector for a link's next connection. It resumes the link's session, and lets the receiver
-    /// choose between HTTP/2 and HTTP/1.1 through ALPN unless the link has switched to HTTP/1.1.
+    /// Returns the TLS connector for a destination's next connection. The connector resumes the destination's TLS
+    /// session. It lets the receiver choose between HTTP/2 and HTTP/1.1 through ALPN, unless the destination has
+    /// switched to HTTP/1.1.
     fn tls_for(&self, link: &Known) -> TlsConnector {
         let mut tls = self.tls.clone();
         tls.resumption = Resumption::store(Arc::<LatestSession>::clone(&link.session));
@@ -185,9 +189,9 @@ impl Service<Uri> for Connector {
             if life == Life::Kept {
                 counted.push(Arc::clone(&link.open));
             }
-            // The client finishes connecting even if the request has meanwhile been sent on another connection. Do not
-            // pool such a connection: it has never carried a response, and a receiver whose accept queue was full does
-            // not even know about it.
+            // The client finishes opening this connection even if the request has since been sent on another one. Do
+            // not pool such an unused connection, because it may not work. No response has ever arrived on it, and a
+            // receiver whose accept queue was full does not even know that it exists.
             let is_wanted = !served.load(Ordering::Relaxed);
             let life = if has_room && is_wanted { life } else { Life::Once };
             Ok(Watched::over(stream, life, counted))

@@ -59,14 +59,15 @@ pub(crate) struct Dialler {
     pub(crate) proxy: Option<Proxy>,
     /// The time limit for name resolution, connecting and TLS together. [`crate::net::connector`] enforces it for HTTP.
     pub(crate) limit: Duration,
-    /// How long the peer may accept no data before the connection is closed.
+    /// A connection is closed if its peer accepts no data for this long.
     pub(crate) stuck_max: Duration,
     pub(crate) silent: SilentAddresses,
 }
 
 impl Dialler {
-    /// Connects to a host by `deadline`, and runs `handshake` on the connection and a description of its peer. While a
-    /// handshake stalls, the host's next address is tried as well. The caller limits the time for handshakes.
+    /// Connects to a host before `deadline`, and then calls `handshake` with the connection and a description of its
+    /// peer. If a handshake stalls, the host's next address is tried concurrently. The caller must limit the time for
+    /// handshakes.
     pub(crate) async fn open<T, E, F: Future<Output = Result<T, E>>>(
         &self,
         host: &str,

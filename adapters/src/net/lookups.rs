@@ -1,8 +1,8 @@
 //! Looks up host names with the system resolver, which can block a thread for ten seconds or more if the name servers
 //! do not respond.
 //!
-//! Invariant: each name has at most one lookup in progress, and the total number of lookups is limited. Many names in
-//! one DNS zone, or names that are slow to resolve, cannot delay the lookups of other names.
+//! Invariant: each name has at most one lookup in progress, and the total number of lookups is limited. Neither a DNS
+//! zone with many names nor names that resolve slowly can delay the lookups of other names.
 
 use std::collections::HashMap;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -16,9 +16,10 @@ use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, watch};
 /// threads, which the node also needs to read its stored state.
 const PROMPT_LOOKUPS_MAX: usize = 48;
 const SLOW_LOOKUPS_MAX: usize = 16;
-/// The maximum number of concurrent lookups in one zone, meaning the last two labels of a name. A zone's owner can
-/// create any number of names that are not yet known to be slow. Unrelated domains under a suffix such as `co.uk` share
-/// this limit, but a slow name no longer counts against it after its first lookup.
+/// The maximum number of concurrent lookups in one zone, which here means the last two labels of a name. Without this
+/// limit, a zone's owner could occupy all lookup threads with new names that are not yet known to be slow. Unrelated
+/// domains under a suffix such as `co.uk` share this limit, but a slow name counts against it only for its first
+/// lookup.
 const ZONE_LOOKUPS_MAX: usize = 12;
 /// A lookup that takes longer than this is slow. A working resolver responds faster, even for names that do not exist.
 const SLOW_AFTER: Duration = Duration::from_secs(1);
@@ -134,7 +135,7 @@ impl Inner {
         (Arc::clone(&self.prompt).acquire_owned().await, Some(in_zone))
     }
 
-    /// Resolves when no caller waits for this lookup any more, and removes it.
+    /// Completes when no caller is waiting for this lookup any more, and removes the lookup from those in progress.
     async fn abandoned(&self, host: &str, sender: &watch::Sender<Option<LookupResult>>) {
         loop {
             sender.closed().await;

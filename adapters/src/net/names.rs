@@ -14,7 +14,7 @@ pub enum Names {
     /// The system's resolver.
     #[default]
     System,
-    /// A fixed table, for tests; other names do not resolve.
+    /// A fixed table of names and their addresses, for tests. Names that are not in the table do not resolve.
     Only(BTreeMap<String, Vec<IpAddr>>),
     /// A function, for tests in which the addresses change.
     Asked(Answers),
@@ -70,7 +70,8 @@ impl Resolver {
         }
     }
 
-    /// Resolves a host to the addresses that the guard allows. An IP address in any notation passes the same check.
+    /// Resolves a host to the addresses that the guard allows. If the host is an IP address, in any notation, the guard
+    /// checks it in the same way.
     pub(crate) async fn admitted(&self, host: &str) -> Result<Vec<IpAddr>, NoAddress> {
         let found = self
             .find(&self.lookups, host)
@@ -100,7 +101,8 @@ impl Resolver {
     }
 }
 
-/// Returns the addresses that the guard allows. If it allows none, returns its error for the first address.
+/// Returns the addresses that the guard allows. If the guard allows none, returns the reason why it refused the first
+/// address.
 fn admitted(guard: &Guard, found: &[IpAddr]) -> Result<Vec<IpAddr>, NoAddress> {
     let mut refused: Option<Refused> = None;
     let mut addresses = Vec::new();

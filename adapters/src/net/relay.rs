@@ -27,8 +27,9 @@ use crate::shares::Share;
 /// How long a driver has to connect to the loopback port that it was given, or to name its server in the SOCKS
 /// handshake.
 const DRIVER_TIMEOUT: Duration = Duration::from_secs(5);
-/// The maximum number of connections for a driver that discovers its servers itself, such as MongoDB's. This covers its
-/// pools, one monitoring connection for each server, and some connections that are closing.
+/// The maximum number of connections for a driver that discovers its servers itself, such as MongoDB's. The limit
+/// leaves room for the driver's connection pools, one monitoring connection for each server, and some connections that
+/// are closing.
 pub(crate) const SOCKS_CONNECTIONS_MAX: usize = 256;
 /// The pause after a failed `accept`, which usually means that the process has no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
@@ -48,8 +49,8 @@ struct Inner {
     last: Mutex<Last>,
 }
 
-/// The peer and the failure of the relay's most recent connection to a server. They are added to the driver's reply,
-/// because the driver sees only that its connection was closed.
+/// The server address and the error, if any, of the relay's most recent connection. They are added to the driver's
+/// reply, because the driver sees only that its connection was closed.
 #[derive(Default)]
 struct Last {
     remote: String,

@@ -1,7 +1,9 @@
-//! Keeps one TLS session for each link, so that the link's next connection can resume it. A resumed handshake skips the
-//! verification of certificates, which can cost more CPU time than the rest of a delivery.
+//! Keeps one TLS session for each `Link` (a configured destination), so that its next connection can resume the
+//! session. A resumed handshake skips certificate verification, which can cost more CPU time than the rest of a
+//! delivery.
 //!
-//! The default store of rustls holds only a few dozen servers, and would share sessions between tenants.
+//! rustls's default session store is not used, because it holds only a few dozen servers and would share sessions
+//! between tenants.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -14,7 +16,7 @@ use rustls::pki_types::ServerName;
 /// so that an expired certificate is noticed.
 const AGE_MAX: Duration = Duration::from_secs(60 * 60);
 
-/// The latest TLS session of one link. A session with another server replaces it.
+/// The latest TLS session of one destination. It is replaced if the destination connects to another server.
 #[derive(Debug, Default)]
 pub(super) struct LatestSession(Mutex<Option<Box<Session>>>);
 
@@ -40,7 +42,8 @@ impl LatestSession {
         read(latest.as_mut().filter(|session| session.server == *server)?)
     }
 
-    /// Calls `change` with the session of `server`, which starts empty if the stored one belongs to another server.
+    /// Calls `change` with the session of `server`. If the stored session belongs to another server, it is first
+    /// replaced with an empty one.
     fn update(&self, server: ServerName<'static>, change: impl FnOnce(&mut Session)) {
         let mut latest = self.lock();
         latest.take_if(|session| session.server != server);
@@ -70,8 +73,8 @@ impl ClientSessionStore for LatestSession {
     }
 
     fn tls12_session(&self, server: &ServerName<'_>) -> Option<Tls12ClientSessionValue> {
-        // rustls stores the session again if the handshake succeeds. If the server fails to resume it, the next
-        // connection starts with a full handshake.
+        // Remove the session from the store. rustls stores it again if the handshake succeeds. If the server fails to
+        // resume it, the next connection therefore starts with a full handshake.
         self.of(server, |session| session.tls12.take())
     }
 

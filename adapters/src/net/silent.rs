@@ -13,8 +13,8 @@ use std::time::{Duration, Instant};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 
-/// How long an address that accepted a connection but sent nothing is tried last. This covers the first retries of the
-/// default retry policy.
+/// How long a silent address (one that accepted a connection but sent nothing) is tried only after the host's other
+/// addresses. This is long enough for the first retries of the default retry policy.
 const MEMORY_TIME: Duration = Duration::from_secs(600);
 /// The maximum number of silent addresses that a node remembers. Forgetting an address costs at most one failed
 /// attempt.

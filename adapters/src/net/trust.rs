@@ -29,7 +29,7 @@ pub(crate) const CA_CERTIFICATE: Field = Field {
     example: "-----BEGIN CERTIFICATE-----",
 };
 
-/// Converts PEM certificates to DER. An empty string has none.
+/// Converts PEM certificates to DER. An empty string gives an empty list.
 pub(crate) fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
     let found = CertificateDer::pem_slice_iter(pem.as_bytes()).map(|one| one.map(|one| one.to_vec()));
     let found = found.collect::<Result<Vec<_>, _>>().unwrap_or_default();
@@ -165,8 +165,12 @@ impl ServerCertVerifier for Verifier {
             self.by_authority
                 .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
         match verified {
-            // Order: the validity period is checked before any of these errors can occur. `Other` is the error for a CA
-            // certificate, which `openssl req -x509` creates by default.
+            // Trust a certificate that is itself in `listed`, even if normal verification fails with one of these
+            // errors. `Other` is the error for a server that presents a CA certificate, which `openssl req -x509`
+            // creates by default.
+            //
+            // Order: normal verification checks the validity period before any of these errors can occur, so an expired
+            // certificate is still rejected.
             Err(Error::InvalidCertificate(
                 CertificateError::UnknownIssuer
                 | CertificateError::Other(_)
@@ -234,7 +238,8 @@ fn check_name(certificate: &CertificateDer<'_>, server: &ServerName<'_>) -> Resu
 }
 
 fn common_name(certificate: &CertificateDer<'_>) -> Option<Vec<u8>> {
-    /// The object identifier of the common name, 2.5.4.3, in DER. The type and length of the name follow it.
+    /// The DER encoding of 2.5.4.3, the object identifier of the common name. In a certificate, these bytes are
+    /// followed by the name's type and length.
     const COMMON_NAME: [u8; 5] = [0x06, 0x03, 0x55, 0x04, 0x03];
     let mut parsed = RootCertStore::empty();
     parsed.add(certificate.clone().into_owned()).ok()?;

@@ -115,7 +115,7 @@ impl Turn {
         self.wire.0.bytes_read.load(Ordering::Relaxed) - self.bytes_read_before
     }
 
-    /// Returns whether the connection was reused and delivered no part of this exchange's response.
+    /// Returns whether the connection was a reused one, and no part of this exchange's response arrived on it.
     pub(crate) fn was_on_a_used_connection_in_vain(&self) -> bool {
         if self.http2 {
             // Over HTTP/2, ignore the byte count, because it includes other streams and control frames. This exchange
@@ -149,8 +149,8 @@ pub(crate) struct Watched<S> {
 }
 
 impl<S> Watched<S> {
-    /// Wraps a hyper connection. It uses tokio's I/O traits internally, because hyper's buffers do not expose how much
-    /// was read.
+    /// Wraps a hyper connection. The wrapper uses tokio's I/O traits internally, because hyper's buffers do not expose
+    /// how many bytes were read.
     pub(crate) fn over(io: S, life: Life, counted: Vec<Arc<()>>) -> TokioIo<Self> {
         TokioIo::new(Self {
             io: TokioIo::new(io),
@@ -164,8 +164,8 @@ impl<S> Watched<S> {
 impl<S: Connection> Connection for Watched<S> {
     fn connected(&self) -> Connected {
         let connected = self.io.inner().connected().extra(self.wire.clone());
-        // Never poison an HTTP/2 connection. It is the link's only one, so the client would fail other requests that
-        // are waiting for it.
+        // Poisoning a connection stops the pool from reusing it. Never poison an HTTP/2 connection. It is the
+        // destination's only connection, so the client would fail the other requests that are waiting for it.
         if self.life == Life::Once && !connected.is_negotiated_h2() {
             connected.poison();
         }
@@ -213,8 +213,9 @@ impl<S: Write + Unpin> AsyncWrite for Watched<S> {
     }
 }
 
-/// Returns the result of a write. If the peer has closed the connection, this reports success with the value `all`
-/// instead, so that the client still reads the response. The next read detects the closure.
+/// Passes on the result of a write, unless the write failed because the peer closed the connection. In that case,
+/// returns `Ok(all)` as if everything had been written, so that the client still reads the response. The next read
+/// detects that the connection is closed.
 fn sent<T>(written: Poll<io::Result<T>>, all: T) -> Poll<io::Result<T>> {
     let closed = |error: &io::Error| {
         matches!(

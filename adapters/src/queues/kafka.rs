@@ -136,7 +136,7 @@ static SPEC: Spec = Spec {
 
 /// Parses the setting `brokers`.
 fn brokers(text: &str) -> Result<Vec<Broker>, String> {
-    // Reject possible credentials first, because the errors below quote the input.
+    // Reject text that might contain a user name or password first, because the errors below quote the input.
     if text.contains(['@', '=']) {
         return Err("must be hosts and ports only; give user and password in the credential".to_owned());
     }

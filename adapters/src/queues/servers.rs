@@ -68,8 +68,8 @@ impl Servers {
         self.current.load(Ordering::Relaxed) == index
     }
 
-    /// Switches to the next server after the server at `index` accepted the login and then failed. Otherwise, `connect`
-    /// would choose the same server again.
+    /// Switches to the next server. Call this if the server at `index` accepted the login but failed afterwards,
+    /// because `connect` would otherwise choose it again.
     pub(super) fn avoid(&self, index: usize) {
         self.switch(index, (index + 1) % self.urls.len());
     }
@@ -98,7 +98,8 @@ mod tests {
 
     use super::*;
 
-    /// Connects to three servers, each of which fails with its fault or accepts.
+    /// Tries to connect to three mock servers. Each server fails with its entry in `faults`, or accepts if that entry
+    /// is `None`.
     async fn connect(servers: &Servers, faults: [Option<Fault>; 3]) -> Result<usize, Fault> {
         let open = |url: Url, _| {
             let fault = faults[usize::from(url.port().unwrap())].clone();

@@ -121,8 +121,8 @@ impl Adapter for Sqs {
     fn format_3_value(&self, given: &Given) -> Option<&'static str> {
         let settings = &given.settings;
         let (host, region) = (settings.url("url")?.host_str()?, settings.text("region"));
-        // Nodes of data format 2 do not know the newer AWS domains. They could not read the region from such a URL, and
-        // would send `AssumeRole` to the queue instead of to STS.
+        // Older nodes, which support only data format 2, do not know the newer AWS domains. They could not read the
+        // region from a URL in such a domain, and would send `AssumeRole` to the queue instead of to STS.
         let is_new = hosts::service_labels(host).is_some() && !hosts::is_in_format_2(host);
         let is_misread = is_new && (region.is_empty() || !settings.text("role").is_empty());
         aws::format_3_credential(given).or(is_misread.then_some("settings.url"))

@@ -11,7 +11,7 @@ use crate::settings::form::Form;
 use crate::settings::values::Values;
 use crate::spec::{Batch, Field, Presence};
 
-/// The maximum number of events in a request, for any destination type.
+/// The upper limit on the number of events in a request. No destination type can exceed it.
 const EVENTS_MAX: u64 = 2_000;
 /// The maximum total size of a batch's payloads. The node holds them in memory while the request is in flight.
 const BYTES_MAX: usize = 16 * 1024 * 1024;
@@ -77,8 +77,8 @@ pub(crate) fn of(settings: &Values, usual: Batch) -> Batch {
     }
 }
 
-/// Returns a hexadecimal digest of the batch's event ids, for use as the batch's id. No single event's id can identify
-/// a batch, because a retry may combine that event with different events.
+/// Returns a hexadecimal digest of the batch's event ids, for use as the batch's id. The id of one of its events would
+/// not do, because a retry may put that event in a batch with different events.
 pub(crate) fn digest(batch: &[Dispatch<'_>]) -> String {
     let mut hash = Sha256::new();
     for dispatch in batch {

@@ -52,8 +52,8 @@ fn field<'a>(payload: &'a [u8], path: &str) -> Option<&'a RawValue> {
     steps.next().is_none().then_some(field)
 }
 
-/// Converts a JSON string or number to text. An integer keeps all its digits, and any other number gets the shortest
-/// form of its double. Returns `None` for other JSON values.
+/// Converts a JSON string or number to text. An integer keeps all its digits. Any other number is parsed as a double
+/// and printed in its shortest form. Returns `None` for other JSON values.
 fn id(field: &RawValue) -> Option<String> {
     let json = field.get();
     if json.starts_with('"') {

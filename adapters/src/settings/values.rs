@@ -22,7 +22,7 @@ pub struct Given {
     /// The current credential.
     pub(crate) credential: Values,
     /// The previous credentials that are still valid, newest first. A destination type that can send only one
-    /// credential per request uses the current credential.
+    /// credential per request ignores this field.
     pub(crate) previous: Vec<Values>,
 }
 
@@ -122,7 +122,8 @@ impl Values {
     }
 }
 
-/// Validates an object against its declared fields. `path` is the prefix for field names in errors, such as `settings`.
+/// Validates a JSON object against the fields that the destination type declares. Errors prefix each field name with
+/// `path`, such as `settings`.
 pub(crate) fn read(
     path: &str,
     declared: &'static [Field],

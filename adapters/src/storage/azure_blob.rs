@@ -182,7 +182,8 @@ fn container_of_url(url: &Url, container: &str) -> Result<Url, String> {
     }
 }
 
-/// Splits a connection string into its values, by their names in lower case. A SAS URL yields the equivalent values.
+/// Splits a connection string into a map from lower-case key to value. A SAS URL is converted to the same map as the
+/// equivalent connection string.
 fn parts(text: &str) -> BTreeMap<String, &str> {
     if is_url(text) {
         let (url, signature) = text.trim().split_once('?').unwrap_or((text.trim(), ""));
@@ -310,8 +311,9 @@ fn to_sign(account: &str, request: &Request) -> String {
         .iter()
         .map(|(name, value)| format!("\n{name}:{value}"))
         .collect();
-    // After the method, the string has one line for each standard header: encoding, language, length, MD5 digest,
-    // content type, date, and five conditional headers. Of the conditional headers, only `If-None-Match` is used.
+    // The string to sign starts with the method, followed by one line for each standard header: encoding, language,
+    // length, MD5 digest, content type, date, and five conditional headers. Of the conditional headers, only
+    // `If-None-Match` is used.
     format!(
         "{}\n\n\n{length}\n\n{}\n\n\n\n{}\n\n\n{own}/{account}{}{query}",
         request.method,

@@ -211,9 +211,10 @@ impl Store for Configured {
     }
 }
 
-/// Returns whether a 403 from Google's JSON or XML API forbids only overwriting an existing object. Such an error
-/// mentions a hold on the object, or the delete permission that only an overwrite needs. An object name that the error
-/// quotes cannot match by accident, because the phrases contain spaces and object names do not.
+/// Returns whether a 403 from Google's JSON or XML API only forbids overwriting an existing object. Such an error
+/// mentions a hold on the object, or the delete permission, which an upload needs only to overwrite. The error may
+/// quote an object name, but that cannot cause a false match: the phrases searched for contain spaces, and object names
+/// do not.
 pub(super) fn forbids_only_replacing(body: &str) -> bool {
     body.contains("cannot be deleted, overwritten")
         || (body.contains(" storage.objects.delete access") && !body.contains(" storage.objects.create "))

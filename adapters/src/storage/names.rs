@@ -54,8 +54,8 @@ impl Names {
         Ok(Self(text.to_owned()))
     }
 
-    /// Returns an object's name. The date and hour are when its first event was accepted, so a retry gets the same
-    /// name.
+    /// Returns an object's name. The date and hour in the name come from the time when the object's first event was
+    /// accepted, so a retry gets the same name.
     pub(super) fn name(&self, first: &Dispatch<'_>, digest: &str) -> Result<String, Fault> {
         let time = moment(first.created)?;
         let name = self.0.replace("{date}", &time.strftime("%Y-%m-%d").to_string());
@@ -67,8 +67,8 @@ impl Names {
     }
 }
 
-/// Returns the first bytes of a SHA-256 hash, in hexadecimal. An object's name uses the hash of its content before
-/// compression.
+/// Returns the first bytes of a SHA-256 hash in hexadecimal, for use in an object's name. The hash is taken from the
+/// object's content before compression.
 pub(super) fn digest(hash: Sha256) -> String {
     let hash = hash.finalize();
     hash.iter()

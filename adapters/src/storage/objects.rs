@@ -28,7 +28,7 @@ pub(super) const BATCH: Batch = Batch {
 const BATCH_NAMES: &str = "events/{date}/{digest}.ndjson.gz";
 const EVENT_NAMES: &str = "events/{date}/{id}";
 
-/// The setting that selects batches or single events.
+/// The `objects` setting, which selects whether each object holds a batch of events or a single event.
 pub(super) const OBJECTS: Field = Field {
     name: "objects",
     form: Form::Choice(&["batch", "event"]),
@@ -87,7 +87,8 @@ impl Objects {
         Ok(Self { names, of, batch })
     }
 
-    /// Returns whether two objects with the same name have the same content.
+    /// Returns whether the name includes a digest of the content, so that two objects with the same name must have the
+    /// same content.
     pub(super) fn name_covers_content(&self) -> bool {
         self.of == Of::Batches
     }

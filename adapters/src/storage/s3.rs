@@ -172,7 +172,8 @@ fn base(bucket: &str, region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<I
     url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])
 }
 
-/// Returns the bucket's URL with the bucket in the host name, for an endpoint that is only a domain name.
+/// Returns the bucket's URL with the bucket in the host name. Returns `None` unless `endpoint` is a domain name without
+/// a path.
 fn bucket_host(bucket: &str, endpoint: &Url) -> Option<Url> {
     let domain = endpoint.domain().filter(|_| endpoint.path() == "/")?;
     let mut url = endpoint.clone();
@@ -195,7 +196,8 @@ fn encoded(name: &str) -> String {
 /// A configured bucket.
 struct Configured {
     base: Url,
-    /// The alternative to `base` with the bucket in the host name, if the endpoint allows one.
+    /// The bucket's URL with the bucket in the host name, as an alternative to `base`. It is `None` if the endpoint
+    /// does not allow that form.
     bucket_host: Option<Url>,
     /// Whether the store requires `bucket_host`.
     needs_bucket_host: AtomicBool,

@@ -24,7 +24,8 @@ use crate::storage::objects::Objects;
 /// The prefix of a test event's id. The rest of the id is random, so a test event's object cannot already exist.
 const TEST_ID_PREFIX: &str = "test_";
 
-/// Part of the message with which Amazon, Google, MinIO and Cloudflare report that a request's own condition failed.
+/// Part of the error message that Amazon, Google, MinIO and Cloudflare return when a condition in the request, such as
+/// `If-None-Match`, is not met.
 pub(super) const CONDITION_FAILED: &str = "you specified did not hold";
 
 const OBJECT_EXISTS: &str = "object exists";
@@ -76,7 +77,8 @@ pub(super) trait Store: HttpKind {
         request.headers.remove(IF_NONE_MATCH);
     }
 
-    /// Returns a copy of the upload with a different URL, if the store's error code says that it requires that URL.
+    /// Returns a copy of the upload request with a different URL, if the error code means that the store requires
+    /// another form of URL.
     fn readdress(&self, _request: &Request, _code: &str) -> Option<Request> {
         None
     }
@@ -178,9 +180,9 @@ impl<S: Store> Uploader<S> {
                 self.unconditional.store(true, Ordering::Relaxed);
                 second
             }
-            // The object exists, but overwriting it failed permanently, so report the response to the first,
-            // conditional upload. Do this for every permanent failure, because a bucket policy that forbids overwrites
-            // has no error code of its own.
+            // The object exists, but overwriting it failed permanently. Report the response to the first, conditional
+            // upload, which says that the object exists. Do this for any permanent failure, because no error code
+            // identifies a bucket policy that forbids overwrites.
             (Some(Rejection::Exists), Outcome::Failed(failure))
                 if failure.class == FailureClass::Permanent =>
             {

@@ -41,7 +41,8 @@ const HOST: &str = "https://bigquery.googleapis.com";
 const SCOPE: &str = "https://www.googleapis.com/auth/bigquery";
 /// The size limit of a response, which can have an error for every row.
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// Google recommends 500 rows and allows 10 MB. Rows succeed or fail one by one, so a batch does not keep their order.
+/// The default batch limits. Google recommends 500 rows and allows 10 MB per request. Each row succeeds or fails on its
+/// own, so a batch does not keep its order.
 const BATCH: Batch = Batch {
     events_max: 500,
     bytes_max: 4 * 1024 * 1024,
@@ -54,8 +55,8 @@ const UNREADABLE: &str = "unreadable";
 /// The code for a table or column that the streaming API reports as missing, although `tables.get` does not confirm
 /// that it is missing.
 const NOT_READY: &str = "not ready";
-/// The start of BigQuery's error message for a missing column. Only the message identifies this error, because its
-/// reason is `invalid`, as for a bad value.
+/// The start of BigQuery's error message for a missing column. Only the message identifies this error, because BigQuery
+/// gives it the same `reason` as a bad value, `invalid`.
 const NO_COLUMN: &str = "no such field";
 
 /// The destination type.

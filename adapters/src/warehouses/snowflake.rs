@@ -31,8 +31,8 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
-/// The maximum time by which a statement's timeout is shorter than the attempt's. The attempt needs this margin to
-/// upload the statement and receive the response.
+/// A statement's timeout is shorter than the attempt's by up to this margin. The attempt needs the extra time to upload
+/// the statement and receive the response.
 const TIMEOUT_MARGIN_MAX: Duration = Duration::from_secs(5);
 /// The default number of concurrent requests. Snowflake runs a table's `MERGE` statements one after another, so a
 /// second request only hides the network latency, and more requests would not help.
@@ -201,7 +201,8 @@ impl Adapter for Snowflake {
     }
 }
 
-/// Returns a statement's timeout, so that it ends before its attempt does. Zero would mean Snowflake's maximum.
+/// Returns the timeout for a statement, chosen so that the statement ends before the attempt times out. The result is
+/// never zero, because Snowflake treats zero as its maximum timeout.
 fn timeout_seconds(attempt: Duration) -> u64 {
     let margin = (attempt / 4).min(TIMEOUT_MARGIN_MAX);
     attempt.saturating_sub(margin).as_secs().max(1)
@@ -237,8 +238,8 @@ fn quoted(name: &str) -> String {
 /// Returns the `requestId`, a UUID, for one attempt. [`Net`] may send the same request twice. With `retry=true`,
 /// Snowflake recognizes the repeated id and does not run the statement again.
 ///
-/// Invariant: no two attempts have the same id, because a replay must restore rows that were deleted since the last
-/// attempt.
+/// Invariant: no two attempts have the same id. Otherwise Snowflake would skip a replay as a repeat, and the replay
+/// would not restore rows that were deleted since the last attempt.
 fn request_id(body: &[u8], now: Timestamp) -> String {
     let mut hash = Sha256::new();
     hash.update(now.0.to_be_bytes());

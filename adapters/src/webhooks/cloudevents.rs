@@ -239,8 +239,9 @@ impl Configured {
     /// Builds the context attributes. The event's own attributes become extensions.
     fn context(&self, dispatch: &Dispatch<'_>) -> Result<BTreeMap<String, String>, Fault> {
         let attributes = &dispatch.details.attributes;
-        // Order: attributes whose names are already valid come last, so that they win a collision. For example,
-        // `userid` overrides `user_id`, which is converted to the same name.
+        // Order: insert the attributes whose names are already valid last, so that they replace any attribute whose
+        // name is converted to the same name. For example, `user_id` is converted to `userid`, so an attribute named
+        // `userid` replaces it.
         let (exact, others): (Vec<_>, Vec<_>) =
             attributes.iter().partition(|(name, _)| **name == extension(name));
         let extensions = others.into_iter().chain(exact);

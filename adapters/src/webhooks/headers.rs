@@ -16,7 +16,7 @@ pub(crate) const VALUE_BYTES_MAX: usize = 4096;
 /// common server limit of 8 KiB.
 pub(crate) const TOTAL_BYTES_MAX: usize = 6 * 1024;
 
-/// The names that Pushrail or the HTTP client sets.
+/// The header names that a destination cannot use, because Pushrail or the HTTP client sets them.
 const RESERVED: &[(&str, &str)] = &[
     ("accept-encoding", "Pushrail must be able to decode the response"),
     ("connection", CONNECTION),
@@ -137,7 +137,8 @@ fn header(
     Ok((name, value))
 }
 
-/// Percent-encodes a header value as CloudEvents does: double quotes, percent signs, and all but visible ASCII.
+/// Percent-encodes a header value as CloudEvents requires. This encodes double quotes, percent signs, and every
+/// character that is not visible ASCII.
 pub(crate) fn encoded(text: &str) -> String {
     const OTHERS: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'%');
     utf8_percent_encode(text, OTHERS).to_string()

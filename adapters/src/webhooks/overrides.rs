@@ -1,5 +1,5 @@
-//! The changes that a transform makes to a webhook's request. They are validated like the destination's settings, and
-//! the address guard checks the URL's host on connection.
+//! The changes that a transform makes to a webhook's request. They are validated like the destination's settings. The
+//! address guard checks the URL's host later, when the node connects to it.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,8 @@ pub struct Overrides {
 }
 
 impl Overrides {
-    /// Validates the changes. An empty URL or method means no change, and an error names the field.
+    /// Validates the URL, method and headers that a transform set. An empty URL or method means no change. An error
+    /// names the invalid field.
     pub fn parse(url: &str, method: &str, given: &BTreeMap<String, String>) -> Result<Self, String> {
         let url = (!url.is_empty()).then(|| endpoint::parse(url));
         let method = match method.to_ascii_uppercase().as_str() {

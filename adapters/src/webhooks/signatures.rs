@@ -1,5 +1,5 @@
-//! Adds the signature headers to a request. These are the `id`, `timestamp` and `signature` headers of Standard
-//! Webhooks, and optional headers that imitate other webhook senders, which sign only the payload.
+//! Adds signature headers to a request. The `id`, `timestamp` and `signature` headers follow Standard Webhooks.
+//! Optional extra headers imitate other webhook senders, and their signatures cover only the payload.
 
 use std::fmt::Write as _;
 
@@ -62,8 +62,8 @@ pub(super) struct Signatures {
 }
 
 impl Signatures {
-    /// Reads the signing secrets and the signature settings. A destination type without `header_prefix` and
-    /// `signature_headers` signs exactly as Standard Webhooks specifies.
+    /// Reads the signing secrets and the signature settings. If a destination type has neither the `header_prefix` nor
+    /// the `signature_headers` setting, its requests are signed exactly as Standard Webhooks specifies.
     pub(super) fn of(given: &Given) -> Result<Self, Vec<Invalid>> {
         let credentials = std::iter::once(&given.credential).chain(&given.previous);
         let texts = credentials.map(|credential| credential.text("secret"));

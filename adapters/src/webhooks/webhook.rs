@@ -165,7 +165,7 @@ struct Configured {
     client: Option<Client>,
     /// The custom headers for every request.
     headers: HeaderMap,
-    /// Header names, each with the name of the attribute that it carries.
+    /// Maps a header name to the name of the event attribute whose value is sent in that header.
     attributes: HeaderMap,
 }
 

@@ -1,5 +1,6 @@
-//! Tests that each link has its own connections. A link never waits behind another's requests, a cancelled request is
-//! never sent, and pooled connections are limited and close with their link.
+//! Tests that each `Link` (a configured destination that is ready to send) has its own connections, and so never waits
+//! behind another link's requests. Also tests that a cancelled request is never sent, and that a link's pooled
+//! connections are limited in number and are closed when the link is dropped.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -145,8 +146,8 @@ async fn a_connection_whose_request_went_out_on_another_is_not_kept() {
         tokio::spawn(async move { outcome(&send(&*link).await) })
     };
 
-    // The second request starts to open its own connection. Before that is ready, the first request's connection
-    // becomes free, and the client sends the second request on it.
+    // The second request starts to open its own connection. Before that connection is ready, the first request's
+    // connection becomes free, and the client uses it for the second request.
     let first = sending();
     eventually(|| seen.requests.load(Ordering::Relaxed) == 1).await;
     let second = sending();

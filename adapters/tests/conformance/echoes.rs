@@ -22,7 +22,7 @@ fn shown(reply: &Reply) -> String {
     )
 }
 
-/// Starts a server that rejects each request, and repeats a text in its body and its error codes.
+/// Starts a server that rejects each request. The response has the result of `text` in its body and in its error codes.
 async fn repeating(text: impl Fn(&crate::support::Seen) -> String + Send + Sync + 'static) -> Receiver {
     Receiver::start(move |seen| {
         let text = text(seen);

@@ -1,5 +1,5 @@
-//! Tests requests for Google access tokens. They always go to Google's address, so a mock proxy plays both the token
-//! endpoint and the storage service.
+//! Tests requests for Google access tokens. These requests always go to Google's address, so the tests intercept them
+//! with a mock proxy, which acts as both the token endpoint and the storage service.
 
 use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};

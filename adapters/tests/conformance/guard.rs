@@ -75,7 +75,7 @@ async fn no_way_of_writing_an_address_gets_past_the_guard() {
         ("[fe80::1]", "fe80::1"),
         ("[fec0::1]", "fec0::1"),
         ("[ff02::1]", "ff02::1"),
-        // A name is checked by the address that it currently resolves to.
+        // For a host name, the guard checks the address that the name currently resolves to.
         ("hooks.example", "127.0.0.1"),
         ("HOOKS.example", "127.0.0.1"),
     ] {

@@ -1,5 +1,5 @@
-//! HTTP/2 test receivers: one that allows a single request at a time per connection, and two whose responses an HTTP/2
-//! client cannot accept.
+//! Defines HTTP/2 receivers for tests. One allows only one request at a time on each connection. Two others send
+//! responses that an HTTP/2 client cannot accept.
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -56,7 +56,7 @@ impl Http2 {
         };
         let mut settings = h2::server::Builder::new();
         settings.max_concurrent_streams(1);
-        // The client abandons some connections, because another one was ready first.
+        // The handshake can fail, because the client abandons a new connection if another one is ready first.
         let Ok(mut connection) = settings.handshake::<_, bytes::Bytes>(stream).await else {
             return;
         };
@@ -145,8 +145,8 @@ impl Strange {
 
 type Seen = Arc<Mutex<Vec<(&'static str, Vec<u8>)>>>;
 
-/// Starts a receiver that responds with `strange` over HTTP/2 and normally over HTTP/1.1. It records each body's
-/// protocol.
+/// Starts a receiver that responds with `strange` over HTTP/2 and normally over HTTP/1.1. It records each request's
+/// protocol and body in `seen`.
 async fn strange_receiver(strange: Strange, seen: Seen) -> SocketAddr {
     let listener = listen().await;
     let address = listener.local_addr().unwrap();

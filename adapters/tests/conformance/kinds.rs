@@ -205,7 +205,7 @@ pub(crate) fn speaks_http(adapter: &dyn Adapter) -> bool {
     !["kafka", "rabbitmq", "nats", "postgres", "mysql", "mongodb"].contains(&adapter.spec().kind)
 }
 
-/// Opens a link of this destination type that sends to the test receiver.
+/// Returns a `Link` (a configured destination that is ready to send) that uses `adapter` to send to the test receiver.
 pub(crate) fn configured(
     adapter: &dyn Adapter,
     receiver: &Receiver,
@@ -258,7 +258,8 @@ fn example(adapter: &dyn Adapter) -> pushrail_model::destination::DestinationSpe
     )
 }
 
-/// Returns a JSON object in which every field has `value`, or its example if `value` is empty.
+/// Returns a JSON object with a member for each of `fields`. Each member is set to `value`. If `value` is empty, each
+/// member is set to its field's example instead.
 pub(crate) fn object(fields: &[Field], value: &str) -> String {
     let pairs: Vec<String> = fields
         .iter()
@@ -275,7 +276,7 @@ pub(crate) fn object(fields: &[Field], value: &str) -> String {
     format!("{{{}}}", pairs.join(","))
 }
 
-/// Replaces a field's example private key, which shows only the key's first line, with a complete test key.
+/// Returns a complete test key if `example` is a private key, because such an example has only the key's first line.
 fn whole(example: &'static str) -> &'static str {
     match example {
         "-----BEGIN PRIVATE KEY-----" => include_str!("../keys/rsa.pem"),

@@ -1,4 +1,5 @@
-//! Tests responses that violate HTTP/1 but that browsers accept. Their status is used, and the event is sent only once.
+//! Tests responses that violate HTTP/1 but that browsers accept. The client must use the status of such a response, and
+//! must not send the event again.
 
 use std::io::Write;
 use std::sync::Arc;
@@ -121,7 +122,8 @@ async fn a_receiver_that_answers_before_it_has_read_the_whole_event_is_heard() {
             let (mut stream, _) = listener.accept().await.unwrap();
             count.fetch_add(1, Ordering::Relaxed);
             stream.read_exact(&mut [0; 64]).await.unwrap();
-            // Closing with unread data resets the connection right after the response.
+            // The request has not been read completely, so closing the socket resets the connection right after the
+            // response.
             stream.write_all(&response(200, "", b"enough")).await.unwrap();
         }
     });

@@ -15,7 +15,8 @@ use crate::support::{Receiver, net_with, send, webhook};
 use crate::tls::{CERTIFICATE, http2_receiver};
 use crate::webhook::{class, outcome};
 
-/// A mock proxy that records its requests. It opens the requested tunnels, or sends a fixed response instead.
+/// A mock proxy that records its requests. It opens each requested tunnel, unless the test gave it a fixed response to
+/// send instead.
 struct Tunnels {
     address: SocketAddr,
     asked: Arc<Mutex<Vec<String>>>,
@@ -47,7 +48,7 @@ impl Tunnels {
     }
 }
 
-/// An address for which the proxy never responds, as if it were unreachable.
+/// The mock proxy never responds to a tunnel request for this address, as if the address were unreachable.
 const NOWHERE: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
 
 async fn tunnel(
@@ -97,7 +98,7 @@ async fn a_tunnel_leads_to_the_checked_address_and_tls_to_the_name() {
     let proxy = tunnels.proxy().with_credentials("node:hunter2").unwrap();
     let net = net(proxy, "hooks.example", "127.0.0.0/8");
 
-    // The certificate is for the host name, which TLS uses although the proxy only sees an address.
+    // The proxy sees only an IP address, but TLS still checks the certificate against the host name.
     let reply = send(&*webhook(
         &format!("https://hooks.example:{}/", address.port()),
         &net,
@@ -244,7 +245,8 @@ async fn the_proxys_own_name_is_looked_up_once_a_dial_where_all_names_are() {
     let lookups = Arc::new(Mutex::new(Vec::new()));
     let proxy = Proxy::parse(&format!("http://proxy.internal:{}", tunnels.address.port())).unwrap();
     let net = net_with(|config| {
-        // The guard would block the proxy's loopback address, but it does not apply to the proxy.
+        // These networks exclude the proxy's loopback address. The proxy is still reachable, because the address guard
+        // does not check the proxy's own address.
         config.allowed_networks = vec!["192.0.2.0/24".parse().unwrap()];
         let asked = Arc::clone(&lookups);
         config.names = Names::Asked(Answers::of(move |name| {

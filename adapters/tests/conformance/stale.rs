@@ -39,7 +39,8 @@ async fn what_a_stale_connection_swallowed_is_sent_again_at_once_and_alike() {
             assert_eq!(outcome(&send(&*link).await), Outcome::Delivered);
         }
 
-        // There are three rounds, each with a successful request, a lost request and its retry.
+        // The six events take nine requests, because this sequence occurs three times: a successful request, a request
+        // that is lost on a closed connection, and the lost request's retry.
         let seen = receiver.seen();
         assert_eq!(seen.len(), 6 + 3, "{seen:?}");
         for swallowed in [1, 4, 7] {

@@ -81,7 +81,8 @@ fn a_payload_cannot_contain_the_boundary_of_its_gcs_upload() {
     assert!(!payload.contains(&boundary(&payload)));
 }
 
-/// Returns the fault of an upload to `s3` that gets this response.
+/// Uploads to an `s3` destination whose receiver responds with `status` and `body`. Returns the `Fault` that the
+/// adapter reports, if any.
 async fn fault_after(status: u16, body: &'static str) -> Option<Fault> {
     let receiver = Receiver::start(move |_| Answer::Whole(response(status, "", body.as_bytes()))).await;
     let settings = json!({ "endpoint": receiver.url(), "bucket": "events" });

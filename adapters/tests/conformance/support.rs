@@ -215,7 +215,8 @@ pub(crate) async fn request(
     }))
 }
 
-/// Listens on a loopback port below the ephemeral range, so that another test's client cannot occupy the port.
+/// Listens on a loopback port. The port is below the ephemeral range, so that the kernel cannot assign it to another
+/// test's client.
 pub(crate) async fn listen() -> TcpListener {
     static NEXT: AtomicU16 = AtomicU16::new(0);
     let first = u16::try_from(std::process::id() % 12_000).unwrap();

@@ -69,7 +69,7 @@ pub(crate) enum End {
     Never,
     /// The receiver closes the connection.
     Closed,
-    /// The receiver sends a GOAWAY frame that excludes the second request.
+    /// The receiver sends a GOAWAY frame, which tells the client that the second request was not processed.
     GoneAway,
     /// The receiver resets the request's stream and keeps the connection open.
     Reset(h2::Reason),
@@ -218,8 +218,9 @@ async fn a_session_is_not_offered_again_after_a_failed_handshake() {
     }
 }
 
-/// Sends one request on a new connection for each entry of `turns`, which selects one of two destinations. The receiver
-/// drops the connection of turn `dropped` during the handshake. Returns the kinds of the completed handshakes.
+/// Sends one request for each entry of `turns`, each on a new connection. The entry selects which of two destinations
+/// sends the request. For the entry at index `dropped`, the receiver drops the connection during the handshake. Returns
+/// the kind of each handshake that completed.
 async fn handshakes(
     version: &'static SupportedProtocolVersion,
     turns: &[usize],

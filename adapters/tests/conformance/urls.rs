@@ -9,7 +9,8 @@ use url::Url;
 use crate::kinds::{object, speaks_http};
 use crate::support::{destination, dispatch, net};
 
-/// Returns the URL of a request, or `None` if the destination is rejected. Nothing is sent.
+/// Returns the URL that a destination with these settings and this credential would request, or `None` if they are
+/// invalid. Nothing is sent.
 fn url_of(spec: &Spec, settings: &Value, credential: &Value) -> Option<Url> {
     let destination = destination(spec.kind, &settings.to_string(), &credential.to_string());
     let link = registry::open(&destination, &net()).ok()?;
@@ -20,7 +21,8 @@ fn examples(spec: &Spec) -> [Value; 2] {
     [spec.settings, spec.credential].map(|fields| serde_json::from_str(&object(fields, "")).unwrap())
 }
 
-/// The parts of a URL that no value may change: the domain, the depth of the path and the names in the query.
+/// Returns the parts of a URL that a setting or credential must not be able to change: the domain, the number of path
+/// segments and the names of the query parameters.
 fn shape(url: &Url) -> String {
     let domain: Vec<_> = url.host_str().unwrap().rsplit('.').take(2).collect();
     let names: Vec<_> = url.query_pairs().map(|(name, _)| name).collect();

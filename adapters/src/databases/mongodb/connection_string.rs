@@ -2,7 +2,8 @@
 //! functions are pure.
 //!
 //! Invariant: the driver sees only TCP hosts and the options in [`DRIVER_OPTIONS`], whether they come from the tenant
-//! or from the DNS. Other options could make it read files, use the node's identity or open many connections.
+//! or from DNS records. Other options could make the driver read files, log in with the node's identity or open many
+//! connections.
 
 use std::collections::BTreeMap;
 
@@ -141,7 +142,7 @@ impl Server {
         Ok(server)
     }
 
-    /// Returns this server with the hosts and options of its DNS records.
+    /// Returns this server configuration, updated with the hosts and options from its DNS records.
     pub(super) fn with_records(&self, service: &Service, records: Records) -> Result<Self, String> {
         let domain = service.domain.trim_end_matches('.');
         let parent = match domain.split_once('.') {

@@ -50,7 +50,7 @@ fn value(rest: &mut &str, levels_left: usize) -> Option<Bson> {
     }
 }
 
-/// Skips separators, and then `bracket` if it is next.
+/// Skips separators, and then consumes `bracket` if it is the next character. Returns whether it consumed `bracket`.
 fn consume(rest: &mut &str, bracket: char) -> bool {
     *rest = rest.trim_start_matches(is_separator);
     rest.strip_prefix(bracket).map(|after| *rest = after).is_some()
@@ -69,7 +69,7 @@ fn string(rest: &mut &str) -> Option<String> {
     Some(string)
 }
 
-/// Chooses the first type that holds the number: an integer, a double, a Decimal128, or a string.
+/// Converts a JSON number to the first of these types that can hold it: an integer, a double, a Decimal128 or a string.
 fn number(literal: &str) -> Bson {
     // Parse `-0` as a double, because integers have no negative zero.
     let usual = match literal.contains(['.', 'e', 'E']) || literal == "-0" {
@@ -88,8 +88,9 @@ fn double(literal: &str) -> Option<f64> {
     let significant = mantissa.trim_matches(['-', '0', '.']);
     let digits = significant.bytes().filter(u8::is_ascii_digit).count();
     let double: f64 = literal.parse().ok()?;
-    // Store the number as a double only if no digits are lost: printing the double must give the digits of the JSON
-    // literal, either in its shortest form or rounded to as many digits as the literal has.
+    // Store the number as a double only if no digits are lost. To check this, print the double in two ways: in its
+    // shortest form, and rounded to as many digits as the JSON literal has. One of the two must have the same digits as
+    // the literal.
     let same_digits = |printed: String| {
         let printed = printed.split('e').next().unwrap_or_default();
         let printed = printed.trim_matches(['-', '0', '.']).replace('.', "");

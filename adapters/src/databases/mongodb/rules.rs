@@ -11,8 +11,8 @@ use crate::rules::{Class, On, Rule, permanent, rule, throttled};
 pub(super) const NOT_AUTHENTICATED: &str = "18";
 /// The code for an insert that the primary has stored, but that a majority of the replica set may not have.
 pub(super) const NOT_REPLICATED: &str = "64";
-/// The labels that make an error transient regardless of its code. The first of these labels that an error has is
-/// reported in place of its code.
+/// The error labels that make an error transient regardless of its code. If an error has any of these labels, the first
+/// match is reported in place of the error's code.
 pub(super) const LABELS: [&str; 4] = [
     SYSTEM_OVERLOADED_ERROR,
     RETRYABLE_ERROR,

@@ -9,7 +9,8 @@ use crate::rules::{Class, On, Rule, rule, throttled};
 pub(super) const DUPLICATE: &str = "1062";
 pub(super) const PACKET_TOO_LARGE: &str = "1153";
 pub(super) const UNKNOWN_LOGIN: &str = "1251";
-/// Errors after which a connection is useless: it is closing, or its session or server is read-only.
+/// The errors that leave a connection unusable, because the connection is closing or because its session or server is
+/// read-only.
 pub(super) const ENDS_CONNECTION: [u16; 9] = [1047, 1053, 1153, 1290, 1792, 1836, 1927, 3032, 4031];
 
 /// Returns the code by which the rules classify an error. This is the error's number, preceded by its SQLSTATE if there

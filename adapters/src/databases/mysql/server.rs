@@ -21,9 +21,11 @@ use crate::settings::values::Values;
 const SESSION: &str = "SET NAMES utf8mb4, SESSION autocommit = 1, time_zone = '+00:00', \
                        sql_mode = CONCAT_WS(',', 'STRICT_ALL_TABLES', \
                        NULLIF(REPLACE(@@sql_mode, 'EMPTY_STRING_IS_NULL', 'STRICT_ALL_TABLES'), ''))";
-/// A fake host name that makes the driver accept a certificate for any name. The driver ignores a name mismatch only if
-/// the error's text contains `NotValidForName`. rustls words that error differently but quotes the expected name, so
-/// this name puts the word into the text. rustls checks the name last, so the issuer and dates are still verified.
+/// A fake host name that makes the driver accept a certificate for any name.
+///
+/// The driver ignores a name mismatch only if the error message contains `NotValidForName`. rustls's message does not
+/// use that word, but it quotes the expected host name. Expecting this fake name therefore puts the word into the
+/// message. rustls checks the name last, so the issuer and dates are still verified.
 const ANY_NAME: &str = "NotValidForName.invalid";
 const TLS_HINT: &str = "for a certificate that the server generated itself, set `ca_certificate` to its ca.pem and add \
                         `?ssl-mode=VERIFY_CA` to the URL; `ssl-mode=REQUIRED` skips verification";
@@ -133,8 +135,8 @@ impl Server {
         let Ok(Connection { mut client, .. }) = self.connect(until).await else {
             return;
         };
-        // Check the statement's table before killing it. Behind a load balancer, this new connection may reach another
-        // server, where the same id belongs to an unrelated connection.
+        // Kill the statement only if it mentions this table. Behind a load balancer, this new connection may reach
+        // another server, where the same connection id belongs to an unrelated client.
         let table: String = table.chars().take(TABLE_PREFIX_CHARACTERS).collect();
         let is_ours = |process: &Row| {
             process.get_opt("Id").and_then(Result::ok) == Some(connection_id)
@@ -208,8 +210,8 @@ impl Server {
         let result = timeout_at(until, login).await;
         let result = result.map_err(|_| databases::login_timed_out(&self.name))?;
         result.map_err(|error| match self.failed(&error) {
-            // An oversized packet during the login came from the server, because no event has been sent yet. Report a
-            // broken connection instead of an event that is too large.
+            // No event has been sent during the login, so an oversized packet must have come from the server. Report it
+            // as a broken connection, not as an event that is too large.
             Failed {
                 fault: Fault::Code(_),
                 detail,

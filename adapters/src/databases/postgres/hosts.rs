@@ -53,7 +53,7 @@ pub(super) struct Connection {
 }
 
 impl Hosts {
-    /// Reads the URLs of the hosts, which all have the database and options of `url`.
+    /// Creates the host list from `all`, which has one URL per host. All hosts use the database and options of `url`.
     pub(super) fn new(url: &Url, all: &[Url], credential: &Values, net: &Net) -> Result<Self, Invalid> {
         let invalid = |why: &str| Invalid::new("settings.url", why);
         let option = |name: &str| {
@@ -236,8 +236,9 @@ pub(super) fn failed(server: &str, error: &Error) -> Failed {
     }
 }
 
-/// Combines the failures of all hosts into one. A transient failure takes precedence, because the host that had it may
-/// be the primary. Only a wrong password ranks higher, since all servers of a cluster have the same passwords.
+/// Combines the failures of all hosts into one, and reports the fault that ranks highest. A wrong password comes first,
+/// because all servers of a cluster have the same passwords. A transient failure comes next, because that host may be
+/// the primary and a retry may succeed.
 fn combined(mut failures: Vec<Failed>) -> Failed {
     failures.sort_by_cached_key(|Failed { fault, .. }| {
         let outcome = crate::rules::classify(&SPEC, &Reply::failed(fault.clone(), ""));

@@ -22,7 +22,7 @@ pub(super) enum Encoding {
 
 impl Encoding {
     /// Chooses the encoding from the output function of the column's type (`pg_type.typoutput`). This also works for a
-    /// domain, which has the output function of its base type.
+    /// type made with `CREATE DOMAIN`, which has the same output function as its base type.
     pub(super) fn of(output_function: &str) -> Self {
         match output_function {
             "textout" | "varcharout" => Self::Text,

@@ -13,15 +13,16 @@ const POOLER_LOGIN: &str = "08P01 (login rejected)";
 const POOLER_DATABASE: &str = "08P01 (unknown database)";
 const POOLER_FULL: &str = "08P01 (too many clients)";
 
-/// Returns the code by which the rules classify an error. An error from a trigger or a row security policy gets a
-/// prefix, because it may concern only one row even if its SQLSTATE normally concerns the table or the server.
+/// Returns the code that the rules use to classify an error. The code of an error from a trigger or a row security
+/// policy gets a prefix. Such an error may concern only one row, even if its SQLSTATE normally indicates a problem with
+/// the whole table or server.
 pub(super) fn code_of(error: &DbError) -> String {
     let state = error.code().code();
     let is_about_row = error.where_().is_some() || error.routine() == Some("ExecWithCheckOptions");
     match state.get(..2) {
         Some("28" | "3D" | "3F" | "42") if is_about_row => format!("{ROW}{state}"),
-        // No rule lists a `trigger` code, so the error is retried as unknown, and the batch is split if the error
-        // repeats.
+        // No rule matches a code with the prefix `trigger`, so the node retries it like any unknown error. If the error
+        // repeats, the node splits the batch.
         Some("55" | "58") if is_about_row && state != "55P03" => format!("trigger {state}"),
         _ => code(state, error.message()).to_owned(),
     }

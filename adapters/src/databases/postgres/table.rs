@@ -45,9 +45,9 @@ pub(super) struct Shape {
 enum Repeats {
     /// The insert uses `ON CONFLICT` on the unique key with these columns.
     OnConflict(Vec<String>),
-    /// The insert looks up the events' ids after a unique violation. This is used if `ON CONFLICT` cannot name the key,
-    /// which needs `SELECT` on all of the key's columns. `ON CONFLICT` without a key would hide conflicts with other
-    /// events.
+    /// The insert looks up the events' ids after a unique violation. This is used if the user lacks the `SELECT`
+    /// privilege on a column of the key, so that `ON CONFLICT` cannot name the key. `ON CONFLICT` without a key is not
+    /// an option, because it would also skip rows that conflict with other events.
     LookUpOnViolation,
     /// The insert looks up the events' ids first. The unique key cannot detect a duplicate, because the key's other
     /// columns can differ when an event is sent again.
@@ -59,7 +59,7 @@ enum Repeats {
 pub(super) enum Stored {
     Inserted,
     Existed,
-    /// The server reported no error, and the table has no such row.
+    /// The server reported no error, but the row is not in the table, for example because a trigger discarded it.
     Skipped,
 }
 
@@ -147,7 +147,8 @@ impl<'a> Insert<'a> {
         keys.retain(|(key, _)| key.iter().any(|column| Some(column.as_str()) == id));
         let has_keys = !keys.is_empty();
         // A unique key detects duplicates only if each of its columns stores a part of the event that is always set and
-        // never changes. Other parts can be changed by a transform or can be null, and nulls never conflict.
+        // never changes. The other parts of an event can be changed by a transform or can be null. A duplicate would
+        // then not conflict with the first row, because two nulls count as different values.
         let is_stable = |column: &String| {
             let part = self.columns.get(column);
             matches!(
@@ -194,8 +195,9 @@ impl<'a> Insert<'a> {
                     return Ok(stored.collect());
                 }
                 (_, Ok(_)) => break,
-                // Look up which events exist, and retry without them. This can be needed even with `ON CONFLICT`, which
-                // does not cover a child table to which a trigger sends the row.
+                // Look up which events already exist, and retry without them. A unique violation is possible even with
+                // `ON CONFLICT`, because a trigger can redirect the row to a child table, where that clause does not
+                // apply.
                 (_, Err(error))
                     if error.code() == Some(&SqlState::UNIQUE_VIOLATION)
                         && columns::id_column(self.columns).is_some() =>

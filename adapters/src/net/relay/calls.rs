@@ -12,14 +12,14 @@ use crate::net::Failed;
 use crate::net::records::{Records, Service};
 use crate::net::stream::Tls;
 
-/// Handles a driver's requests for connections. It is either the node's relay itself or, in a driver process, the pipe
-/// to that relay.
+/// Handles a driver's requests for connections. In the node, the relay itself implements this trait. In a driver
+/// process, the implementation forwards the requests to the node's relay through a pipe.
 #[async_trait]
 pub(crate) trait Gateway: Send + Sync {
     async fn call(&self, call: Call) -> Result<Response, Failed>;
 
-    /// Adds the information that only the relay has to a reply: the server's address, and why a connection ended. In a
-    /// driver process this does nothing, because the node adds the information when it receives the reply.
+    /// Adds the server's address and the reason why a connection ended to `_reply`. Only the relay knows these. In a
+    /// driver process this does nothing, because the node adds them when it receives the reply.
     fn explain(&self, _reply: &mut Reply) {}
 }
 
@@ -62,10 +62,10 @@ pub(crate) struct Connect {
 pub(crate) struct Endpoint {
     #[prost(uint32, tag = "1")]
     pub(crate) port: u32,
-    /// The server's address, if the port leads to one server.
+    /// The server's address, if the loopback port forwards to a single server.
     #[prost(string, tag = "2")]
     pub(crate) remote: String,
-    /// The user name for the port, if it is a SOCKS proxy. `password` completes the login.
+    /// The user name to log in with, together with `password`, if the loopback port is a SOCKS proxy.
     #[prost(string, tag = "3")]
     pub(crate) user: String,
     #[prost(string, tag = "4")]

@@ -11,8 +11,9 @@ use tokio::time::timeout;
 
 use crate::net::stream::Io;
 
-/// The maximum number of bytes that a server may send between two writes by the driver. The limit is needed because
-/// drivers buffer whole messages. The largest legitimate response is a batch of messages that a broker returns.
+/// The maximum number of bytes that a server may send between two writes by the driver. Drivers buffer whole messages,
+/// so without this limit a server could exhaust their memory. The largest legitimate response is a batch of messages
+/// that a broker returns to the publisher.
 pub(super) const RESPONSE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// How long one direction stays open after the other has closed, so that a server's last error message arrives.
 const HALF_CLOSED_TIMEOUT: Duration = Duration::from_secs(2);
@@ -44,7 +45,8 @@ pub(super) async fn both_ways(mut driver: TcpStream, server: &mut Box<dyn Io>, t
     };
 }
 
-/// Copies until the end, an error, or a chunk that `admit` rejects, and then closes `to`.
+/// Copies bytes from `from` to `to`, and then closes `to`. Copying stops at the end of the input, on an error, or when
+/// `admit` rejects a chunk.
 async fn copy(
     mut from: impl AsyncRead + Unpin,
     mut to: impl AsyncWrite + Unpin,

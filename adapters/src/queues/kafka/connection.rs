@@ -16,8 +16,8 @@ use crate::queues::kafka::wire::{Reader, Writer};
 
 /// The maximum size of a metadata response, which is enough for 100,000 partitions with three replicas.
 const METADATA_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The maximum size of a response other than metadata. A produce response may exceed it by the size of its results for
-/// each partition.
+/// The maximum size of a response other than metadata. For a produce response, the limit is raised by the size of the
+/// per-partition results.
 const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 /// The size of a partition's result in a produce response, apart from the topic's name.
 const RESULT_BYTES: usize = 28;

@@ -27,7 +27,7 @@ const HEAD_START: Duration = Duration::from_secs(1);
 /// librdkafka's `topic.metadata.propagation.max.ms`.
 const GRACE_IF_SEEN: Duration = Duration::from_secs(30);
 /// How long brokers may report a topic as unknown before it counts as missing, if this node has never seen the topic.
-/// The attempt waits this long, so that a wrong topic name fails without retries.
+/// The first attempt waits out this period, so that a wrong topic name fails permanently without needing retries.
 const GRACE_IF_UNSEEN: Duration = Duration::from_secs(6);
 /// The pause between metadata requests while an attempt waits for an unknown topic to appear.
 const POLL_PAUSE: Duration = Duration::from_millis(500);
@@ -74,7 +74,8 @@ impl Metadata {
         }
     }
 
-    /// Returns the metadata of these topics. Waits briefly for a topic that is unknown and was never seen.
+    /// Returns the metadata of these topics. If the brokers report a topic as unknown and this node has never seen it,
+    /// waits briefly for the topic to appear.
     pub(super) async fn get(
         &self,
         pool: &Pool,
@@ -139,7 +140,8 @@ impl Metadata {
         }
     }
 
-    /// Returns the first response of a bootstrap broker, with that broker's index.
+    /// Requests metadata from the bootstrap brokers. Returns the first response that arrives, with the index of the
+    /// broker that sent it.
     async fn fetch(&self, pool: &Pool, topics: &[&str], until: Instant) -> Result<(usize, Snapshot), Failed> {
         let count = self.bootstrap.len();
         let head_start = HEAD_START.min(pool.timeout() / 2 / u32::try_from(count).unwrap_or(u32::MAX));
@@ -235,7 +237,8 @@ fn hash(topic: &str) -> u64 {
 mod tests {
     use super::*;
 
-    /// Records responses for one topic, each with its age in seconds and its error code.
+    /// Records these metadata responses for one topic, and returns whether the topic then counts as missing. Each
+    /// response is given as its age in seconds and its error code.
     fn is_missing_after(responses: &[(u64, i16)]) -> bool {
         let metadata = Metadata::new(Vec::new());
         for &(age, error) in responses {

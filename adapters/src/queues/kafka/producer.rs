@@ -79,7 +79,7 @@ impl Producer {
         failed(events)
     }
 
-    /// Sends one leader its messages, and returns the result of each with its index.
+    /// Sends messages to the leader of their partitions, and returns each message's result with its index in the batch.
     async fn produce(
         &self,
         broker: &Broker,
@@ -131,7 +131,8 @@ impl Producer {
     }
 }
 
-/// Returns the leader's id and address and the partition for a message, or an error code.
+/// Returns where to send a message: the leader's id, the leader's address and the partition. Fails with a Kafka error
+/// code.
 fn target<'a>(snapshot: &'a Snapshot, message: &Message) -> Result<(i32, &'a Broker, i32), i16> {
     let topic = snapshot.topics.get(&message.topic).ok_or(rules::NO_TOPIC)?;
     if topic.error != 0 {

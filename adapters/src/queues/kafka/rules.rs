@@ -6,7 +6,8 @@ use pushrail_model::outcome::Cause;
 
 use crate::rules::{Class, On, Rule, permanent, rule, throttled};
 
-/// The broker rejected a record batch, possibly because of only one of its records.
+/// The code for a record whose record batch the broker rejected. A different record in that batch may have been the
+/// cause.
 pub(super) const WITH_OTHERS: &str = "rejected with other records";
 /// The code for a topic that the brokers report as unknown, but not yet for long enough to count as missing.
 pub(super) const NO_TOPIC_YET: &str = "topic not found yet";
@@ -52,7 +53,8 @@ const NAMES: &[(i16, &str)] = &[
     (89, "THROTTLING_QUOTA_EXCEEDED"),
 ];
 
-/// Returns a code's name, or else its class and number. Codes above 100 are not classified, so they are retried.
+/// Returns the name of an error code. A code that is not in `NAMES` is named by its number and whether it is retriable.
+/// Codes above 100 are not classified, so they are retried.
 pub(super) fn name(code: i16) -> String {
     if let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == code) {
         return (*name).to_owned();

@@ -6,8 +6,8 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::RngExt as _;
 use sha2::{Digest as _, Sha256, Sha512};
 
-/// The allowed iteration counts, which are those of Kafka's `ScramMechanism`. The upper limit matters, because each
-/// login computes the iterations on a thread that all tenants share.
+/// The allowed iteration counts, which are the same as in Kafka's `ScramMechanism`. Without the upper limit, a broker
+/// could make a login block a thread that all tenants share.
 const ROUNDS: std::ops::RangeInclusive<u32> = 4096..=16_384;
 
 /// One login.
@@ -41,7 +41,8 @@ impl Scram {
         format!("n,,{}", self.first)
     }
 
-    /// Returns the client's final message, with the proof for the server's challenge.
+    /// Returns the client's final message, which answers the server's challenge with a proof that the client knows the
+    /// password.
     pub(super) fn last(&mut self, message: &[u8]) -> Result<String, String> {
         let message =
             std::str::from_utf8(message).map_err(|_| "the server's challenge is not UTF-8".to_owned())?;

@@ -114,7 +114,8 @@ pub(super) fn frame(id: i32, body: &[u8]) -> Vec<u8> {
     frame.0
 }
 
-/// Returns the metadata of brokers at one address, each of which leads one partition of `orders`.
+/// Returns a metadata response that lists `brokers` brokers, all at the same address. Each broker leads one partition
+/// of the topic `orders`.
 pub(super) fn metadata(host: &str, port: u16, brokers: i32) -> Vec<u8> {
     let mut body = Writer::default();
     body.i32(0).i32(brokers);

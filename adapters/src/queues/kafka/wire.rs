@@ -55,7 +55,7 @@ impl Writer {
         self
     }
 
-    /// Writes bytes after their length as a variable-length integer.
+    /// Writes the length of `bytes` as a variable-length integer, followed by the bytes.
     pub(super) fn varbytes(&mut self, bytes: &[u8]) -> &mut Self {
         self.varint(i64::try_from(bytes.len()).unwrap_or(i64::MAX))
             .raw(bytes)

@@ -1,4 +1,4 @@
-//! Builds the message for an event, and the ids under which it can be published.
+//! Builds the NATS message for an event, and the alternative values for its `Nats-Msg-Id` header.
 
 use std::fmt::Write as _;
 
@@ -96,8 +96,8 @@ impl Message {
     }
 }
 
-/// Returns the header name for an attribute, with a prefix if the name is reserved. This includes names that start with
-/// `Nats-`, which are instructions to the server, for example to delete older messages.
+/// Returns the header name for an attribute. A reserved name gets a prefix. Names that start with `Nats-` are reserved
+/// too, because the server treats such headers as instructions, for example to delete older messages.
 fn header_name(attribute: &str) -> String {
     let lower = attribute.to_ascii_lowercase();
     match lower.starts_with("nats-") || OWN_HEADERS.contains(&lower.as_str()) {

@@ -49,8 +49,8 @@ pub(super) struct Publisher {
 #[derive(Default)]
 pub(super) struct Location {
     is_requested: AtomicBool,
-    /// Whether the server did not list the stream. The stream is then probably in another account, or in the hub
-    /// cluster of which the server is a leaf node.
+    /// True if the connected server did not list the stream among its own. The stream is then probably in another
+    /// account, or the server is a leaf node and the stream is in its hub cluster.
     is_remote: AtomicBool,
 }
 
@@ -179,8 +179,9 @@ impl Publisher {
             *response == Response::Duplicate
         });
         republish(connection, messages, &duplicates, Id::Content, &mut responses).await?;
-        // The longer `Content` id can push a message over the size limit. Resend such messages with the short id, so
-        // that retrying a message that originally fitted does not create a dead letter.
+        // The `Content` id is longer than the event's id, so it can push a message over the size limit. Resend such
+        // messages with the `Short` id. Otherwise a message that fitted when it was first sent could become a dead
+        // letter on a retry.
         let too_large = indexes(&responses, duplicates, |response| {
             response.has_code(&[TOO_LARGE, TOO_LARGE_FOR_STREAM])
         });
@@ -199,8 +200,8 @@ impl Publisher {
         Ok(responses)
     }
 
-    /// Finds out why nothing responded to a message on this subject. A NATS leaf node knows only its own streams, so it
-    /// cannot tell a missing stream from a stream in its hub cluster while that hub is down.
+    /// Finds out why a message on this subject got no response. A NATS leaf node knows only its own streams. While its
+    /// hub cluster is down, it therefore cannot tell whether the stream is missing or is in the hub.
     async fn explain(&self, connection: &mut Connection, subject: &str) -> Result<Response, Failed> {
         let response = connection.find_stream(subject).await?;
         let may_be_remote = connection.may_be_leaf() || self.location.is_remote.load(Ordering::Relaxed);

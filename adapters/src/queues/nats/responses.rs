@@ -77,7 +77,7 @@ fn error_of(error: &Value) -> Response {
     )
 }
 
-/// Classifies the text of an `-ERR`. Returns `None` if it is unknown.
+/// Converts the text of a server's `-ERR` message to a fault. Returns `None` if the text is not recognized.
 pub(super) fn protocol_fault(error: &str) -> Option<Fault> {
     let error = error.to_ascii_lowercase();
     let has = |parts: &[&str]| parts.iter().any(|part| error.contains(part));

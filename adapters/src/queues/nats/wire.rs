@@ -30,8 +30,9 @@ const GREETING_WAIT: Duration = Duration::from_millis(300);
 const LINE_BYTES_MAX: u64 = 64 * 1024;
 /// The largest message from a server. Acknowledgements are far shorter.
 const MESSAGE_BYTES_MAX: usize = 256 * 1024;
-/// The maximum number of bytes that a server may send during a login or a batch, plus [`BYTES_PER_MESSAGE`] for each
-/// message. Without this limit, a server could keep a thread busy until the timeout.
+/// The maximum number of bytes that a server may send during a login or a batch. The limit grows by
+/// [`BYTES_PER_MESSAGE`] for each message in the batch. Without this limit, a server could keep a thread busy until the
+/// timeout.
 const EXCHANGE_BYTES_MAX: usize = 1024 * 1024;
 const BYTES_PER_MESSAGE: usize = 4 * 1024;
 /// Every line counts as at least this many bytes towards `EXCHANGE_BYTES_MAX`, because a shorter line takes about as
@@ -54,8 +55,8 @@ struct Info {
 
 /// An operation that a server sends.
 enum ServerOp {
-    /// A response to one of this client's requests. `number` is the end of the inbox subject, and identifies the
-    /// request.
+    /// A response to one of this client's requests. `number` identifies the request. It is the last part of the inbox
+    /// subject to which the response was sent.
     Message {
         number: Option<u64>,
         status: u16,
@@ -96,8 +97,8 @@ impl Connection {
                     return Self::log_in(io, remote, info, login).await;
                 }
                 Err(failed) if failed.detail.contains("certificate") => return Err(failed),
-                // The server was only slow to send its plain-text greeting, which has now broken the TLS handshake.
-                // Reconnect and wait for the greeting.
+                // The TLS handshake failed, probably because the server's plain-text greeting arrived late, during the
+                // handshake. Reconnect and wait for the greeting.
                 Err(_) => Stream { tcp, remote } = streams.open(host, port, until).await?,
             }
         }
@@ -136,7 +137,8 @@ impl Connection {
             is_reusable: true,
             bytes_left: EXCHANGE_BYTES_MAX,
         };
-        // Order: the `INFO` with the account's own `max_payload` follows the first `PONG`, so wait for a second one.
+        // Order: the server sends an updated `INFO` with the account's own `max_payload` after its first `PONG`. Send
+        // two `PING`s and wait for the second `PONG`, so that this `INFO` has been read.
         let begin = format!(
             "CONNECT {options}\r\nSUB {}.* 1\r\nPING\r\nPING\r\n",
             connection.inbox
@@ -161,9 +163,11 @@ impl Connection {
         self.info.jetstream
     }
 
-    /// Returns whether the server's `INFO` suggests that it is a leaf node of another NATS cluster, the hub. One sign
-    /// is a JetStream domain, because domains exist to separate leaf nodes from their hub. The other is a cluster name
-    /// that equals the server's name, which a single leaf node reports.
+    /// Returns whether the server's `INFO` suggests that it is a leaf node of another NATS cluster, the hub. There are
+    /// two signs:
+    ///
+    /// - The server has a JetStream domain. Domains exist to separate leaf nodes from their hub.
+    /// - The cluster name equals the server's name. A leaf node reports this if it is not part of a cluster of its own.
     pub(super) fn may_be_leaf(&self) -> bool {
         let info = &self.info;
         !info.domain.is_empty() || (!info.cluster.is_empty() && info.cluster == info.server_name)
@@ -280,7 +284,8 @@ impl Connection {
         io.flush().await
     }
 
-    /// Reads the next operation, and handles `PING` and `INFO` itself.
+    /// Reads the server's next protocol message. This method handles `PING` and `INFO` itself, so the caller can ignore
+    /// them.
     async fn next(&mut self) -> io::Result<ServerOp> {
         let mut line = Vec::new();
         let read = (&mut self.io)

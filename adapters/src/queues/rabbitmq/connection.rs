@@ -31,14 +31,14 @@ pub(super) struct Connection {
     _close_on_drop: DropGuard,
 }
 
-/// Tracks a destination's connections that RabbitMQ has blocked because of a resource alarm. No new connection is
-/// opened while any is blocked. RabbitMQ reports an alarm only after a connection has published, so each new connection
-/// would publish another copy of its messages.
+/// Tracks a destination's connections that RabbitMQ has blocked because of a resource alarm (low memory or disk space).
+/// No new connection is opened while any is blocked. RabbitMQ tells a connection about the alarm only after that
+/// connection has published, so each new connection would publish the same messages again.
 #[derive(Default)]
 pub(super) struct Alarm(watch::Sender<()>);
 
 impl Connection {
-    /// Logs in through a port of the relay, which adds TLS.
+    /// Connects and logs in through a loopback port of the node's relay. The relay adds TLS on the way to the server.
     pub(super) async fn open(
         relay: SocketAddr,
         remote: String,

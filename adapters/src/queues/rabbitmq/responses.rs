@@ -102,8 +102,8 @@ pub(super) fn read(messages: &[Message], confirmed: &[Result<Confirmation, Error
         Ok(_) | Err(_) => None,
     });
     let returned: BTreeMap<_, _> = returned.collect();
-    // Find the error that closed the channel, if any. Messages that were sent after the channel closed fail without
-    // that reason.
+    // Find the error that closed the channel, if any. Messages that were sent after the channel closed also fail, but
+    // their errors do not say why it closed.
     let closed = confirmed.iter().find_map(|one| {
         let ErrorKind::ProtocolError(reason) = one.as_ref().err()?.kind() else {
             return None;

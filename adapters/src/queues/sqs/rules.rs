@@ -20,7 +20,8 @@ pub(super) fn code(code: &str, message: &str) -> String {
     (if is_long { TOO_LONG } else { code }).to_owned()
 }
 
-/// Returns the code for an entry that failed through no fault of the sender. It is always transient.
+/// Returns the code for a message that failed through no fault of the sender. The result is always classified as
+/// transient: it is `code` if a rule lists `code` as transient, and `SERVER_FAULT` otherwise.
 pub(super) fn server_fault(code: &str) -> String {
     let is_transient = |rule: &Rule| matches!((rule.on, rule.class), (On::Code(known), Class::Transient(_)) if known == code);
     (if RULES.iter().any(is_transient) {

@@ -7,7 +7,7 @@ use crate::rules::{Class, Effects, On, Rule, rule};
 use crate::storage::gcs;
 use crate::storage::upload::{CONDITION_FAILED, Rejection};
 
-/// The codes with which Alibaba, Tencent, Huawei and Volcengine require the bucket in the host name.
+/// The error codes that Alibaba, Tencent, Huawei and Volcengine return to say that the bucket must be in the host name.
 pub(super) const NEEDS_BUCKET_HOST: [&str; 4] = [
     "SecondLevelDomainForbidden",
     "PathStyleDomainForbidden",

@@ -1,5 +1,5 @@
-//! Sends a batch to BigQuery. The streaming API learns of a new table or column only after a delay, so an error that
-//! reports one as missing is checked against the table's definition.
+//! Sends a batch to BigQuery. The streaming API learns of a new table or column only after a delay. If it reports a
+//! table or column as missing, this module therefore checks the table's definition before it believes the error.
 
 use std::time::Duration;
 
@@ -75,8 +75,9 @@ impl BigQueryLink {
         reply
     }
 
-    /// Returns whether the table may exist: either `tables.get` finds it and `check` accepts its definition, or the
-    /// request fails transiently and so proves nothing.
+    /// Returns whether the table may exist. This is true if `tables.get` finds the table and `check` accepts its
+    /// definition. It is also true if `tables.get` fails transiently, because that does not prove that the table is
+    /// missing.
     async fn may_exist(&self, batch: &[Dispatch<'_>], check: impl Fn(&[u8]) -> bool) -> bool {
         let kind = &self.http.kind;
         let request = kind.get(&template::table(&kind.table, batch));

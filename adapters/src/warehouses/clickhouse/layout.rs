@@ -35,7 +35,8 @@ enum Encoding {
     Zoned,
     /// A JSON object or array.
     Nested,
-    /// Like `Nested`, with settings that keep a `JSON` column from converting strings to dates.
+    /// Like `Nested`, but the insert also passes ClickHouse settings that stop a `JSON` column from converting strings
+    /// to dates.
     Json,
 }
 
@@ -161,8 +162,8 @@ fn base_type(mut column_type: &str) -> &str {
     }
 }
 
-/// Returns whether the text is a JSON object or array. Anything else is sent as a string, because unquoted it could end
-/// the row and begin another.
+/// Returns whether the text is a JSON object or array. Any other text must be sent as a quoted string. Without quotes,
+/// it could end the current row and inject another.
 fn is_object_or_array(text: &str) -> bool {
     text.trim_start().starts_with(['{', '[']) && serde_json::from_str::<IgnoredAny>(text).is_ok()
 }

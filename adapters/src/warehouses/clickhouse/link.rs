@@ -39,7 +39,8 @@ struct State {
     layouts: HashMap<String, (Instant, Layout)>,
     /// The query ids of inserts that timed out or lost their response, and may still be running. Later inserts reuse
     /// these ids, and ClickHouse rejects an id that is still in use. The server therefore never runs more inserts than
-    /// the destination's concurrency, and the user needs no setting and no right to `KILL QUERY`.
+    /// the destination's `concurrency`. This works without any ClickHouse setting, and without the privilege to run
+    /// `KILL QUERY`.
     abandoned: Vec<String>,
 }
 

@@ -7,8 +7,8 @@ use crate::warehouses::{permanent, throttled, transient};
 
 /// The code for a 2xx response with an HTML page, which probably comes from a proxy.
 pub(super) const UNREADABLE: &str = "unreadable";
-/// The code for an insert that spans too many partitions. It needs its own name, because ClickHouse also returns 252 if
-/// a table has too many parts.
+/// The code for an insert that spans too many partitions. The number 252 alone is not enough, because ClickHouse also
+/// returns it if a table has too many parts.
 pub(super) const PARTITIONS: &str = "252 (too many partitions)";
 /// A query with the same id is running.
 pub(super) const STILL_RUNNING: &str = "216";

@@ -68,7 +68,7 @@ impl SnowflakeLink {
         }
     }
 
-    /// Returns the request for the status of the statement that a response names.
+    /// Builds the request that polls the status of the statement named in `response`.
     fn poll(&self, response: &[u8]) -> Option<Request> {
         let response = pushrail_model::json::parse_object(response).ok()?;
         let handle = response.get("statementHandle")?.as_str()?;

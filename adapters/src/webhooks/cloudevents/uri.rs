@@ -1,6 +1,7 @@
-//! Turns any string into a URI reference of RFC 3986, which CloudEvents requires for `source` and `dataschema`.
+//! Turns any string into a URI reference (RFC 3986), which CloudEvents requires for `source` and `dataschema`.
 //!
-//! Invariant: a valid reference is not changed, because receivers detect a duplicate event by its `source` and `id`.
+//! Invariant: a valid reference is not changed. Receivers detect a duplicate event by its `source` and `id`, so a
+//! changed `source` would hide a duplicate.
 
 use std::net::Ipv6Addr;
 

@@ -1,5 +1,5 @@
-//! Tests webhook requests against golden files. Each has the settings, credential and event, followed by the exact
-//! request. `UPDATE=1` rewrites them.
+//! Compares webhook requests with a golden file. Each case in the file has the settings, the credential and the event,
+//! followed by the exact request that they produce. `UPDATE=1` rewrites the file.
 
 use std::fmt::Write;
 
@@ -33,7 +33,8 @@ fn requests_are_those_of_the_golden_file() {
     assert_eq!(kept, made, "look at the difference, then UPDATE=1");
 }
 
-/// Reads the custom headers: `headers` are those of the settings, and `hidden` those of the credential.
+/// Reads a test case's custom headers. The line that starts with `headers` has those from the settings, and the line
+/// that starts with `hidden` has those from the credential.
 fn given_headers(given: &str) -> HeaderMap {
     let mut all = HeaderMap::new();
     for (name, shown) in [("headers ", Visibility::Public), ("hidden ", Visibility::Secret)] {

@@ -17,7 +17,7 @@ fn response(number: usize, body: &str) -> String {
     format!("MSG _INBOX.a.{number} 1 {}\r\n{body}\r\n", body.len())
 }
 
-/// Logs in and publishes two messages to a server that sends these bytes.
+/// Logs in and publishes two messages. `server` contains the bytes that the mock server sends.
 fn publish(server: &[u8]) -> Result<Vec<Response>, String> {
     let message = Message::new(&crate::samples::dispatch("evt_1", b"{}"), "orders", false).unwrap();
     let mut io = tokio::io::join(Cursor::new(server.to_vec()), tokio::io::sink());
