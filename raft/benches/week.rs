@@ -3,7 +3,7 @@
 //! entries.
 //!
 //! Entries change only the state's clock, so any growth is due to the log. The node runs in a child process. `LIMIT`
-//! sets the log's maximum number of entries. To simulate a week on a slow machine, reduce both numbers.
+//! sets the log's maximum number of entries. To simulate a week on a slow machine, reduce both `ENTRIES` and `LIMIT`.
 
 #![allow(
     clippy::print_stdout,
@@ -41,7 +41,8 @@ const MIB: f64 = 1024.0 * 1024.0;
 fn main() {
     let arguments: Vec<String> = std::env::args().collect();
     match arguments.iter().position(|argument| argument == "--node") {
-        // Test runners ask every binary to list its tests, and this one has none.
+        // Test runners call every binary with `--list` to find its tests. This binary has no tests, so it prints
+        // nothing.
         None if arguments.iter().any(|argument| argument == "--list") => {}
         None => measure(),
         Some(at) => {

@@ -45,7 +45,7 @@ pub struct ReplicaConfig {
     /// The heartbeat interval and election timeouts.
     pub timings: Timings,
     /// The maximum difference between the members' wall clocks. A leader proposes nothing unless its clock is within
-    /// this bound of a majority's.
+    /// this bound of the clocks of a majority of the members.
     pub clock_bound: Duration,
     /// The policy for the background scrub, which reads the whole state to detect corruption.
     pub scrub: ScrubPolicy,
@@ -59,7 +59,7 @@ pub struct ReplicaConfig {
     pub disk_reserve_bytes: u64,
     /// The TLS configuration for peer connections. If `None`, they use plain text.
     pub tls: Option<PeerTls>,
-    /// Decides which peers can communicate. Only fault tests block any.
+    /// Decides which peers can communicate. Only tests that inject faults block any communication.
     pub filter: Arc<dyn PeerFilter>,
     /// The binary that this node runs, which it reports to the leader.
     pub build: Option<Build>,
@@ -107,8 +107,8 @@ impl Default for ScrubPolicy {
     }
 }
 
-/// The log size above which the oldest entries are purged. A purge shrinks the log only to three quarters of each
-/// limit, so that nodes that were offline can still catch up from the log.
+/// The log size above which the oldest entries are purged. A purge still keeps enough entries to fill three quarters of
+/// each limit, so that nodes that were offline can catch up from the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogLimits {
     /// The maximum size on disk.
@@ -204,9 +204,9 @@ pub(crate) fn core_config(timings: &Timings) -> Result<openraft::Config, StartEr
         heartbeat_min_interval: Some(millis(timings.heartbeat) / 2),
         election_timeout_min: millis(timings.election_min),
         election_timeout_max: millis(timings.election_max),
-        // Pre-vote stops a returning node from deposing a healthy leader.
+        // With pre-vote, a node that reconnects cannot force a healthy leader to step down.
         enable_pre_vote: Some(true),
-        // A restarted leader may have an older state, so it must be elected again.
+        // A leader that restarts must be elected again, because its state may be older than it was before the restart.
         enable_leader_restore: Some(false),
         allow_log_reversion: Some(false),
         // A leader that has lost its majority may still reach some nodes. Make this interval several election timeouts
@@ -220,7 +220,7 @@ pub(crate) fn core_config(timings: &Timings) -> Result<openraft::Config, StartEr
         max_payload_entries: 512,
         api_batch_capacity: 4096,
         api_batch_linger_ms: 0,
-        // Retry quickly, because a returning node may be needed for a majority.
+        // Retry an unreachable node quickly, because it may be needed for a majority as soon as it is back.
         backoff: "50ms 100ms 200ms ..500ms".to_owned(),
         ..openraft::Config::default()
     }

@@ -1,4 +1,5 @@
-//! A node's data directory: its identity, free space, backups, and access while the node is stopped.
+//! Manages a node's data directory: its identity, its free space, backups of it, and access to it while the node is
+//! stopped.
 
 pub mod backup;
 pub mod disk;

@@ -205,7 +205,7 @@ pub enum InitError {
     /// Some members are unreachable or unsuitable, so no cluster was formed.
     #[error("the cluster was not created: {}", in_words(.0))]
     Unfit(Vec<Unfit>),
-    /// The cluster was formed, but its first command has no response yet. Retry the request.
+    /// The cluster was formed, but its first command has not been confirmed yet. The caller should retry the request.
     #[error("the cluster was created, but its first command is not confirmed yet: {0}")]
     Unfinished(String),
     /// The node has stopped.
@@ -274,12 +274,13 @@ pub enum ReadError {
         /// The requested index.
         wanted: LogIndex,
     },
-    /// The owner of the shard did not report in time.
+    /// The shard's owner did not confirm in time that it has applied the change.
     #[error("node {owner} has not confirmed that it applied the change at index {wanted}")]
     Fence {
         /// The shard's owner.
         owner: NodeId,
-        /// The log index that the owner's fence had to reach. The fence can be lower than the owner's applied index.
+        /// The log index that the owner's fence had to reach. A fence is the index that a node reports to promise that
+        /// it starts no attempt based on an older state. It can be lower than the owner's applied index.
         wanted: LogIndex,
     },
     /// The token was issued by another Raft group.

@@ -1,5 +1,5 @@
-//! Deliberate bugs that the `pushrail-faulty` binary can enable, to prove that the failure tests detect them. Test
-//! builds have the feature `faulty`. Release builds do not, and cannot have these bugs.
+//! Deliberate bugs that the `pushrail-faulty` binary can enable, to prove that the failure tests detect them. The bugs
+//! need the Cargo feature `faulty`. Only test builds have that feature, so release builds cannot contain the bugs.
 
 mod boast;
 

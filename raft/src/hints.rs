@@ -23,8 +23,9 @@ pub struct HintSender {
     changes: broadcast::Sender<Option<Hint>>,
 }
 
-/// Wakes the delivery loop. A hint that a delivery is due wakes the loop only if the flag for the delivery's shard is
-/// set in `shards`. Every node applies every entry, so most of these hints concern other nodes' shards.
+/// Wakes the delivery loop. For a hint that a delivery is due, it wakes the loop only if `shards` has the flag for that
+/// delivery's shard set. This avoids needless wakeups: every node applies every entry, so most such hints concern other
+/// nodes' shards.
 #[derive(Debug)]
 struct Alarm {
     shards: [AtomicBool; SHARDS as usize],
@@ -49,7 +50,7 @@ impl HintSender {
     /// Sends hints to every listener without blocking.
     pub fn send(&self, hints: impl IntoIterator<Item = Hint>) {
         let mut wakes = false;
-        // An error only means that there is no listener.
+        // Ignore send errors, which only mean that there is no listener.
         for hint in hints {
             match hint {
                 Hint::Due { queue, .. } => {
@@ -82,7 +83,7 @@ impl HintSender {
         }
     }
 
-    /// Subscribes to the changes of destinations, their health and shards.
+    /// Subscribes to the hints about changes to destinations, to their health, and to shards.
     pub fn changes(&self) -> Changes {
         Changes {
             channel: self.changes.subscribe(),
@@ -114,14 +115,15 @@ impl HintStream {
         self.alarm.shards[usize::from(shard.number())].store(wakes, Ordering::SeqCst);
     }
 
-    /// Waits until there may be a notice that concerns this node. This method is cancel safe.
+    /// Waits until there may be a hint that concerns this node, or until hints may have been missed. This method is
+    /// cancel safe.
     pub async fn wait(&self) {
         if self.channel.is_empty() {
             self.alarm.wake.notified().await;
         }
     }
 
-    /// Returns the next notice if one is ready.
+    /// Returns the next `Notice` if one is ready.
     pub fn try_next(&mut self) -> Option<Notice> {
         match self.channel.try_recv() {
             Ok(hint) => Some(Notice::Hint(hint)),

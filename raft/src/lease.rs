@@ -37,8 +37,8 @@ use crate::time::clock::Clock;
 const LEVELS: usize = 32;
 
 /// If the state's time advances this much between two lease responses, the leader may have treated the lease as
-/// expired. That happens after 2.2 s of real time (`LEASE` plus `LEASE_MARGIN`). The state's time can fall behind real
-/// time by 10% plus 100 ms, so this value is that much lower than 2.2 s.
+/// expired. The leader does so after 2.2 s of real time (`LEASE` plus `LEASE_MARGIN`). The state's time can fall behind
+/// real time by 10% plus 100 ms, so this value is 2.2 s minus 10% minus 100 ms.
 const LAPSED: Duration = Duration::from_millis(1_880);
 
 /// After this long without a response, a node asks the other members whether it has been removed.
@@ -55,12 +55,12 @@ pub(crate) struct Grant {
     pub time_of_day: Timestamp,
     /// The leader's commit index.
     pub commit: LogIndex,
-    /// The length of the lease from when the request was sent. Zero means that no lease was granted, for example
-    /// because the node must catch up first.
+    /// How long the lease lasts, measured from when the request was sent. Zero means that no lease was granted, for
+    /// example because the node must catch up first.
     pub length: Duration,
     /// Whether fewer than a majority of voters are above their disk reserve, or `None` if a new leader cannot tell yet.
     pub disk_reserve_reached: Option<bool>,
-    /// The longest delay in starting deliveries that any member reports because it is short of CPU.
+    /// How late deliveries start because of a CPU shortage. This is the longest such delay that any member reports.
     pub delivery_lag: Duration,
 }
 
@@ -77,7 +77,8 @@ pub struct LeaseView {
     clock: Arc<dyn Clock>,
 }
 
-/// The times that the leader last announced, and the monotonic time at which they were received.
+/// The state's time and the wall clock time that the leader last announced, and the monotonic time at which this node
+/// received them.
 #[derive(Clone, Copy, Debug)]
 struct Announced {
     state_time: Timestamp,
@@ -110,8 +111,8 @@ impl LeaseView {
 
     /// Returns the wall clock time to use in timestamps that are sent to other systems.
     ///
-    /// This is the majority's time, as the leader last announced it, plus the time elapsed since then. The local clock,
-    /// which may be wrong, is used only until a leader first responds.
+    /// This is the wall clock time according to a majority of the nodes, as the leader last announced it, plus the time
+    /// elapsed since then. The local clock, which may be wrong, is used only until a leader first responds.
     pub fn wall_now(&self) -> Timestamp {
         self.announced.map_or_else(
             || self.clock.wall(),
@@ -194,8 +195,8 @@ impl LeaseKeeper {
         held.disk_reserve_reached = grant.disk_reserve_reached.or(held.disk_reserve_reached);
         held.delivery_lag = grant.delivery_lag;
         let stood_still = held.has_lapsed_unseen(grant.state_time, now);
-        // Count the announced times from when the response arrived, not from when the request was sent. This node's
-        // time is then never ahead of the leader's, so no delivery becomes due early.
+        // Advance the announced times from the moment when the response arrived, not from when the request was sent.
+        // This node's time is then never ahead of the leader's, so no delivery becomes due early.
         held.announced = Some(Announced {
             state_time: grant.state_time,
             time_of_day: grant.time_of_day,
@@ -226,8 +227,8 @@ impl LeaseKeeper {
         held.valid_until = Some(held.valid_until.map_or(until, |before| before.max(until)));
     }
 
-    /// Whether this node has no lease and must catch up with the log before it gets one. With a lease, a node that is
-    /// still behind would be assigned shards that it cannot serve yet.
+    /// Whether this node has no lease and must catch up with the log before it gets one. If a node got a lease while it
+    /// was still behind, it would be assigned shards that it cannot serve yet.
     pub(crate) fn is_behind(&self, applied: LogIndex) -> bool {
         let now = self.clock.monotonic();
         let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
@@ -247,8 +248,8 @@ impl LeaseKeeper {
         }
     }
 
-    /// Returns an upper bound on how stale a state at index `applied` is. The bound is the age of the last lease
-    /// request whose response had a commit index of at most `applied`.
+    /// Returns an upper bound on how stale a state at index `applied` is. It finds the last lease response whose commit
+    /// index is at most `applied`. The bound is the time since the request for that response was sent.
     pub(crate) fn age(&self, applied: LogIndex) -> Option<Duration> {
         let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
         let (_, at) = held.levels.iter().rfind(|(commit, _)| *commit <= applied)?;
@@ -279,7 +280,8 @@ impl LeaseKeeper {
         decided.unwrap_or_else(|| self.reported().disk.is_some_and(DiskSpace::is_low))
     }
 
-    /// Returns the delivery lag that the leader last announced, or zero if the announcement is older than one lease.
+    /// Returns the delay in starting deliveries that the leader last announced. Returns zero if that announcement is
+    /// older than the length of a lease.
     pub(crate) fn delivery_lag(&self) -> Duration {
         if self.unanswered().is_none_or(|time| time >= LEASE) {
             return Duration::ZERO;
@@ -374,7 +376,8 @@ pub(crate) async fn keep_asking(
             disk: reported.disk,
             build: build.clone(),
         };
-        // Order: read the clock before sending the request.
+        // Order: read the clock before sending the request. The lease is measured from this time, so a later reading
+        // could make it last longer here than on the leader.
         let sent = clock.monotonic();
         let answer = tokio::select! {
             answer = questions.lease(&report) => answer,

@@ -29,7 +29,7 @@ pub(crate) async fn form(raft: &Raft, members: &BTreeMap<NodeId, NodeAddresses>)
             "this node is not among the members".to_owned(),
         )),
         Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
-            // A node is also initialized if it follows a cluster that was formed through another node.
+            // A node also counts as initialized if it is a follower in a cluster that another node formed.
             let now = present(raft);
             let same = now
                 .nodes()

@@ -34,13 +34,14 @@ pub const SCRUB_PROGRESS_RATIO: &str = "pushrail_scrub_progress_ratio";
 pub const ERASURE_PENDING: &str = "pushrail_erasure_pending";
 /// How long applying one group of entries took.
 pub const APPLY_DURATION_SECONDS: &str = "pushrail_apply_duration_seconds";
-/// How long this node may still start attempts.
+/// The time left on this node's lease, during which it may start attempts.
 pub const LEASE_REMAINING_SECONDS: &str = "pushrail_lease_remaining_seconds";
 /// 1 while this node is drained, else 0.
 pub const DRAINED: &str = "pushrail_drained";
 /// How far a member's wall clock is ahead of the median of a majority's clocks, by `node`. Only the leader reports it.
 pub const CLOCK_OFFSET_SECONDS: &str = "pushrail_clock_offset_seconds";
-/// 1 while this leader proposes nothing because its clock differs too much from a majority's, else 0.
+/// 1 while this leader has stopped proposing because its clock differs too much from those of a majority of the nodes,
+/// else 0.
 pub const CLOCKS_APART: &str = "pushrail_clocks_apart";
 /// How far the state's time is ahead of the median of a majority's clocks. Only the leader reports it.
 pub const STATE_TIME_OFFSET_SECONDS: &str = "pushrail_state_time_offset_seconds";

@@ -165,8 +165,8 @@ impl Watcher {
         }
     }
 
-    /// Returns an error message if a different cluster runs at the addresses of all other members, so that this node
-    /// can never reach its own cluster.
+    /// Returns an error message if nodes of a different cluster respond at the addresses of all other members. This
+    /// node can then never reach its own cluster.
     fn misplaced(&self, core: &RaftMetrics<TypeConfig>) -> Option<String> {
         let members = core.membership_config.membership().nodes();
         let others: Vec<NodeId> = members

@@ -51,7 +51,8 @@ const OPEN: Duration = Duration::from_secs(1);
 /// The delay before retrying a stream that failed to open. It is short, because a returning node may be needed for a
 /// majority.
 const REOPEN: Duration = Duration::from_millis(200);
-/// How long the oldest pending request may wait for a response. It allows for a live peer whose disk has stalled.
+/// How long the oldest pending request may wait for a response. It is long enough for a live peer whose disk has
+/// stalled.
 const RESPONSE: Duration = Duration::from_secs(4);
 /// How often the response timeout is checked.
 const LOOK: Duration = Duration::from_millis(250);
@@ -169,8 +170,10 @@ impl Peer {
             .map_err(|status| self.unreachable(status))
     }
 
-    /// Fails if this node may not request votes yet. A node with a new directory may reuse an old ID and have lost its
-    /// earlier votes and entries. It must not campaign, because its own vote would count toward a majority.
+    /// Fails if this node may not request votes yet.
+    ///
+    /// A node with a new data directory may be reusing an old node ID, whose earlier votes and entries are lost. Such a
+    /// node must not stand for election, because its own vote would count toward a majority.
     fn may_campaign(&self) -> Result<(), RPCError<TypeConfig>> {
         if self.peers.may_campaign() {
             return Ok(());
@@ -295,9 +298,9 @@ impl NetStreamAppend<TypeConfig> for Peer {
             match self.append(input).await {
                 Ok(responses) => Ok(responses),
                 Err(error) => {
-                    // Sleep here before the Raft core retries. The core backs off only after a request was taken from
-                    // its stream, and a call that failed to open took none. Without this delay, the core would retry in
-                    // a busy loop while the peer is down.
+                    // Sleep here before the Raft core retries. The core backs off only if a request was taken from its
+                    // stream, which does not happen when the call fails to open. Without this delay, the core would
+                    // retry in a busy loop while the peer is down.
                     sleep(REOPEN).await;
                     Err(error)
                 }

@@ -37,8 +37,8 @@ const EVENTS_KIB: usize = 64 * 1024;
 /// The limit, in KiB, on queued or in-flight commands other than published events. Events have a separate limit, so
 /// that recording attempts never waits behind publishers.
 const OTHERS_KIB: usize = 16 * 1024;
-/// How long a caller keeps waiting for the batcher's result after the command's deadline. The batcher's result is worth
-/// the wait, because it may say that the command was definitely not accepted.
+/// How long a caller keeps waiting for the batcher's result after the command's deadline. The result may say that the
+/// command was definitely not accepted, whereas a timeout leaves the outcome unknown.
 const GRACE: Duration = Duration::from_millis(100);
 
 /// How soon a proposal must be committed.
@@ -122,7 +122,7 @@ pub(crate) struct Waiter {
     pub deadline: Instant,
     /// The channel for the result.
     pub reply: oneshot::Sender<Result<ProposedAll, ProposeError>>,
-    /// A permit that is held until the result is sent, which bounds the size of pending commands.
+    /// A permit that is held until the result is sent. These permits limit the total size of the pending commands.
     pub _room: OwnedSemaphorePermit,
 }
 

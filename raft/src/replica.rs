@@ -37,8 +37,8 @@ use crate::types::NodeAddresses;
 
 /// How long a read may wait for the leader and for the state.
 const READ_DEADLINE: Duration = Duration::from_secs(4);
-/// How long a cluster status request waits for a leader. It covers one election but no more, so that the caller learns
-/// quickly if there is no leader.
+/// How long a cluster status request waits for a leader. It is just long enough for one election, so that the caller
+/// learns quickly if there is no leader.
 const STATUS_DEADLINE: Duration = Duration::from_millis(1_500);
 
 /// The result of an applied command.
@@ -46,13 +46,14 @@ const STATUS_DEADLINE: Duration = Duration::from_millis(1_500);
 pub struct Proposed {
     /// The state machine's response.
     pub response: Response,
-    /// The index of the entry that applied the command. For a duplicate, this is the earlier entry.
+    /// The index of the entry in which the command was applied. If the command was a duplicate, this is the entry in
+    /// which it was first applied.
     pub index: LogIndex,
     /// A consistency token. A read that is at least as new as this token sees the command's effects.
     pub token: Token,
 }
 
-/// The results of several commands that one entry applied.
+/// The results of several commands that were applied in one entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ProposedAll {
     /// The state machine's responses, in the order of the commands.
@@ -85,8 +86,8 @@ impl Replica {
 
     /// Forms a cluster of these members, which must include this node. It is safe to call again if that cluster exists.
     ///
-    /// No cluster is formed unless every member responds at its address and agrees. Returns within five seconds, once
-    /// this node's state has the cluster ID.
+    /// No cluster is formed unless every member responds at its address and agrees. The call succeeds once this node's
+    /// state has the cluster ID, and takes at most five seconds.
     pub async fn init(&self, members: BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
         let deadline = Instant::now() + PROPOSE_DEADLINE;
         membership::check(&members)?;
@@ -124,9 +125,8 @@ impl Replica {
         self.parts.bootstrapper.fits(node, peer, format).await
     }
 
-    /// Announces that a command will be proposed right after the returned guard is dropped. Until then, other commands
-    /// wait so that they can share a batch with the announced command. They wait only while an earlier batch is in
-    /// flight.
+    /// Announces that a command will be proposed right after the returned guard is dropped. While the guard exists and
+    /// an earlier batch is in flight, other commands wait so that they can share a batch with the announced command.
     pub fn announce(&self) -> Announcement {
         self.parts.batcher.announce()
     }
@@ -258,15 +258,18 @@ impl Replica {
         self.parts.state.await_applied(index, within).await
     }
 
-    /// Returns this node's lease, which tells whether attempts may start, and the state's time.
+    /// Returns a `LeaseView` of this node's lease. It tells whether attempts may start, and also gives the state's
+    /// time.
     pub fn lease(&self) -> LeaseView {
         let state = &self.parts.state;
         self.parts.lease.view(state.applied(), state.generation())
     }
 
-    /// Returns the lease for an attempt that was selected from a view at `index`. If the lease had expired and was
-    /// granted again, it is valid only if that view includes everything that was committed at the new grant. It is not
-    /// enough that this node has applied those entries since the view was created.
+    /// Returns the lease for an attempt that was selected from a view at `index`.
+    ///
+    /// If the lease expired and was granted again, it is valid for the attempt only if that view includes everything
+    /// that was committed at the time of the new grant. It is not enough for this node to have applied those entries
+    /// after the view was created.
     pub fn lease_at(&self, index: LogIndex) -> LeaseView {
         self.parts.lease.view(index, self.parts.state.generation())
     }
@@ -295,12 +298,13 @@ impl Replica {
             .await
     }
 
-    /// Subscribes a periodic task to future changes of destinations, their health and shards.
+    /// Subscribes to future changes of destinations, destination health and shards. This is meant for periodic tasks.
     pub fn changes(&self) -> Changes {
         self.parts.hints.changes()
     }
 
-    /// Returns the longest delay in starting deliveries that any member reports because it is short of CPU.
+    /// Returns the longest delivery lag that any member reports. The lag is how late a node starts deliveries because
+    /// it is short of CPU.
     pub fn delivery_lag(&self) -> Duration {
         self.parts.lease.delivery_lag()
     }
@@ -363,8 +367,8 @@ impl Replica {
             .await
     }
 
-    /// Returns the leader's view of the members, or `None` if this node is not the leader. Use
-    /// [`Replica::propose_leading`] to propose commands that are based on this view.
+    /// Returns what the leader knows about the members, or `None` if this node is not the leader. Use
+    /// [`Replica::propose_leading`] to propose commands that are based on this information.
     pub fn leadership(&self) -> Option<Leadership> {
         let (term, since) = self.parts.lease_table.leading()?;
         let now = self.parts.clock.monotonic();
@@ -413,8 +417,8 @@ impl Replica {
         self.parts.lease.reported().leaving
     }
 
-    /// Takes this node out of service. Its shards and leadership move to other nodes until [`Replica::resume`] or a
-    /// restart. It keeps serving requests, voting and replicating.
+    /// Takes this node out of service. Its shards and leadership move to other nodes, and stay away until
+    /// [`Replica::resume`] is called or the node restarts. The node keeps serving requests, voting and replicating.
     pub fn drain(&self) {
         self.parts.lease.drain(true);
     }
@@ -439,8 +443,8 @@ impl Replica {
         self.parts.awaits_resume()
     }
 
-    /// Whether fewer than a majority of voters are above their disk reserve, according to the leader. Until a leader
-    /// has decided, returns whether this node is below its own reserve.
+    /// Whether the leader has found that fewer than a majority of voters have more free disk space than their reserve.
+    /// Until a leader has reported on this, returns whether this node's free space is below its own reserve.
     pub fn disk_reserve_reached(&self) -> bool {
         self.parts.lease.disk_reserve_reached()
     }
@@ -455,8 +459,8 @@ impl Replica {
         BackupSource::new(self.parts.snapshots.checkpoint()?)
     }
 
-    /// Returns the database's metrics. Calling this periodically also detects failed background writes and stops the
-    /// replica, even if it is idle.
+    /// Returns the database's metrics. This also detects failed background writes, and then stops the replica. Call it
+    /// periodically, so that even an idle replica notices such a failure.
     pub fn store_properties(&self) -> Result<Properties, StoreError> {
         self.parts.state.properties()
     }

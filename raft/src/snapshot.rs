@@ -1,8 +1,9 @@
 //! Manages snapshots of the state, which are sent to nodes that need purged log entries.
 //!
-//! The Raft core treats the flushed state as its snapshot, so building one costs only a flush. Files are created only
-//! when a node fetches them, as a cheap database checkpoint of hard links. A checkpoint's metadata (last applied entry
-//! and membership) is read from the checkpoint, never from the live state.
+//! The Raft core treats the flushed state as its snapshot, so building one costs only a flush. A snapshot's files are
+//! created only when a node fetches them. They are a database checkpoint, which is cheap because it consists of hard
+//! links. A checkpoint's metadata (last applied entry and membership) is read from the checkpoint, never from the live
+//! state.
 
 pub(crate) mod transfer;
 
@@ -105,7 +106,7 @@ impl Snapshots {
 
     /// Builds a snapshot by flushing the state.
     pub(crate) fn build(&self) -> Result<Snapshot, StoreError> {
-        // Order: read the metadata first, so that the flushed state is at least this new.
+        // Order: read the metadata before flushing, so that the flushed state is at least as new as the metadata.
         let meta = self.of_state()?;
         self.shared.state.flush()?;
         Ok(Snapshot {
@@ -196,8 +197,8 @@ impl Snapshots {
         Ok(())
     }
 
-    /// Removes all downloaded files and returns whether it did. A snapshot that is ahead of the state is kept, because
-    /// the Raft core may be installing it.
+    /// Removes all downloaded files and returns whether it did. If the downloaded snapshot is newer than the state, it
+    /// is kept, because the Raft core may be installing it.
     pub(crate) fn forget_fetched(&self) -> Result<bool, StoreError> {
         let arrived = self.arrived();
         if arrived.exists() && describe(&arrived)?.last_log_id > self.of_state()?.last_log_id {

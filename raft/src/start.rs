@@ -84,7 +84,7 @@ pub(crate) struct Parts {
     // cleared.
     in_service: AtomicBool,
     pub(crate) failed: watch::Sender<Option<Failure>>,
-    // The log and the directory are released on stop, so that another process can use them.
+    // The log and the data directory are released when the replica stops, so that another process can use them.
     log: Mutex<Option<LogStore>>,
     dir: Arc<Mutex<Option<DataDir>>>,
     stop: CancellationToken,
@@ -381,7 +381,7 @@ impl Parts {
     }
 }
 
-/// Fails if another process runs as this node at the address that the cluster has for it.
+/// Fails if another process with this node's ID is running at this node's address in the member list.
 async fn alone(
     bootstrapper: &Bootstrapper,
     members: &StoredMembership,

@@ -42,7 +42,7 @@ const MEMBERSHIP: &[u8] = b"membership";
 /// The result of reading a metadata row.
 type Row = Result<Option<Bytes>, StoreError>;
 
-/// Whether a directory has held a state before.
+/// Whether a directory has ever contained a state database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Standing {
     /// The directory is new.
@@ -56,8 +56,8 @@ pub(crate) enum Standing {
 pub(crate) struct Progress {
     /// The last entry applied.
     pub(crate) applied: Option<LogId>,
-    /// The number of the current database, which increases with every installed snapshot. Any data cached from an
-    /// earlier database is then invalid.
+    /// The number of the current database. It increases with every installed snapshot, which invalidates any data
+    /// cached from an earlier database.
     pub(crate) generation: u64,
 }
 
@@ -81,7 +81,7 @@ struct Shared {
     retired: Mutex<Vec<Arc<Generation>>>,
     progress: watch::Sender<Progress>,
     failure: watch::Sender<Option<Failure>>,
-    /// The view to compute a digest of, until the verifier takes it.
+    /// The view whose digest is to be computed. It is stored here until the verifier takes it.
     to_verify: Mutex<Option<pushrail_rocks::View>>,
     verify: Notify,
     hints: HintSender,
@@ -188,8 +188,8 @@ impl State {
         self.shared.current.load_full()
     }
 
-    /// Notifies subscribers of the new applied index and generation. Only the applier calls this, except that a
-    /// snapshot installation calls it while the applier is idle.
+    /// Notifies subscribers of the new applied index and generation. There are only two callers: the applier, and a
+    /// snapshot installation while the applier is idle.
     pub(crate) fn publish(&self, progress: Progress) {
         self.shared.progress.send_replace(progress);
     }
@@ -225,7 +225,7 @@ impl State {
         tell_first(&self.shared.failure, failure);
     }
 
-    /// Runs the work of one of the state's threads, and stops the node if it panics.
+    /// Runs `work`, the body of one of the state's threads, and stops the node if it panics.
     pub(crate) fn supervise(&self, name: &str, work: impl FnOnce()) {
         if let Err(failure) = catch_panic(name, work) {
             self.fail(failure);
@@ -352,7 +352,7 @@ impl Read for Watched {
     }
 }
 
-/// Returns the metadata rows for a commit that ends at `applied`.
+/// Returns the metadata rows for a database write whose last entry is `applied`.
 pub(crate) fn meta(applied: &LogId, membership: Option<&StoredMembership>) -> Vec<(&'static [u8], Vec<u8>)> {
     let mut meta = vec![(APPLIED, wire::encode_log_id(applied))];
     if let Some(membership) = membership {
@@ -405,8 +405,8 @@ fn missing() -> io::Error {
     io::Error::new(io::ErrorKind::InvalidData, "it is missing")
 }
 
-/// Returns the contents of the `CURRENT` file: a name and its checksum, so that a bit flip cannot select another
-/// database.
+/// Returns the contents of the `CURRENT` file: the name of the database directory and a checksum of that name. The
+/// checksum prevents a flipped bit from selecting another database.
 fn current_text(number: u64) -> String {
     let name = format!("{PREFIX}{number}");
     format!("{name} {:08x}\n", crc32c::crc32c(name.as_bytes()))

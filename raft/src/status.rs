@@ -21,8 +21,8 @@ pub struct Status {
     pub cluster: Option<u128>,
     /// Whether this node belongs to a cluster.
     pub initialised: bool,
-    /// Whether this node takes part in elections, which is the case if it founded the cluster or has ever caught up
-    /// with a leader.
+    /// Whether this node takes part in elections. It does if it was one of the members that formed the cluster, or if
+    /// it has ever caught up with a leader.
     pub votes: bool,
     /// This node's Raft role.
     pub role: Role,
@@ -117,11 +117,11 @@ pub struct Copying {
 /// The status that a member sends with each lease request.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MemberReport {
-    /// The boot number of the member's current start.
+    /// The boot number of the member's current process. It increases each time that the member starts.
     pub boot: BootId,
     /// The member's applied index.
     pub applied: LogIndex,
-    /// The member starts no attempts on a state older than this index.
+    /// The member promises to start no attempt that is based on a state older than this index.
     pub fence: LogIndex,
     /// The member's wall clock time.
     pub clock: Timestamp,
@@ -161,7 +161,7 @@ pub struct Work {
     pub oldest_due_age: Duration,
     /// The number of shards that the node owns, according to its own state.
     pub shards: u32,
-    /// The node's recent deliveries, unless it runs a release that does not report them.
+    /// The node's recent delivery load, or `None` if it runs a release that does not report it.
     pub load: Option<DeliveryLoad>,
 }
 
@@ -176,7 +176,7 @@ pub struct DeliveryLoad {
     pub lag: Duration,
 }
 
-/// The leader's view of its term and the members, on which the shard balancer bases its decisions.
+/// What the leader knows about its term and the members. The shard balancer bases its decisions on this.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leadership {
     /// The leader's term. Shard moves are proposed only in this term.

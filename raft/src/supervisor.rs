@@ -28,7 +28,8 @@ impl Default for Supervisor {
 }
 
 impl Supervisor {
-    /// Creates a supervisor that reports to `failure`. Tasks may return once `stopping` is cancelled.
+    /// Creates a supervisor that reports failures to `failure`. Once `stopping` is cancelled, a task that returns no
+    /// longer counts as a failure.
     pub(crate) fn new(failure: watch::Sender<Option<Failure>>, stopping: CancellationToken) -> Self {
         Self { failure, stopping }
     }
@@ -75,7 +76,7 @@ impl Supervisor {
     }
 }
 
-/// A guard that detects the end of a task, even if the task is dropped.
+/// A guard that detects the end of a task, even if the task is dropped before it completes.
 struct TaskEnd {
     supervisor: Supervisor,
     name: &'static str,
@@ -97,8 +98,8 @@ impl Drop for TaskEnd {
     }
 }
 
-/// Returns a helper task's result, or `None` if the runtime is shutting down. A panic is propagated to the caller, so
-/// that it ends the supervised task.
+/// Unwraps the result of joining a helper task. Returns `None` if the runtime is shutting down. If the helper panicked,
+/// the panic is propagated, so that it also ends the supervised task that called this.
 pub fn joined<T>(helper: Result<T, JoinError>) -> Option<T> {
     match helper.map_err(JoinError::try_into_panic) {
         Ok(brought) => Some(brought),
@@ -111,7 +112,7 @@ pub fn joined<T>(helper: Result<T, JoinError>) -> Option<T> {
 pub(crate) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> T {
     match joined(tokio::task::spawn_blocking(work).await) {
         Some(done) => done,
-        // The runtime is shutting down, and drops this task.
+        // The runtime is shutting down, so wait until it drops this task.
         None => std::future::pending().await,
     }
 }

@@ -1,6 +1,6 @@
-//! TLS for a node's ports. On the peer port, both sides must present a certificate from the cluster's authority. The
-//! server uses the same code for its other ports. Certificates can be replaced at any time, and apply to new
-//! connections.
+//! TLS for a node's ports. On the peer port, both sides must present a certificate signed by the cluster's certificate
+//! authority. The server uses the same code for its other ports. Certificates can be replaced at any time, and new
+//! connections then use the new ones.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -22,7 +22,8 @@ pub mod refuse;
 
 /// The minimum interval between log messages about the same address.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-/// The maximum number of addresses tracked per interval. Problems with further addresses are not logged.
+/// The maximum number of addresses that are logged in one `LOG_INTERVAL`. Problems with further addresses are not
+/// logged.
 const LOGGED_MAX: usize = 64;
 
 /// The mutual TLS configuration for connections between nodes.

@@ -1,4 +1,5 @@
-//! Provides the files for a backup from a checkpoint of the state. The checkpoint is deleted when it is dropped.
+//! Provides the files for a backup from a checkpoint of the state. The checkpoint's files are deleted when the
+//! `BackupSource` is dropped.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom};

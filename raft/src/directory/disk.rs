@@ -37,18 +37,21 @@ impl DiskSpace {
     }
 }
 
-/// Returns the free bytes of the file system of `path`, if it reports them.
+/// Returns the number of free bytes on the file system that contains `path`, or `None` if the file system does not
+/// report it.
 pub fn free_bytes(path: &Path) -> Option<u64> {
     let disk = rustix::fs::statvfs(path).ok().filter(|disk| disk.f_blocks > 0)?;
     Some(disk.f_bavail.saturating_mul(disk.f_frsize))
 }
 
-/// Returns whether low disk space leaves fewer than a majority of voters above their disk reserve. `reports` holds each
-/// voter's last report and its age. Returns `None` while the result depends on the `awaited` voters, which have not yet
-/// reported to a new leader.
+/// Returns whether the cluster is out of disk space: some disks are low, and as a result fewer than a majority of the
+/// voters have free space above their reserve. `reports` holds each voter's last report and the report's age. `awaited`
+/// is the number of voters that have not yet reported to a new leader. Returns `None` while their reports could change
+/// the result.
 ///
-/// A voter whose report omits disk space, as in the first release, is assumed to have room. A voter without a recent
-/// report is not counted as having room, because it cannot replace a voter with a full disk in the majority.
+/// A voter whose report omits disk space, as reports from the first release do, is assumed to have room. A voter
+/// without a recent report is not counted as having room, because it cannot help to form a majority in place of a voter
+/// whose disk is full.
 pub(crate) fn reserve_reached(reports: &[(Option<DiskSpace>, Duration)], awaited: usize) -> Option<bool> {
     let heard = reports.iter().filter(|(_, age)| *age < COUNTS_FOR);
     let low = heard

@@ -1,8 +1,8 @@
 //! Locks the data directory and stores its identity: which node owns it and how many times that node has started.
 //!
-//! These few records can be recreated by hand, so they are the only ones encoded with bincode, after a version byte.
-//! Replicated or large data is encoded with protobuf and stored elsewhere. A directory is created in two steps so that
-//! an interrupted creation can be detected.
+//! The identity records are few and can be recreated by hand, so they are encoded with bincode, after a version byte.
+//! Nothing else uses bincode: replicated or large data is encoded with protobuf and stored elsewhere. A directory is
+//! created in two steps so that an interrupted creation can be detected.
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
@@ -26,8 +26,8 @@ const LOCK: &str = "LOCK";
 const IDENTITY: &str = "identity";
 /// A marker file that exists once the cluster has removed the node. It contains an explanation for operators.
 const REMOVED_FILE: &str = "removed";
-/// A marker file that exists once the state has diverged from the majority's or the directory has proved to be
-/// outdated. It contains the reason.
+/// A marker file that is created when this node's state has diverged from the majority's state, or when the directory
+/// turns out to be an outdated copy. The file contains the reason.
 const DIVERGED_FILE: &str = "diverged";
 /// The files and subdirectories that every data directory contains in addition to the identity file.
 const OURS: [&str; 3] = ["log", "watermark", "state"];
@@ -85,7 +85,7 @@ impl DataDir {
             path: root.to_path_buf(),
             why,
         };
-        // An unrelated directory is left untouched: not even the lock file is created in it.
+        // Check for an unrelated directory before writing anything, so that not even the lock file is created in it.
         let foreign = || match first_foreign(root).map_err(io)? {
             Some(_) if root.join(IDENTITY).exists() => Ok(()),
             // Only a Pushrail data directory has all these entries.
@@ -181,8 +181,10 @@ impl DataDir {
     }
 
     /// Saves the boot number of this start in the identity file.
-    /// Order: first verify that the log belongs to this directory. That verification accepts log files up to the saved
-    /// boot number, so saving the new number first would weaken it.
+    ///
+    /// Order: call this only after verifying that the log belongs to this directory. That verification accepts log
+    /// files whose boot number is at most the saved one. If the new number were saved first, it would accept log files
+    /// that it should reject.
     pub(crate) fn begin(&mut self) -> Result<(), StartError> {
         self.identity.boot = self.origin.now;
         self.save()
@@ -220,7 +222,7 @@ impl DataDir {
             Watermark::create(&dir.watermark(), &dir.origin()).map_err(io::Error::other)?;
             Seals::create(&dir.seals(), &dir.origin())?;
             File::open(root)?.sync_all()?;
-            // The directory's own entry in its parent must also survive a power failure.
+            // Sync the parent directory too, so that the entry for the new directory survives a power failure.
             match root.parent() {
                 Some(parent) if parent != Path::new("") => File::open(parent)?.sync_all(),
                 Some(_) | None => Ok(()),
@@ -284,8 +286,8 @@ impl DataDir {
         self.save()
     }
 
-    /// Whether this node takes part in elections, which is the case if it founded the cluster or has ever caught up
-    /// with a leader.
+    /// Whether this node takes part in elections. It does if it founded the cluster or has ever caught up with a
+    /// leader.
     pub(crate) fn votes(&self) -> bool {
         self.identity.votes
     }
@@ -316,7 +318,8 @@ impl DataDir {
 
     fn mark(&self, name: &str, text: &str) -> Result<(), StartError> {
         let path = self.root.join(name);
-        // Keep an existing marker file. Rewriting would truncate it first, and the process may exit at any moment.
+        // Do not rewrite an existing marker file. Rewriting would truncate it first, and the file would be left empty
+        // if the process exited at that moment.
         if fs::metadata(&path).is_ok_and(|file| file.len() > 0) {
             return Ok(());
         }
@@ -371,8 +374,10 @@ impl DataDir {
     }
 }
 
-/// Marks the directory as an outdated copy, and returns the reason that was written to the marker file. Each start
-/// increases the boot number, so without the marker the cluster would accept the copy after enough restarts.
+/// Marks the directory as an outdated copy, and returns the reason that was written to the marker file.
+///
+/// The cluster recognizes an outdated copy by its low boot number. Each start increases that number, so without the
+/// marker the cluster would accept the copy after enough restarts.
 pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> String {
     let why = format!(
         "the directory is an outdated copy, and lacks data that this node has acknowledged ({evidence})"
@@ -387,8 +392,9 @@ pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> Str
     why
 }
 
-/// Returns the first boot number of a new directory, derived from the time. If the node ID was used before, the number
-/// must exceed that node's earlier boot numbers, or the cluster would ignore this node as an outdated process.
+/// Returns the first boot number of a new directory, derived from the current time. An earlier node may have used the
+/// same node ID. The new number must exceed that node's boot numbers, or the cluster would ignore this node as an
+/// outdated process.
 fn first_boot() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     since.as_secs().max(1)

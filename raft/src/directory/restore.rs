@@ -43,8 +43,8 @@ impl Restore {
         state::database(&self.dir.state(), 1)
     }
 
-    /// Loads the state from a stopped node's directory and applies its whole log. This includes entries that the node
-    /// does not know to be committed, because the leader may have acknowledged them.
+    /// Loads the state from a stopped node's directory and applies that node's whole log. This includes entries that
+    /// the node does not know to be committed, because the leader may already have acknowledged them to clients.
     pub fn load_survivor(&self, root: &Path) -> Result<(), StartError> {
         let survivor = DataDir::open_stopped(root)?;
         let copy = self.dir.snapshots().join("survivor");
@@ -157,7 +157,8 @@ impl Restore {
 
 impl Drop for Restore {
     fn drop(&mut self) {
-        // If the cleanup fails, a node or a later restore rejects the leftover files with an explanation.
+        // Ignore a failed cleanup. A node or a later restore will refuse to use the leftover files, and will explain
+        // why.
         self.dir.discard_unfinished().ok();
     }
 }

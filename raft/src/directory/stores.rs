@@ -101,11 +101,11 @@ fn same_cluster(dir: &DataDir, state: &State) -> Result<(), StartError> {
     }
 }
 
-/// Reconciles the log with a state that has applied entries which the log lacks.
+/// Reconciles the log and the state if the state has applied entries that the log lacks.
 ///
-/// Entries that other nodes had synced can be committed and applied here before the local log is flushed. After a
-/// crash, the Raft core cannot start from such a log. If the log has never been purged, the state is rebuilt from it.
-/// Otherwise, the log restarts after the state's last entry.
+/// This can happen after a crash: once other nodes have synced an entry, this node can apply it before flushing its own
+/// log. The Raft core cannot start from such a log. If the log has never been purged, the state is rebuilt from the
+/// log. Otherwise, the log restarts after the last entry that the state has applied.
 fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
     let applied = state.progress().borrow().applied;
     let (last, purged) = (log.last(), log.purged());
@@ -173,7 +173,8 @@ pub(crate) fn unusable(root: &Path, error: StoreError) -> StartError {
     }
 }
 
-/// Converts a log or state failure that occurred while the Raft core was starting into a start error.
+/// Converts a failure of the log or the state into a `StartError`. It is used for failures that occur while the Raft
+/// core is starting.
 pub(crate) fn not_started(root: &Path, failure: Failure) -> StartError {
     match failure.cause {
         Cause::Damage => damaged_directory(root, &failure),

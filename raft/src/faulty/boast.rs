@@ -15,7 +15,8 @@ use crate::types::TypeConfig;
 /// Tracks whether a real and a fake response have been produced for one stream of append requests.
 #[derive(Default)]
 struct Answered {
-    /// Whether the node has responded successfully, so that its log matches the leader's up to that point.
+    /// Whether the node has sent a successful response, which shows that its log matches the leader's log up to that
+    /// point.
     agreed: bool,
     /// Whether a fake response has been produced. A fake response also acknowledges all earlier requests.
     boasted: bool,

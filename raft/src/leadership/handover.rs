@@ -24,7 +24,7 @@ use crate::time::timekeeper::{Sight, Timekeeper};
 /// with another successor.
 const AGAIN: Duration = Duration::from_secs(2);
 /// If a new leader has not applied the entries of earlier terms after this long, it looks for a successor that has
-/// applied more entries. This is long enough for all members to have reported their progress.
+/// applied more entries. The delay gives all members time to report their progress.
 const LATE: Duration = Duration::from_secs(3);
 
 /// The state of a node's leadership transfer.
@@ -82,7 +82,8 @@ impl LeadershipTransfer {
                 sight.apart.clone().unwrap_or_default()
             }
             (_, Some(_)) => String::new(),
-            // Skip candidates with a wrong clock, which would only transfer leadership back.
+            // This leader cannot assign timestamps yet, so look for a successor with a smaller backlog. Skip candidates
+            // with a wrong clock, which would only transfer leadership back.
             (_, None) if !self.time.has_begun(sight.term) => {
                 let left = self.left_to_apply(sight.term);
                 others.retain(|candidate| {
@@ -136,9 +137,11 @@ impl LeadershipTransfer {
     }
 }
 
-/// Whether `candidate` has at most half as many unapplied entries as the leader, which has `left`. This keeps
-/// leadership from moving back and forth: each transfer at least halves the backlog, and no entries are added until a
-/// leader has applied the backlog.
+/// Whether `candidate` has at most half as many unapplied entries as the leader. `left` is the leader's number of
+/// unapplied entries.
+///
+/// This rule keeps leadership from moving back and forth: each transfer at least halves the backlog, and no entries are
+/// added until a leader has applied the backlog.
 fn is_nearer(candidate: &TransferCandidate, left: u64) -> bool {
     left > 0 && candidate.heard && !candidate.leaving && candidate.unapplied <= left / 2
 }

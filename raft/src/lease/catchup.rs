@@ -2,14 +2,15 @@
 //! times are passed as arguments.
 //!
 //! The node catches up in rounds. Each round applies the entries that were committed during the previous round. If the
-//! rounds stop getting shorter, the cluster is committing as fast as the node can apply, so the node stops waiting.
+//! rounds stop getting shorter, the cluster is committing as fast as the node can apply. More rounds would not help
+//! then, so the node counts as caught up.
 
 use std::time::{Duration, Instant};
 
 use pushrail_model::ids::LogIndex;
 
-/// A node has caught up if a catch-up round took at most this long, because the entries committed in that time can be
-/// applied almost immediately.
+/// A node has caught up if a catch-up round took at most this long. So few entries are committed in that time that the
+/// node can apply them almost immediately.
 const SHORT: Duration = Duration::from_secs(1);
 
 /// A node's progress in catching up.
@@ -88,7 +89,7 @@ mod tests {
 
     #[test]
     fn what_was_committed_during_a_long_round_is_applied_too() {
-        // The node gains 50 entries per second, so it needs 200 seconds.
+        // The backlog shrinks by 50 entries per second, so the node needs 200 seconds.
         let lasted = lasts(10_000, 100, 50).unwrap();
 
         assert!((190..=205).contains(&lasted), "{lasted}");

@@ -51,7 +51,7 @@ impl LeaderClient {
         }
     }
 
-    /// Requests a lease once. There is no retry, because the next request follows soon.
+    /// Sends one lease request. A failed request is not retried, because the next periodic request follows soon.
     pub(crate) async fn lease(&self, report: &MemberReport) -> Result<Grant, ReadError> {
         let leader = self.present()?;
         if leader.node == self.me {
@@ -88,8 +88,9 @@ impl LeaderClient {
         let question = self.peers.request(node, question_to(self.me, report));
         let asking = async {
             let answer = client.lease(question).await;
-            // Check whether the error says that this process is a duplicate and must exit. The check is here because
-            // lease requests are the only calls that every node sends continuously.
+            // Check whether the error says that this process is a duplicate (it runs on an outdated copy of the data
+            // directory) and must exit. The check is here because lease requests are the only calls that every node
+            // sends continuously.
             answer.inspect_err(|status| self.peers.heard(status))
         };
         let answer = within(ANSWER, asking).await?;
@@ -107,7 +108,8 @@ impl LeaderClient {
         })
     }
 
-    /// Returns the term and the index that must be applied before a linearizable read.
+    /// Returns the term and the log index up to which this node must apply the log before it serves a linearizable
+    /// read.
     pub(crate) async fn read_index(&self, deadline: Instant) -> Result<(u64, LogIndex), ReadError> {
         self.until(deadline, |leader| async move {
             if leader.node == self.me {
@@ -202,8 +204,8 @@ impl LeaderClient {
             };
             match result {
                 Err(ReadError::NoLeader { .. }) if Instant::now() + PAUSE < deadline => {
-                    // Wait for a new leader or the delay, whichever comes first. The next iteration handles a closed
-                    // channel.
+                    // Wait until the leader changes or `PAUSE` has passed, whichever comes first. If the channel is
+                    // closed, the next iteration handles that.
                     timeout(PAUSE, leader.changed()).await.ok();
                 }
                 other => return other,

@@ -1,6 +1,7 @@
 //! Handles the members' requests to the leader: leases, read indexes, fences and cluster status.
 //!
-//! Invariant: a response relies on this node's leadership only if a majority confirmed it after the request arrived.
+//! Invariant: before this node responds as the leader, a majority must confirm that it still is the leader. The
+//! confirmation must happen after the request arrived.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -30,15 +31,16 @@ use crate::time::timekeeper::Timekeeper;
 
 /// How long a majority may take to confirm the leader.
 const CONFIRM: Duration = Duration::from_millis(1_200);
-/// How often a wait for a fence checks whether a lease has expired.
+/// While the leader waits for a fence, this is how often it checks whether a lease has expired.
 const LOOK: Duration = Duration::from_millis(50);
 
-/// The leader's service. Every node has one, which rejects requests while the node is not the leader.
+/// Serves the members' requests to the leader. Every node has this service, but it rejects requests while the node is
+/// not the leader.
 pub(crate) struct LeaderService {
     state: OwnState,
     lease_table: Arc<LeaseTable>,
     time: Arc<Timekeeper>,
-    // This node's own lease, which provides the state's time as the previous leader announced it.
+    // This node's own lease. It provides the state's time that the previous leader last announced.
     told: Arc<LeaseKeeper>,
     clock: Arc<dyn Clock>,
     peers: Arc<Peers>,
@@ -78,7 +80,7 @@ impl LeaderError {
 /// The result of waiting for a fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fenced {
-    /// No attempt can start on an older state any more.
+    /// The fence is in place: no attempt can start any more on a state older than the requested index.
     Yes,
     /// This owner did not report the fence in time.
     SilentOwner(NodeId),
@@ -129,7 +131,8 @@ impl LeaderService {
         if self.has_removed(node)? {
             return Err(LeaderError::Removed);
         }
-        // Order: record the clock reading before any wait, which would make the member's clock appear slow.
+        // Order: record the member's clock reading before waiting for anything. A reading that is recorded late would
+        // make the member's clock appear slow.
         self.time.hear(node, report.clock, self.clock.monotonic());
         let taken = self.lease_table.take_up();
         let (term, commit) = self.confirm().await?;
@@ -205,8 +208,8 @@ impl LeaderService {
         Ok(wishes.get(&node).is_some_and(MemberWish::is_retired))
     }
 
-    /// Whether `node` has recently responded to this leader. A node that can send but not receive would hold shards
-    /// without ever learning of their due deliveries.
+    /// Whether `node` has recently responded to this leader. A node that can send messages but not receive them must
+    /// get no lease, because it would own shards without ever learning of their due deliveries.
     fn reaches(&self, node: NodeId) -> bool {
         let answered = self.peers.since_answer(node);
         // A leader that was only just elected may have no responses yet, so treat the election as a response from the
@@ -222,8 +225,8 @@ impl LeaderService {
                 .any(|ago| ago < REACHED_WITHIN)
     }
 
-    /// Starts the state's clock once per term. The clock starts no earlier than the time stored in the state, or the
-    /// time announced by the previous leader.
+    /// Starts the state's clock, once per term. The clock never starts behind the time stored in the state, nor behind
+    /// the time that the previous leader announced.
     async fn begin_time(&self, term: u64, commit: LogIndex) -> Result<(), LeaderError> {
         if self.time.has_begun(term) {
             return Ok(());
@@ -236,7 +239,8 @@ impl LeaderService {
         Ok(())
     }
 
-    /// Waits until the owner of `shard` can no longer start attempts on a state older than `index`, or has no lease.
+    /// Waits until the owner of `shard` either has no lease, or can no longer start attempts based on a state older
+    /// than `index`.
     pub(crate) async fn await_fence(
         &self,
         shard: ShardId,
@@ -251,8 +255,8 @@ impl LeaderService {
             return Ok(Fenced::Yes);
         };
         loop {
-            // Check every lease holder, not only the owner. A previous owner whose lease was renewed while its shards
-            // were being reassigned still believes that it owns them.
+            // Check every lease holder, not only the current owner. If a previous owner's lease was renewed while its
+            // shards were being reassigned, that node still believes that it owns them.
             if !self.may_start_before(index, first.owner).await? {
                 return Ok(Fenced::Yes);
             }
@@ -302,8 +306,8 @@ impl LeaderService {
 
     /// Returns the leader's view of all members.
     pub(crate) async fn cluster_status(&self) -> Result<ClusterStatus, LeaderError> {
-        // Order: read the time, then confirm leadership. A deposed leader that was suspended would otherwise consider
-        // all leases expired.
+        // Order: read the time, then confirm leadership. Otherwise a leader that is suspended and deposed between the
+        // two steps would wake up and consider all leases expired.
         let led = self.lease_table.leading().map(|(term, _)| term);
         let now = self.clock.monotonic();
         let (term, _) = self.confirm().await?;

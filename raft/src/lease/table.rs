@@ -59,7 +59,7 @@ impl LeaseTable {
         }
     }
 
-    /// Records that this node is the leader in `term`, since `now` at the latest.
+    /// Records that this node became the leader in `term`, at or before `now`.
     pub(crate) fn lead(&self, term: u64, now: Instant) {
         let mut leading = self.lock();
         if leading.as_ref().is_some_and(|present| present.term == term) {

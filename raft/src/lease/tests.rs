@@ -135,8 +135,8 @@ fn a_node_asks_for_no_lease_before_it_has_applied_what_it_was_told_of() {
     assert!(!keeper.view(LogIndex(10), 0).is_held());
     assert!(keeper.is_behind(LogIndex(9)));
     assert!(!keeper.is_behind(LogIndex(10)));
-    // The leader committed more entries before it granted the lease. No attempt may start until they are applied, but
-    // the node no longer counts as behind.
+    // The leader committed more entries before it granted the lease. The node no longer counts as behind, but it must
+    // apply those entries before it starts an attempt.
     keeper.take(&grant(12, Timestamp(1)), clock.monotonic());
     assert!(!keeper.view(LogIndex(11), 0).is_held());
     assert!(!keeper.is_behind(LogIndex(11)));

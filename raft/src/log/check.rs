@@ -62,8 +62,9 @@ pub(crate) enum LogError {
     Lost { dir: PathBuf, lost: String },
 }
 
-/// Verifies each full log file against its checksum in `seals`, and the newest file against `newest`. If the oldest
-/// files are missing, possibly because they were purged, returns the path of the last missing file.
+/// Verifies each full log file against its checksum in `seals`, and the newest file against `newest`.
+///
+/// The oldest files may be missing because they were purged. In that case, returns the path of the last missing file.
 pub(crate) fn check(
     config: &Arc<raft_log::Config>,
     seals: &[Sealed],
@@ -116,7 +117,8 @@ fn hold(config: &Arc<raft_log::Config>, path: &Path, seal: &Sealed) -> Result<()
     }
 }
 
-/// Locates the first unreadable record in a file. If all records are readable, the file belongs to another log.
+/// Locates the first unreadable record in a file that failed verification. If all its records are readable, the file
+/// must belong to another log.
 fn first_damage(config: &Arc<raft_log::Config>, path: &Path, seal: &Sealed) -> LogDamage {
     let (offset, what) = match unreadable(config, Some(seal.chunk)) {
         Some((_, offset, what)) if offset < seal.upto - seal.chunk => (offset, what),
@@ -215,8 +217,8 @@ fn begins_late(log: &RaftLog<LogTypes>) -> io::Result<Option<String>> {
     })
 }
 
-/// Returns how many bytes were truncated from the log files in `before`, a list of start offsets and lengths. Files
-/// that were created since then are not counted.
+/// Returns how many bytes have been truncated from the log files. `before` lists the start offset and the earlier
+/// length of each file. Files that are not in that list are not counted.
 pub(crate) fn cut_since(before: &[(u64, u64)], dir: &Path) -> io::Result<u64> {
     let now: BTreeMap<u64, u64> = files_in(dir)?.into_iter().collect();
     let cut = before

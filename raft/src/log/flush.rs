@@ -56,7 +56,7 @@ pub(crate) struct Group {
     sealer: Mutex<Sealer>,
     // The end offset of the log, including data that is still in memory.
     end: AtomicU64,
-    // The start offset of the oldest log file, as of the last time that a purge caused the watermark to be synced.
+    // The start offset of the oldest log file. It is updated when the watermark is synced because of a purge.
     begins: AtomicU64,
     watermark: Watermark,
     failure: watch::Sender<Option<Failure>>,
@@ -176,8 +176,10 @@ impl Group {
         }
     }
 
-    /// Performs the final flush when the log is closed. Earlier flushes may still be in progress. Like any other flush,
-    /// it updates the checksums of the log files, because purged files are removed after it.
+    /// Performs the final flush when the log is closed. Earlier flushes may still be in progress.
+    ///
+    /// Like any other flush, this one updates the checksums of the log files, because `raft-log` removes purged files
+    /// once it completes.
     pub(crate) fn flush_last(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
         let waiters = std::mem::take(&mut self.lock().waiting);
         self.begin(log, waiters)?;
@@ -247,8 +249,8 @@ impl Group {
                 self.watermark.raise_vote(*vote).map_err(io::Error::other)?;
             }
         }
-        // Order: after a purge, sync the watermark before returning. The purged files are then removed, and with an
-        // older watermark the next start would report them as missing.
+        // Order: after a purge, sync the watermark before returning, because `raft-log` then removes the purged files.
+        // With an outdated watermark, the node would report those files as missing when it next starts.
         if self.begins.fetch_max(batch.begins, Ordering::AcqRel) < batch.begins {
             self.watermark.sync().map_err(io::Error::other)?;
         }
@@ -321,7 +323,8 @@ impl raft_log::Callback for Flushing {
 }
 
 impl Drop for Flushing {
-    /// Fails the waiters if the writer thread died or rejected the flush, so that they do not wait forever.
+    /// Reports an error to the waiters if the writer thread died or rejected the flush, so that they do not wait
+    /// forever.
     fn drop(&mut self) {
         if let Some(batch) = self.batch.take() {
             self.group

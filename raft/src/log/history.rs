@@ -32,8 +32,8 @@ impl History {
         previous_sum: Option<u32>,
     ) -> bool {
         let last = self.log.last().map_or(0, |id| id.index);
-        // Committed entries are in the log of every later leader. A deposed leader may have different entries at those
-        // indexes, but the Raft core rejects its requests.
+        // Every later leader has all committed entries in its log. Only a deposed leader can have different entries at
+        // those indexes, and the Raft core rejects its requests.
         let applied = self.state.applied().0;
         let of_leader = self.log.vote().is_none_or(|vote| request.vote >= vote);
         let settled = of_leader.then_some(applied);
@@ -73,7 +73,7 @@ impl History {
     }
 }
 
-/// Returns the failure for a leader whose entry at `index` differs from this node's committed entry.
+/// Returns the `Failure` to report when the leader's entry at `index` differs from this node's committed entry.
 pub(crate) fn failure(index: u64) -> Failure {
     Failure {
         cause: Cause::Parted,

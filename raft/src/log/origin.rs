@@ -1,13 +1,13 @@
-//! Identifies the data directory that a log's files belong to, and the node start in which they were written. Without
-//! this check, a node would accept an older copy of its log, or files from another cluster with matching indexes and
-//! terms.
+//! Records which data directory a log's files belong to, and during which run of the node they were written. Without
+//! checking this, a node would accept an older copy of its log, or another cluster's files that have matching indexes
+//! and terms.
 
 /// A data directory's ID and boot numbers. Each start of the node has a new boot number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Origin {
     /// A random ID generated when the directory was created.
     pub(crate) directory: u64,
-    /// The boot number of the last start that opened the log and the state.
+    /// The boot number from the last time that the node started and opened both the log and the state.
     pub(crate) completed: u64,
     /// The boot number of the previous start, even if that start failed before it opened the log.
     pub(crate) begun: u64,
@@ -41,8 +41,8 @@ impl Origin {
         self.directory.wrapping_add(self.now)
     }
 
-    /// Checks that a file was written during the last start that opened the log, or during a later start that did not
-    /// complete. `found` is the value of `Origin::mark` that is stored in the file.
+    /// Checks that a file was written after the node last started successfully and opened the log. This includes later
+    /// starts that did not complete. `found` is the value of `Origin::mark` that is stored in the file.
     pub(crate) fn check(&self, found: u64) -> Result<(), Stranger> {
         let start = found.wrapping_sub(self.directory);
         if (self.completed..=self.begun).contains(&start) {

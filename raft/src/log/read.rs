@@ -15,7 +15,7 @@ use crate::types::{LogEntry, TypeConfig, Vote};
 /// The number of bytes of entries to read at once, so that a backlog is never loaded in full.
 const READ_BYTES: usize = 1024 * 1024;
 
-/// This many of the log's newest entries are assumed to be in memory, so they are read without a blocking thread.
+/// The number of newest log entries that are assumed to be in memory. They are read without using a blocking thread.
 const CACHED_ENTRIES: u64 = 8;
 
 /// Reads up to `READ_BYTES` of the entries in `start..end`. Older entries are read on a blocking thread, because they

@@ -107,8 +107,8 @@ impl PayloadRecord {
         self.body.len()
     }
 
-    /// Returns a checksum of the payload, which distinguishes different commands with the same log ID. Returns 0 for a
-    /// membership, because each node encodes memberships itself and versions may encode them differently.
+    /// Returns a checksum of the payload, which tells apart different commands that have the same log ID. Returns 0 for
+    /// a membership entry, because each node encodes those itself, and different versions may encode them differently.
     pub(crate) fn sum(&self) -> u32 {
         if self.kind == BATCHES {
             crc32c::crc32c(&self.body)

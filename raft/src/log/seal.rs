@@ -75,8 +75,10 @@ impl Seals {
         write(path, &head, &[]).map(drop)
     }
 
-    /// Opens the `seals` file and checks that it has a checksum for every log file before offset `newest`, where the
-    /// newest flushed file starts. Any further data is from a write that a crash interrupted, and will be overwritten.
+    /// Opens the `seals` file and checks that it has a checksum for every log file before offset `newest`. That offset
+    /// is the start of the newest flushed log file.
+    ///
+    /// Any data after those checksums comes from a write that a crash interrupted, and will be overwritten.
     pub(crate) fn open(path: &Path, origin: &Origin, newest: u64) -> Result<Self, SealsError> {
         let read = || {
             let file = OpenOptions::new().read(true).write(true).open(path)?;
@@ -186,8 +188,8 @@ impl Sealer {
         }
     }
 
-    /// Extends the checksums to offset `end`, up to which the log is synced. Data before offset `begins` has been
-    /// purged.
+    /// Extends the checksums to cover the log up to offset `end`. The log is synced up to that offset, and data before
+    /// offset `begins` has been purged.
     pub(crate) fn advance(&mut self, begins: u64, end: u64) -> io::Result<Sealed> {
         while self.at.upto < end {
             let path = PathBuf::from(self.wal.chunk_path(ChunkId(self.at.chunk)));
@@ -223,7 +225,8 @@ impl Sealer {
     }
 
     /// Returns how many of the oldest full log files have been purged and deleted. A file that disappeared without a
-    /// purge is not counted, so its checksum is kept and the next start reports it as missing.
+    /// purge is not counted. Its checksum is therefore kept, and the node reports the file as missing when it next
+    /// starts.
     fn gone(&self, begins: u64) -> usize {
         let seals = self.seals.seals().iter();
         let gone = seals.take_while(|seal| {

@@ -50,7 +50,7 @@ pub(crate) struct LogExtent {
 /// A full file of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LogFile {
-    /// The index of the log's last entry at the end of this file, or `None` if there was no entry yet.
+    /// The index of the last entry in this file or an earlier one, or `None` if the log had no entry yet.
     pub(crate) last: Option<u64>,
     /// The file's size.
     pub(crate) bytes: u64,
@@ -146,8 +146,8 @@ impl LogStore {
         Ok(newest())
     }
 
-    /// Returns the index up to which the log must be purged to remove all full files that start before `offset`, or
-    /// `None` if they are already purged.
+    /// Returns the index up to which the log must be purged in order to remove all full files that start before
+    /// `offset`. Returns `None` if those files are already purged.
     pub(crate) fn last_before(&self, offset: u64) -> Option<u64> {
         let files = self.read().stat().closed_chunks.into_iter();
         let before = files.filter(|file| file.global_start < offset);
@@ -184,22 +184,22 @@ impl LogStore {
             .unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Runs a write operation on the log. If it returns an error, the error is recorded as fatal, like a failed flush.
-    /// The Raft core receives the error too, but cannot tell that the disk caused it.
+    /// Runs a write operation on the log. If the operation fails, its error is recorded as fatal, like a failed flush.
+    /// The Raft core also receives the error, but cannot tell that the disk caused it.
     fn write<T>(&self, write: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<T>) -> io::Result<T> {
         self.group().check()?;
         let mut log = self.owner.shared.write();
         write(&mut log).inspect_err(|error| self.group().refused(error))
     }
 
-    /// Discards all entries and restarts the log after `applied`, an applied entry that the log does not contain. Every
-    /// discarded entry has either been applied or never will be.
+    /// Discards all entries, so that the log continues after the entry `applied`. The state already includes that
+    /// entry, but the log does not contain it. Every discarded entry has either been applied or never will be.
     pub(crate) fn begin_after(&self, applied: LogId) -> io::Result<()> {
         self.write(|log| {
             let state = log.log_state();
             let settled = state.committed().max(state.purged()).map(|id| id.0);
-            // Order: truncate the uncommitted entries before purging. Those after `applied` would otherwise stay in the
-            // log and be mixed with future entries.
+            // Order: truncate the uncommitted entries before purging. Otherwise, uncommitted entries after `applied`
+            // would stay in the log and be mixed with future entries.
             self.cut(log, settled)?;
             self.remove(log, applied)
         })
@@ -308,8 +308,8 @@ impl Shared {
                 Err(RecvTimeoutError::Timeout) => {}
                 Ok(Task::Stop) | Err(RecvTimeoutError::Disconnected) => break,
             }
-            // Check whether the watermark sync is due after every task, not only on a timeout. Under load, the next
-            // task always arrives before the timeout.
+            // After every task, and not only on a timeout, check whether the watermark is due to be synced. Under load,
+            // the next task always arrives before the timeout.
             if next_sync <= Instant::now() {
                 // Skip the sync if the log has failed, because disk errors are never retried.
                 if self.group.check().is_ok() {
@@ -369,7 +369,8 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         };
         self.write(|log| {
             let state = log.log_state();
-            // During a snapshot installation the commit index may be beyond the log's end, and need not be saved.
+            // While a snapshot is being installed, the commit index may be beyond the end of the log. Such an index
+            // does not need to be saved.
             if state.committed() >= Some(&committed) || state.last() < Some(&committed) {
                 return Ok(());
             }

@@ -1,8 +1,8 @@
 //! Bounds the size of the log. When the log exceeds its limits, the oldest entries covered by a snapshot are purged.
 //!
 //! A large part of the log is always kept, so that a node that was offline for minutes can catch up without a snapshot.
-//! The entries needed by a node that is receiving a snapshot are also kept, however long the transfer takes, because
-//! the node would otherwise have to start over.
+//! If a node is receiving a snapshot, the entries that it needs next are also kept until the transfer ends. Otherwise
+//! the node would have to start over.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -64,7 +64,7 @@ impl Trimmer {
         }
     }
 
-    /// Takes one step toward purging the log up to `upto`, regardless of its size.
+    /// Takes one step toward purging the log up to `upto`, even if the log is within its size limits.
     pub(crate) async fn purge(&self, upto: u64) {
         self.take(towards(
             &self.log.extent(),
@@ -104,9 +104,11 @@ impl Trimmer {
         needed.map_or(applied, |needed| applied.min(needed.0))
     }
 
-    /// Whether purging is allowed. The first release needs the whole log, and a node can be downgraded to that release
-    /// until the cluster's data format is raised.
-    /// Order: record the data format in the directory before purging anything, so that the first release rejects it.
+    /// Whether purging is allowed. The first release of Pushrail needs the whole log, and a node can be downgraded to
+    /// that release until the cluster's data format is raised.
+    ///
+    /// Order: record the data format in the data directory before purging anything, so that the first release refuses
+    /// to open the directory.
     fn allowed(&self) -> bool {
         let Ok(format) = query::format(&self.state.view()) else {
             return false;
@@ -134,8 +136,8 @@ fn towards(extent: &LogExtent, upto: u64, snapshot: Option<u64>) -> Step {
     }
 }
 
-/// Returns the last index to purge so that the log shrinks to three quarters of its limits, or `None` if it is within
-/// them.
+/// Returns the index up to which the log must be purged to shrink to three quarters of its limits. Returns `None` if
+/// the log does not exceed its limits.
 fn surplus(extent: &LogExtent, limits: &LogLimits) -> Option<u64> {
     let kept = limits.entries / 4 * 3;
     let too_many = (extent.entries() > limits.entries).then(|| extent.end - 1 - kept);
@@ -202,7 +204,7 @@ mod tests {
 
         let step = next(&extent(200, 1250), &limits, 1249, Some(1000));
 
-        // Of 1050 bytes, three files of 100 are purged, so that 750 remain.
+        // The log has 1050 bytes. Three files of 100 bytes are purged, so 750 bytes remain.
         assert_eq!(step, Step::Purge(499));
     }
 

@@ -52,7 +52,7 @@ pub(crate) enum WatermarkError {
     /// The file was written by an incompatible version of this program.
     #[error("the log's watermark {path} {}", fitting(*.version, slot::VERSION))]
     Version { path: PathBuf, version: u8 },
-    /// The file belongs to another data directory or another start.
+    /// The file belongs to another data directory, or was written during the wrong run of the node.
     #[error("the log's watermark {path} {stranger}")]
     Foreign { path: PathBuf, stranger: Stranger },
 }
@@ -133,7 +133,7 @@ impl Watermark {
         })
     }
 
-    /// Marks the file as belonging to the current start, and syncs it.
+    /// Records in the file that it belongs to the current run of the node, and syncs the file.
     pub(crate) fn begin(&self) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         let mark = inner.mark;
@@ -155,8 +155,8 @@ impl Watermark {
     /// file.
     pub(crate) fn raise(&self, era: u64, log: Option<LogId>, sealed: Sealed) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
-        // If the log was truncated during the flush, the entry `log` may be gone, so do not record it. The checksum in
-        // `sealed` is still valid, because a truncation removes no bytes from the files.
+        // If the log was truncated during the flush, the entry whose ID is `log` may be gone, so do not record it. The
+        // checksum in `sealed` is still valid, because a truncation removes no bytes from the files.
         let log = if inner.era == era {
             inner.mark.log.max(log)
         } else {
@@ -173,8 +173,8 @@ impl Watermark {
         self.write(&mut inner, mark)
     }
 
-    /// Records a vote that is synced in the log, and syncs the watermark immediately. Votes are rare, so the sync costs
-    /// little, and a node that forgot its vote could vote twice.
+    /// Records a vote that has been synced to the log, and syncs the watermark immediately, because a node that forgot
+    /// its vote could vote twice. Votes are rare, so the sync costs little.
     pub(crate) fn raise_vote(&self, vote: Vote) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         let mark = Mark {

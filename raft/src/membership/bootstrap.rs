@@ -1,6 +1,6 @@
 //! Verifies the members before a cluster is formed. Each member is contacted at its address, identifies itself, and
-//! agrees to the member list. The membership is written only after that, because a cluster formed with a wrong, absent
-//! or foreign member would keep it permanently.
+//! agrees to the member list. Only then is the membership written. Otherwise the new cluster could permanently include
+//! a member that is wrong, absent or part of another cluster.
 //!
 //! At startup, a node uses the same request to detect whether another process is running at its own address.
 
@@ -22,13 +22,13 @@ use crate::peer::connections::{Peers, Purpose};
 use crate::peer::wire::{self, proto};
 use crate::types::{NodeAddresses, Raft};
 
-/// The total time that members have to respond, which allows for nodes that have just started.
+/// The total time that members have to respond. It is long enough for nodes that have only just started.
 const ASK: Duration = Duration::from_millis(1_500);
 /// The timeout for one request.
 const ANSWER: Duration = Duration::from_millis(700);
 /// The delay before a failed request is retried.
 const PAUSE: Duration = Duration::from_millis(100);
-/// How long a node that agreed to found a cluster refuses to found a different one.
+/// After a node agrees to form a cluster, it refuses to form a different one for this long.
 const PROMISE: Duration = Duration::from_secs(10);
 /// How long a node waits for the leader to contact it, after other members report that they have formed the cluster.
 const HEAR: Duration = Duration::from_secs(2);
@@ -41,7 +41,7 @@ pub(crate) struct Bootstrapper {
     peers: Arc<Peers>,
     raft: Raft,
     dir: Arc<Mutex<Option<DataDir>>>,
-    // The members of the cluster that this node agreed to found, and when it agreed.
+    // The members of the cluster that this node agreed to form, and when it agreed.
     promised: Mutex<Option<(Members, Instant)>>,
 }
 
@@ -103,7 +103,8 @@ impl Bootstrapper {
         formats.into_iter().fold(format::NEWEST, u32::min)
     }
 
-    /// Agrees to found a cluster with these members, or returns the reason for refusing. Founding members may vote.
+    /// Agrees to form a cluster with these members, or returns the reason for refusing. Agreeing also gives this node
+    /// the right to vote.
     pub(crate) fn agree(&self, members: &Members) -> Result<(), String> {
         let present = membership::members(&self.raft);
         if !present.is_empty() {
@@ -134,8 +135,10 @@ impl Bootstrapper {
         Ok(())
     }
 
-    /// Contacts all members and obtains their agreement to form a cluster. Does nothing if this node already belongs to
-    /// a cluster. The Raft core then checks whether that cluster has the requested members.
+    /// Contacts all members and obtains their agreement to form a cluster.
+    ///
+    /// If this node already belongs to a cluster, this does nothing, and the Raft core later checks whether that
+    /// cluster has the requested members.
     pub(crate) async fn gather(&self, members: &Members) -> Result<(), InitError> {
         if self.belongs() {
             return Ok(());
@@ -212,8 +215,8 @@ impl Bootstrapper {
         })
     }
 
-    /// Checks that no other process runs as this node at this node's address. The check passes if the address is
-    /// unreachable, because that does not indicate a duplicate.
+    /// Checks that no other process with this node's ID is running at this node's address. An unreachable address is no
+    /// evidence of such a process, so the check then passes.
     pub(crate) async fn alone_at(&self, address: &str) -> Result<(), Duplicate> {
         let me = self.peers.me();
         match self.introduce(me, address).await {

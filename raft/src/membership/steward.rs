@@ -84,9 +84,9 @@ impl Steward {
                     let now = self.clock.monotonic();
                     let same = considered.take().filter(|(before, _)| before == voters);
                     let (_, since) = considered.insert(same.unwrap_or_else(|| (voters.clone(), now)));
-                    // Change the voters only after a majority of the new voters has sent a fresh report. A node that
-                    // has just died still counts as ready, and a change to voters without a live majority could not be
-                    // undone.
+                    // Change the voters only after a majority of the new voters has sent a fresh report, because a node
+                    // that has just died still counts as ready. If the new voters had no live majority, the change
+                    // could not be undone.
                     if heard_since(&self.lease_table.members(), voters, *since) > voters.len() / 2 {
                         considered = None;
                         self.take(step).await;

@@ -28,9 +28,11 @@ pub(crate) fn to_heartbeat(peers: &Peers, target: NodeId, response: proto::Appen
     Ok(appended)
 }
 
-/// Interprets an append response. A conflict is normal while the leader searches for the last matching entry. A
-/// conflict below `acknowledged`, the index after the last entry that the peer acknowledged to this leader, means that
-/// the peer has lost data.
+/// Interprets an append response. `acknowledged` is the index after the last entry that the peer acknowledged to this
+/// leader.
+///
+/// A conflict is normal while the leader searches for the last matching entry. A conflict below `acknowledged` means
+/// that the peer has lost data.
 pub(crate) fn to_entries(
     peers: &Peers,
     target: NodeId,
@@ -43,9 +45,9 @@ pub(crate) fn to_entries(
             acknowledged.fetch_max(matched.index + 1, Ordering::AcqRel);
         }
         Err(StreamAppendError::Conflict(lacking)) if lacking.index < acknowledged.load(Ordering::Acquire) => {
-            // Order: record the peer's data loss only after a heartbeat, not here. Recording the loss makes this leader
-            // transfer its leadership. The peer must detect its own loss before that transfer, and only a heartbeat
-            // lets it do so.
+            // Order: record the peer's data loss only after a heartbeat, not here, because recording it makes this
+            // leader transfer its leadership. The peer must detect its own loss before that transfer, and it can only
+            // do so from a heartbeat.
             return Err(unreachable(&lost_log()));
         }
         Ok(None) | Err(_) => {}

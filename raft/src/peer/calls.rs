@@ -11,7 +11,8 @@ use crate::peer::wire::{
 };
 use crate::types::TypeConfig;
 
-/// Converts an append request to protobuf. `sequence` numbers heartbeats, and is 0 for other requests.
+/// Converts an append request to protobuf. `sequence` is the sequence number of a heartbeat, or 0 for any other
+/// request.
 pub(crate) fn append_to(request: &AppendEntriesRequest<TypeConfig>, sequence: u64) -> proto::AppendRequest {
     proto::AppendRequest {
         vote: Some(vote_to(&request.vote)),

@@ -16,7 +16,7 @@ use tower_service::Service;
 
 use crate::peer::reachability;
 
-/// The minimum age at which a connection to the wrong server is replaced. The age doubles each time that the
+/// How old a connection to the wrong server must be before it is replaced. This delay doubles each time that the
 /// replacement also reaches the wrong server.
 const BACKOFF_MIN: Duration = Duration::from_millis(100);
 const BACKOFF_MAX: Duration = Duration::from_secs(2);
@@ -95,9 +95,10 @@ impl Service<Request<Body>> for PeerChannel {
     }
 }
 
-/// Whether a response may come from another node, another cluster or another service, judging by its gRPC status.
-/// Released versions report a wrong node or cluster only as `FAILED_PRECONDITION`. The right node can return the same
-/// status codes, but that only causes one unnecessary reconnect.
+/// Whether a response's gRPC status suggests that it came from the wrong node, cluster or service.
+///
+/// Released versions use no more specific code than `FAILED_PRECONDITION` for a wrong node or cluster. The right node
+/// can also return the codes that are checked here, but that only causes one unnecessary reconnect.
 fn is_misdirected<B>(response: &Response<B>) -> bool {
     let is_foreign = |status: Status| {
         let rejected = matches!(

@@ -136,8 +136,8 @@ impl Peers {
         self.reachability.answered(node);
     }
 
-    /// Returns the ID of a different cluster if nodes of that cluster respond at the addresses of all the members
-    /// `others`.
+    /// Returns the ID of a different cluster if, for every member in `others`, a node of that cluster responds at the
+    /// member's address.
     pub(crate) fn stranger_to(&self, others: &[NodeId]) -> Option<u128> {
         self.reachability.stranger_to(others)
     }
@@ -169,7 +169,8 @@ impl Peers {
         }
     }
 
-    /// Records that this node's data directory is an outdated copy, with `why` as the evidence. The process must exit.
+    /// Records that this node's data directory is an outdated copy. `why` describes the evidence. The process must
+    /// exit.
     pub(crate) fn mark_superseded(&self, why: String) {
         self.superseded.get_or_init(|| why);
     }
@@ -190,7 +191,7 @@ impl Peers {
     }
 
     /// Updates the members' addresses. An empty map is ignored, because a joining node has no membership yet and must
-    /// keep the addresses that came with a snapshot.
+    /// keep the addresses that it received with a snapshot.
     pub(crate) fn locate(&self, places: BTreeMap<NodeId, String>) {
         if places.is_empty() {
             return;
@@ -203,7 +204,8 @@ impl Peers {
         self.places.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Returns a member's current address. The Raft core only keeps the address from when it created the connection.
+    /// Returns a member's current address. The Raft core only knows the address that the member had when the core
+    /// created the connection.
     pub(crate) fn place(&self, node: NodeId) -> Option<String> {
         let places = self.places.lock().unwrap_or_else(PoisonError::into_inner);
         places.get(&node).cloned()
@@ -313,8 +315,8 @@ impl Peers {
         Ok(headers)
     }
 
-    /// Checks again that the sender of an open stream is accepted. A stream's messages may arrive long after its
-    /// headers were checked.
+    /// Checks that messages from the sender of an open stream are still accepted. A stream's messages may arrive long
+    /// after its headers were checked.
     pub(crate) fn admit_further(&self, headers: &MessageHeaders) -> Result<(), Status> {
         if !self.reaches(headers.source) {
             return Err(Status::unavailable("cut off"));
@@ -324,9 +326,11 @@ impl Peers {
             .map_err(Status::already_exists)
     }
 
-    /// Validates a vote request. A node with a new directory may reuse an old ID and have lost acknowledged entries. It
-    /// therefore does not vote in an existing cluster until it has applied everything that was committed when it got
-    /// its first lease. Founding members may vote immediately.
+    /// Validates a vote request.
+    ///
+    /// A node with a new data directory may be reusing an old node ID, and may have lost entries that it acknowledged.
+    /// Such a node does not vote in an existing cluster until it has applied everything that was committed when it got
+    /// its first lease. The members that form a new cluster may vote immediately.
     pub(crate) fn admit_candidate(&self, metadata: &MetadataMap) -> Result<(), Status> {
         let headers = self.admit(metadata)?;
         if !self.votes() && headers.cluster.is_some() {

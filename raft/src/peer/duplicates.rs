@@ -13,7 +13,7 @@ use pushrail_model::ids::{BootId, NodeId};
 /// Identifies one process of a node, from its start until it exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Start {
-    /// The boot number, which is greater than those of all earlier starts of the directory.
+    /// The boot number. It increases each time that the node starts with this data directory.
     pub(crate) boot: BootId,
     /// A random ID that is unique to the process, even among processes that run on copies of the directory.
     pub(crate) run: u128,
@@ -43,8 +43,8 @@ impl Duplicates {
         }
     }
 
-    /// Checks whether messages are accepted from the process `start` of `node`. The error is a message for the sender's
-    /// log.
+    /// Checks whether to accept messages from `start`, a process of `node`. On failure, returns an error message for
+    /// the sender to log.
     pub(crate) fn admit(&self, node: NodeId, start: Start) -> Result<(), String> {
         let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
         let first = if node == self.me { self.mine } else { start };

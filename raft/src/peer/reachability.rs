@@ -8,11 +8,11 @@ use pushrail_model::ids::NodeId;
 use tonic::metadata::{Ascii, MetadataValue};
 use tonic::{Code, Status};
 
-/// The metadata key under which a rejection names the cluster of the rejecting node.
+/// The metadata key under which a node sends its own cluster ID when it rejects a message from another cluster.
 const CLUSTER: &str = "pushrail-cluster";
 /// The metadata key under which a node sends its own ID when it rejects a message that was meant for another node.
 const NODE: &str = "pushrail-node";
-/// The key that marks the rejection of a plaintext call.
+/// The metadata key that is set when a call is rejected for not using TLS.
 const TLS_REQUIRED: &str = "pushrail-tls-required";
 
 /// The result of the last message to a node.
@@ -99,9 +99,11 @@ impl Reachability {
         lost_log.map(|(node, _)| *node).collect()
     }
 
-    /// Returns the ID of a different cluster if nodes of that cluster respond at the addresses of all the members
-    /// `others`. This means that this node is misconfigured. Returns `None` if there is only one other member, because
-    /// either of the two nodes could then be the misconfigured one.
+    /// Returns the ID of a different cluster if, for every member in `others`, a node of that cluster responds at the
+    /// member's address. In that case, this node is misconfigured.
+    ///
+    /// Returns `None` if there is only one other member, because either of the two nodes could then be the
+    /// misconfigured one.
     pub(crate) fn stranger_to(&self, others: &[NodeId]) -> Option<u128> {
         if others.len() < 2 {
             return None;
@@ -121,7 +123,7 @@ impl Reachability {
     }
 }
 
-/// Returns the rejection of a message from another cluster.
+/// Returns the status that rejects a message from another cluster.
 pub(crate) fn refusal(ours: u128, theirs: u128) -> Status {
     let mut status = Status::failed_precondition(format!(
         "this node belongs to cluster {ours:032x}, but the caller belongs to {theirs:032x}"
@@ -133,7 +135,7 @@ pub(crate) fn refusal(ours: u128, theirs: u128) -> Status {
     status
 }
 
-/// Returns the rejection of a message that was addressed to another node.
+/// Returns the status that rejects a message that was addressed to another node.
 pub(crate) fn wrong_node(me: NodeId, target: NodeId) -> Status {
     let mut status =
         Status::failed_precondition(format!("this is node {me}, but the request is for node {target}"));
@@ -141,7 +143,7 @@ pub(crate) fn wrong_node(me: NodeId, target: NodeId) -> Status {
     status
 }
 
-/// Returns the rejection of a plaintext call to a peer port that requires TLS.
+/// Returns the status that rejects a plaintext call to a peer port that requires TLS.
 pub(crate) fn tls_required() -> Status {
     let mut status = Status::unavailable(
         "this is the peer port, which accepts only other nodes, with TLS and a certificate from the cluster's CA",

@@ -96,7 +96,8 @@ impl Service {
         let response = self.raft.append_entries(request).await.map_err(stopped)?;
         let result = response.into_stream_result(previous, previous);
         // A heartbeat refers to an entry that this node has acknowledged, so a conflict means that the data directory
-        // is an outdated copy. The exception is a node with a new directory, which does not vote yet.
+        // is an outdated copy. The exception is a node that does not vote yet: its directory is new, so it is expected
+        // to lack entries.
         if let Err(StreamAppendError::Conflict(lacking)) = &result
             && self.peers.votes()
         {

@@ -117,8 +117,8 @@ async fn respond(
     let mut routes = server.routes.clone();
     if server.port == Port::Peer {
         let response = routes.call(request).await?;
-        // Treat the caller as a legitimate peer unless its call was rejected. A rejected call has `grpc-status` in its
-        // response headers.
+        // Treat the caller as a legitimate peer unless its call was rejected. The response headers contain
+        // `grpc-status` if the call was rejected.
         if !response.headers().contains_key("grpc-status") {
             client.identify_by_address();
         }

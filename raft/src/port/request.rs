@@ -1,5 +1,5 @@
-//! Discards the rest of an HTTP/2 request that was rejected before its body was read. The HTTP library would otherwise
-//! reset the request's stream, and clients such as curl then report a protocol error instead of the response.
+//! Reads and discards the remaining body of an HTTP/2 request that was rejected early. Otherwise the HTTP library would
+//! reset the request's stream, and clients such as curl would report a protocol error instead of the response.
 
 use std::future::poll_fn;
 use std::pin::Pin;

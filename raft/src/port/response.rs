@@ -1,4 +1,5 @@
-//! Tracks a response until its last byte is written to the socket, so that a client which does not read is noticed.
+//! Tracks a response until its last byte is written to the socket, in order to detect a client that has stopped
+//! reading.
 
 use std::future::poll_fn;
 use std::pin::Pin;
@@ -15,7 +16,7 @@ type Polled = Option<Result<Frame<Bytes>, Status>>;
 
 pub(super) struct TrackedBody {
     inner: Body,
-    /// The first frame, if it was ready at the start.
+    /// The body's first frame, if it was available immediately.
     first: Option<Polled>,
     call: Call,
 }
@@ -27,8 +28,9 @@ struct TrackedData {
 }
 
 impl TrackedBody {
-    /// Wraps a response body and polls its first frame immediately, so that the frame is tracked as unsent. HTTP/2
-    /// itself does not poll a body while the client's flow control window is closed.
+    /// Wraps a response body and polls its first frame immediately, so that the frame is tracked as unsent. The HTTP/2
+    /// library does not poll a body while the client's flow control window is closed, so a client that never reads
+    /// would otherwise go unnoticed.
     pub(super) async fn start(inner: Body, call: Call) -> Self {
         let mut body = Self {
             inner,

@@ -1,5 +1,5 @@
-//! A client's connection as the HTTP library sees it. It detects the HTTP version, and closes without losing the last
-//! response.
+//! Wraps a client's connection for the HTTP library. The wrapper detects the HTTP version, and closes the connection
+//! without losing the last response.
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;

@@ -16,7 +16,7 @@ use crate::metrics::CONNECTIONS_CLOSED_TOTAL;
 /// The timeout for receiving a request's headers. It starts when the client connects, or at the first byte of a later
 /// request. For HTTP/2, it applies only until the connection preface has arrived.
 const HEAD_TIMEOUT: Duration = Duration::from_secs(10);
-/// An HTTP/1.1 connection without a request is closed after this time. Common load balancers close theirs earlier.
+/// An idle HTTP/1.1 connection is closed after this time. Common load balancers have a shorter idle timeout.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(75);
 /// A client gets this long to read a response, plus the time needed to transfer its unsent bytes at
 /// `READ_BYTES_PER_SECOND_MIN`.
@@ -26,9 +26,9 @@ const READ_BYTES_PER_SECOND_MIN: usize = 64 * 1024;
 const BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The memory that an open call is assumed to use.
 const CALL_BYTES: usize = 16 * 1024;
-/// A port that exceeds a limit closes the connections of unidentified clients first. It stops doing so once they
-/// together use at most `limit / STRANGERS_DIVISOR`. This leaves room for new connections, because every connection
-/// starts unidentified.
+/// A port that exceeds a limit first closes the connections of unidentified clients, but only until those clients
+/// together use at most `limit / STRANGERS_DIVISOR`. Every connection starts unidentified, so this leaves room for new
+/// connections.
 const STRANGERS_DIVISOR: usize = 8;
 
 /// The connections of a port.
@@ -92,7 +92,8 @@ impl Usage {
         })
     }
 
-    /// Adds a connection, and closes others if the port would have more than `connections_max`.
+    /// Adds a connection. If the port would then have more than `connections_max` connections, closes existing ones to
+    /// make room.
     pub(super) fn register(self: &Arc<Self>, address: SocketAddr, connections_max: usize) -> Registration {
         if lock(&self.clients).len() >= connections_max {
             self.evict(connections_max - 1, |_| 1);

@@ -1,5 +1,5 @@
-//! Counts commands that are about to be proposed. While there are any, the batcher keeps one batch fewer in flight, so
-//! that it can send these commands as soon as they arrive.
+//! Counts the commands that are about to be proposed. While the count is above zero, the batcher reserves one of its
+//! in-flight batches, so that it can send these commands as soon as they arrive.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};

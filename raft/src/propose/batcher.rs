@@ -27,10 +27,10 @@ mod open;
 
 /// The maximum number of batches in flight. A low limit makes batches larger, which lowers the cost per command.
 pub(crate) const BATCHES_IN_FLIGHT: usize = 2;
-/// The maximum number of batches in flight while enough commands are waiting to fill a large batch. A higher limit
-/// would only add latency.
+/// The maximum number of batches in flight while enough commands are waiting to fill a large batch. Raising this limit
+/// further would only add latency.
 const LARGE_BATCHES_IN_FLIGHT: usize = 6;
-/// The number of non-urgent batches, which the leader may delay, that can be in flight in addition to the normal limit.
+/// How many non-urgent batches can be in flight in addition to the normal limit. The leader may delay such batches.
 const BATCHES_HELD_BACK: usize = 4;
 /// How often the deadlines of pending batches are checked.
 const LOOK: Duration = Duration::from_millis(50);
@@ -47,7 +47,7 @@ const _: () =
     assert!((LARGE_BATCHES_IN_FLIGHT + BATCHES_HELD_BACK) as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
 /// Groups this node's commands into batches and sends them to the leader. It holds the queued commands, the pending
-/// batches, and one session for each open link to a leader.
+/// batches, and one session for each open `Link` (a connection to a leader).
 pub(crate) struct Batcher {
     node: NodeId,
     boot: BootId,
@@ -60,7 +60,8 @@ pub(crate) struct Batcher {
     // The session on which batches are currently sent.
     current: Option<u64>,
     next_session: u64,
-    // The end of the backoff after a rejection or a lost link. `pause` is the length of the next backoff.
+    // The time at which the current backoff ends. A backoff follows a rejection or a lost connection to the leader.
+    // `pause` is the length of the next backoff.
     retry_at: Instant,
     pause: Duration,
     leader: watch::Receiver<Option<LeaderSeen>>,
@@ -186,8 +187,8 @@ impl Batcher {
         let places = if self.waiting_bytes >= limits::ENTRY_BYTES_WANTED / 4 {
             LARGE_BATCHES_IN_FLIGHT
         } else if self.announcements.any() {
-            // Keep room for one batch, for the commands that callers have announced they are about to propose. If a
-            // small batch reached the limit now, those commands would wait for a whole round trip.
+            // Reserve one batch for the commands that callers have announced but not yet proposed. If a small batch
+            // took the last place now, those commands would wait for a whole round trip.
             BATCHES_IN_FLIGHT - 1
         } else {
             BATCHES_IN_FLIGHT
@@ -247,7 +248,7 @@ impl Batcher {
         Some(number)
     }
 
-    /// Sends a copy of a batch. Returns `false` if the link cannot accept more for now.
+    /// Sends a copy of a batch. Returns `false` if the connection to the leader cannot accept more batches for now.
     fn send(&mut self, number: BatchNumber, session: u64) -> bool {
         let (Some(open), Some(to)) = (self.open.get_mut(&number), self.sessions.get_mut(&session)) else {
             return false;
@@ -284,8 +285,8 @@ impl Batcher {
         open.copies.retain(|session| *session != reply.session);
         match reply.outcome {
             Outcome::Answered { answers, term } => self.settle(reply.number, answers, term),
-            // The cluster knows a later start of this node, so it ignores every batch from this process. Resending the
-            // batch would not help.
+            // The cluster has seen a newer process of this node, so it ignores every batch from this process. Resending
+            // the batch would not help.
             Outcome::Retired => {
                 self.transport.superseded();
                 self.give_up(
@@ -323,8 +324,8 @@ impl Batcher {
         }
     }
 
-    /// Starts a backoff, which gives the leader time to recover or an election time to finish. Does nothing during a
-    /// backoff, so that several batches that are rejected together double the delay only once.
+    /// Starts a backoff, so that the leader can recover or an election can finish. Does nothing if a backoff is already
+    /// running, so that the delay doubles only once when several batches are rejected together.
     fn pause(&mut self) {
         let now = Instant::now();
         if self.retry_at <= now {
@@ -354,8 +355,10 @@ impl Batcher {
         open.refuse(&error);
     }
 
-    /// Fails the commands whose deadline has passed. If a batch with such a command may be in a log, it stays pending
-    /// while any caller waits for it. Otherwise the batch is discarded, and its remaining commands are queued again.
+    /// Fails the commands whose deadline has passed.
+    ///
+    /// If such a command's batch may already be in a Raft log, the batch stays pending as long as any caller waits for
+    /// it. Otherwise the batch is discarded, and its remaining commands are queued again.
     fn expire(&mut self) {
         let now = Instant::now();
         let late: Vec<BatchNumber> = self

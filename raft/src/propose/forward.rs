@@ -1,5 +1,5 @@
-//! Implements the batcher's links to the leader. Batches go directly to the local proposer if this node is the leader,
-//! and otherwise over one streaming call to the leader.
+//! Implements `Link`, the batcher's connection to the leader. If this node is the leader, batches go directly to the
+//! local proposer. Otherwise they go over one streaming call to the leader.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -66,7 +66,7 @@ impl Transport for LeaderTransport {
     }
 }
 
-/// The link to the local proposer, used when this node is the leader.
+/// A `Link` that passes batches to the local proposer. It is used when this node is the leader.
 struct LocalLink {
     proposer: ProposerHandle,
     reply: ReplyTo,
@@ -99,7 +99,7 @@ impl Link for Forwarded {
     }
 }
 
-/// An open stream to a leader. It ends when the batcher drops its link or the connection breaks.
+/// An open stream to a leader. It ends when the batcher drops the `Link` or the connection breaks.
 struct Call {
     peers: Arc<Peers>,
     leader: LeaderSeen,
@@ -189,11 +189,12 @@ impl Call {
     }
 }
 
-/// Validates a batch from `sender` and returns its weight, an estimate of the work to apply it. Returns the reason if
-/// the batch must not be proposed.
+/// Validates a batch from `sender` and returns its weight, an estimate of the work to apply it. If the batch must not
+/// be proposed, returns the reason.
 ///
-/// The leader decodes each batch first, because a committed entry that cannot be applied would stop every node, and
-/// would do so again at each restart. This also catches commands from a newer version that this leader does not know.
+/// The leader decodes each batch before proposing it. A committed entry that cannot be applied would stop every node,
+/// and would do so again at each restart. Decoding also catches commands from a newer version that this leader does not
+/// know.
 pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usize, String> {
     let bytes = message.batch.len();
     if bytes > limits::ENTRY_BYTES_MAX {

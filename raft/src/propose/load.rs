@@ -1,5 +1,6 @@
-//! Measures a batch or log entry while the batcher or the proposer assembles it. The load consists of the size in bytes
-//! and a weight, which accounts for work that the size does not reflect.
+//! Measures the load of a batch or log entry while the batcher or the proposer assembles it. The load consists of the
+//! size in bytes and a weight. The weight estimates the work of applying the commands, which the size alone does not
+//! reflect.
 
 use pushrail_model::limits;
 

@@ -29,8 +29,8 @@ use crate::types::{LeaderId, Payload, Raft, TypeConfig};
 
 /// The maximum number of proposed entries without a response. A higher limit would only add latency.
 const ENTRIES_IN_FLIGHT: u32 = 8;
-/// How long the leader keeps filling an entry while earlier entries are in flight. This limits the latency that a slow
-/// disk or network adds.
+/// The longest time for which the leader keeps adding batches to an entry while earlier entries are in flight. This
+/// limits the latency that a slow disk or network adds.
 const FILL_WAIT: Duration = Duration::from_millis(5);
 /// How long the leader delays non-urgent batches, in the hope that they can share an entry with an urgent batch.
 const RIDE_WAIT: Duration = Duration::from_millis(50);
@@ -43,7 +43,7 @@ const CLOCKS_WAIT: Duration = Duration::from_secs(1);
 /// The result of sending a batch to the leader once. A batch can be sent several times, and each time is a *copy*.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
-    /// The batch was applied, from this copy or an earlier one.
+    /// The batch was applied, either when it was sent this time or when it was sent earlier.
     Answered {
         /// The responses to its commands.
         answers: Answers,
@@ -183,8 +183,8 @@ struct Proposer {
 impl Proposer {
     async fn run(mut self) {
         let places = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT as usize));
-        // Order: wait until another entry may be in flight before taking batches from the queue, so that batches
-        // accumulate in the meantime.
+        // Order: wait until the number of entries in flight is below the limit, and only then take batches from the
+        // queue. More batches can accumulate in the meantime.
         while let Ok(place) = Arc::clone(&places).acquire_owned().await {
             let Some(first) = self.next().await else { return };
             let gathered = self.gather(first, &places).await;
@@ -249,9 +249,9 @@ impl Proposer {
         let payload = codec::encode_entry_payload(stamp.time, &batches);
         record_size(batches.len(), payload.len());
         let (responder, answer) = ProgressResponder::complete_only();
-        // Propose the entry only in the term in which it was timestamped. If this node lost the leadership and
-        // regained it, another leader may have announced a later time in between. The entry would then be applied at
-        // a time that the other nodes already treat as past.
+        // Propose the entry only in the term in which it was timestamped. If this node lost the leadership and regained
+        // it, another leader may have advanced the clock in between. The entry would then be applied with a timestamp
+        // that the other nodes have already passed.
         let leader = LeaderId {
             term: stamp.term,
             node_id: *self.raft.node_id(),
@@ -291,9 +291,11 @@ impl Proposer {
     }
 }
 
-/// Returns `arrival`, or rejects it if it has waited past the proposal deadline, as happens while the leader has no
-/// majority. A command whose outcome was reported as *unknown* minutes ago must not take effect now or delay new
-/// commands.
+/// Returns `arrival`, or rejects it if it has waited past the proposal deadline. That happens while the leader has no
+/// majority.
+///
+/// The callers may have been told minutes ago that the outcome is *unknown*. Their commands must not take effect this
+/// late, or delay new commands.
 fn in_time(arrival: Arrival) -> Option<Arrival> {
     if arrival.at.elapsed() < PROPOSE_DEADLINE {
         return Some(arrival);

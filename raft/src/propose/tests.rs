@@ -197,7 +197,8 @@ async fn commands_gather_while_earlier_batches_are_on_their_way() {
     for _ in 0..10 {
         waiting.push(world.propose(LONG));
     }
-    // Wait until all ten commands are in the batcher before responding to a batch, which lets the next batch be sent.
+    // Wait until all ten commands are in the batcher before responding to a batch, because a response lets the batcher
+    // send the next batch.
     while world.batcher.others.waiters.capacity() < QUEUE
         || world.batcher.others.room.available_permits() > OTHERS_KIB - BATCHES_IN_FLIGHT - 10
     {

@@ -1,5 +1,5 @@
-//! Defines the batcher's interface to the leader. A link sends copies of batches, returns their outcomes, and notifies
-//! the batcher when it closes.
+//! Defines the batcher's interface to the leader. A `Link` is a connection to one leader. It sends batches, returns
+//! their outcomes, and notifies the batcher when it closes.
 
 use bytes::Bytes;
 use pushrail_model::ids::{BatchNumber, NodeId};
@@ -33,8 +33,8 @@ pub(crate) struct BatchCopy {
     pub can_wait: bool,
 }
 
-/// A link that sends batches to one leader. Until the link closes, it reports the outcome of each batch that it
-/// accepted to the [`ReplyTo`] that it was opened with.
+/// A connection that sends batches to one leader. It is opened with a [`ReplyTo`], to which it reports the outcome of
+/// each batch that it accepted, until it closes.
 pub(crate) trait Link: Send + 'static {
     /// Sends a copy of a batch. Returns `false` if the link did not accept it.
     fn send(&mut self, copy: BatchCopy) -> bool;
@@ -49,7 +49,7 @@ pub(crate) trait Transport: Send + 'static {
     fn superseded(&self);
 }
 
-/// The address to notify when a link closes.
+/// Identifies where to send the notification that a `Link` has closed.
 #[derive(Clone, Debug)]
 pub(crate) struct LostTo {
     /// The batcher's session that uses the link.

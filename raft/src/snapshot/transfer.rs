@@ -1,8 +1,8 @@
 //! Transfers a snapshot to another node, file by file, over a dedicated connection.
 //!
-//! The receiver requests the data it is missing in chunks, and keeps data from an earlier transfer if its checksum
-//! matches the sender's. An interrupted transfer therefore resumes, even after either node restarts, and even with a
-//! newer snapshot, because most of the files are the same.
+//! The receiver requests the data that it lacks in chunks. It keeps data from an earlier transfer if the checksum
+//! matches the sender's. An interrupted transfer therefore resumes, even after either node restarts. It also resumes if
+//! the sender now has a newer snapshot, because most of the files are the same.
 
 mod fetch;
 pub(crate) mod receive;
@@ -21,10 +21,11 @@ use crate::status::Copying;
 const PIECE_BYTES: u32 = 1024 * 1024;
 /// The maximum number of chunks in flight.
 const WINDOW: usize = 4;
-/// How long the log entries that a node needs are kept after its snapshot transfer ends. By then, the leader has
-/// resumed replicating these entries to the node.
+/// After a snapshot transfer ends, the log entries that the receiver needs are kept for this long. By then, the leader
+/// has resumed replicating those entries to the receiver.
 const GOES_ON: Duration = Duration::from_secs(10);
-/// How long the log entries that a node needs are kept while its snapshot transfer is connected but makes no progress.
+/// If a snapshot transfer stays connected but makes no progress, the log entries that the receiver needs are kept for
+/// this long.
 const STUCK: Duration = Duration::from_secs(600);
 
 /// This node's outgoing snapshot transfers.
@@ -44,7 +45,7 @@ struct UnderWay {
 
 #[derive(Clone, Copy, Debug)]
 struct Transfer {
-    /// When the transfer ended, after which replication from the log resumes.
+    /// When the transfer ended, or `None` if it is still running. Replication from the log resumes after the transfer.
     ended: Option<Instant>,
     /// When the transfer last made progress.
     progressed: Instant,
@@ -89,7 +90,7 @@ impl Transfers {
         transfer.map(|transfer| transfer.copying)
     }
 
-    /// Returns the index after which the log is still needed by a node that is receiving a snapshot.
+    /// Returns the index after which log entries must be kept for the nodes that are receiving a snapshot.
     pub(crate) fn needed_after(&self) -> Option<LogIndex> {
         let mut under_way = self.lock();
         let ended = |transfer: &Transfer| transfer.ended.is_some_and(|ended| ended.elapsed() >= GOES_ON);
@@ -113,7 +114,7 @@ pub(crate) struct Underway<'a> {
 }
 
 impl Underway<'_> {
-    /// Records that the receiver has `bytes` more bytes.
+    /// Records that the receiver has another `bytes` bytes of the snapshot.
     fn has(&self, bytes: u64) {
         if let Some(transfer) = self.transfers.lock().to.get_mut(&self.to) {
             transfer.copying.sent += bytes;

@@ -28,12 +28,14 @@ use crate::state::{self, Generation, Progress, State};
 use crate::supervisor::catch_panic;
 use crate::types::{EntryAnswers, LogEntry, Payload, StoredMembership, TypeConfig};
 
-/// No more entries are added to a database write once it changes this many rows, which takes some tens of milliseconds.
-/// A limit on entry size would not bound a write's time or memory, because one job step is 80 bytes and changes over a
-/// thousand rows.
+/// Once a database write changes this many rows, no more entries are added to it. Such a write takes some tens of
+/// milliseconds.
+///
+/// Limiting the size of the entries would not bound a write's time or memory. For example, one job step is only 80
+/// bytes but changes over a thousand rows.
 const WRITE_ROWS: usize = 16 * 1024;
-/// No more entries are added to a database write once it clears this many key ranges, because every read by a later
-/// entry must check each range.
+/// Once a database write clears this many key ranges, no more entries are added to it. Every read by a later entry in
+/// the same write must check each of those ranges.
 const WRITE_RANGES: usize = 64;
 
 /// Entries with the responders for their results.

@@ -1,6 +1,8 @@
-//! Removes erased data from this node's disk: from the log, the state's files and snapshots.
+//! Removes erased data from this node's disk: from the log, the state's files and snapshots. One such removal is called
+//! a *pass*.
 //!
-//! Each kind of erasure has its own task, so that a long pass for payloads does not delay a pass for keys.
+//! Payloads and keys each have their own task, so that a long pass for payloads does not delay a pass for keys.
+//!
 //! Invariant: every step of a pass is idempotent, and the disk is recorded as clean only after the last step.
 
 mod record;
@@ -66,7 +68,7 @@ impl Eraser {
         let mut record = saved;
         loop {
             let (last, now) = self.position()?;
-            // Order: check after the read that no snapshot has replaced the database, to be sure that the read came
+            // Order: read first, then check that no snapshot has replaced the database. This proves that the read came
             // from the database that `record` belongs to.
             if self.record_path() != path {
                 return Ok(());
@@ -99,9 +101,10 @@ impl Eraser {
         }
     }
 
-    /// Returns the position of the state's last erasure, and the current time. If the state's clock and the wall clock
-    /// differ, the position uses the earlier reading and the current time uses the later one. The next erasure pass
-    /// then starts early rather than late.
+    /// Returns the position of the state's last erasure, and the current time.
+    ///
+    /// If the state's clock and the wall clock differ, the earlier of the two is used as the position's time, and the
+    /// later one as the current time. The next erasure pass then starts too early rather than too late.
     fn position(&self) -> Result<(Position, Timestamp), StoreError> {
         let view = self.state.view()?;
         let (state_time, wall) = (query::clock(&view)?, self.clock.wall());
@@ -136,8 +139,8 @@ impl Eraser {
         sleep((self.within / 8).min(GRACE_MAX).saturating_sub(waited)).await;
         self.purge_log(pass.log_offset).await.map_err(log_error)?;
         while !self.rewrite_state().await? {}
-        // Order: remove checkpoints and other copies after the rewrite, because every checkpoint created before it has
-        // hard links to the old files.
+        // Order: remove checkpoints and other copies only after the state's files have been rewritten. Any checkpoint
+        // created before the rewrite has hard links to the old files, which contain the erased data.
         self.remove_copies().await;
         Ok(())
     }
@@ -146,8 +149,9 @@ impl Eraser {
         let log = &self.trimmer.log;
         let began = Instant::now();
         while let Some(last) = log.last_before(offset) {
-            // Increase the requested purge index over time. The Raft core drops a postponed purge when it loses
-            // leadership, and then ignores any request whose index is not higher than that of the dropped purge.
+            // Increase the requested purge index over time, or the purge might never happen. When the Raft core loses
+            // leadership, it drops any purge that it had postponed. After that, it only accepts a request for a higher
+            // index than the dropped one.
             self.trimmer
                 .purge(last + began.elapsed().as_secs() / RETRY_MIN.as_secs())
                 .await;

@@ -43,7 +43,8 @@ pub(crate) struct StateMachine {
 }
 
 impl StateMachine {
-    /// Opens the state. Returns the Raft core's handle and a handle for all other components.
+    /// Opens the state. Returns the state machine, which the Raft core uses, and a `State` handle for all other
+    /// components.
     pub(crate) fn open(options: StateOptions, hints: HintSender) -> Result<(Self, State), StoreError> {
         let state = State::open(&options.dir, options.standing, options.rocks, hints)?;
         let snapshots = Snapshots::open(&options.snapshots, state.clone())?;

@@ -1,7 +1,7 @@
 //! Decides when this node returns the space of deleted rows to the file system.
 //!
-//! Reclaiming rewrites live data. A node with plenty of free space does so slowly and only for a large gain. A node
-//! whose disk is nearly full does so immediately.
+//! Reclaiming space requires rewriting live data. A node with plenty of free space therefore reclaims slowly, and only
+//! if that frees a lot of space. A node whose disk is nearly full reclaims immediately.
 
 use std::time::Duration;
 
@@ -30,7 +30,7 @@ struct Effort {
     interval_min: Duration,
     /// The limit on the average compaction rate of a column family.
     bytes_per_second: u64,
-    /// The bytes that may be rewritten to free one byte of a blob file.
+    /// The maximum number of bytes that may be rewritten for each byte that is freed in a blob file.
     blob_cost_max: u64,
 }
 
@@ -128,8 +128,10 @@ impl Reclaimer {
         Ok(reclaimed)
     }
 
-    /// Returns the compaction limits to use and the free bytes, or `None` during a backup or a snapshot transfer. Those
-    /// operations keep hard links to the current files, so a compaction would use more space and free none.
+    /// Returns the compaction limits to use and the number of free bytes on the disk.
+    ///
+    /// Returns `None` during a backup or a snapshot transfer. Those operations keep hard links to the current files, so
+    /// a compaction would use more space and free none.
     async fn allowance(&self, store: &RocksStore) -> Option<(Effort, u64)> {
         let (snapshots, path) = (self.snapshots.clone(), store.path());
         let free_bytes = blocking(move || {

@@ -75,11 +75,11 @@ impl Round {
 fn serve(state: &State, bytes_per_second: u64, stopped: &Receiver<()>) {
     let piece = PIECE.min(bytes_per_second);
     let mut round = Round::begin(state);
-    // The number of bytes that a full scan reads. It is known only after the first scan, because keys and values are
-    // larger than their compressed files.
+    // The number of bytes that a full scan reads. It is known only after the first scan. The file sizes do not tell it,
+    // because the files are compressed.
     let mut expected = None;
     loop {
-        // No view is kept between steps, because it would pin old files during the wait.
+        // No view is kept between steps, because it would prevent old files from being deleted during the wait.
         let step = match read_piece(state, &mut round, piece) {
             Ok(step) => step,
             // Report the error, which stops the process.

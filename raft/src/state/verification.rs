@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use pushrail_machine::digest::Digest;
 use pushrail_model::ids::{LogIndex, NodeId};
 
-/// One node's view of a comparison of the states.
+/// What one node knows about a comparison of the nodes' states.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Comparison {
     /// The entry at which the states are compared.
@@ -27,7 +27,7 @@ pub enum Outcome {
     Agreed,
     /// No digests differ, but at least one member did not provide one.
     Incomplete,
-    /// A majority agrees, and at least one member differs from it and stops.
+    /// A majority has the same digest. At least one member has a different digest, and that member stops.
     Diverged,
     /// The digests differ and no majority agrees, so all members keep running.
     NoMajority,
@@ -45,7 +45,7 @@ impl Comparison {
         }
     }
 
-    /// Whether this member differs from an agreeing majority.
+    /// Whether a majority has the same digest and this member's digest differs from it.
     pub fn differs(&self, node: NodeId) -> bool {
         self.digest(node)
             .zip(self.majority())
@@ -56,8 +56,7 @@ impl Comparison {
         self.digests.get(&node).copied().flatten()
     }
 
-    /// Returns the digest that more than half of all voters share. Voters that have not responded count toward the
-    /// total.
+    /// Returns the digest that more than half of all voters share. "All voters" includes those that have not responded.
     pub(crate) fn majority(&self) -> Option<Digest> {
         let votes = || self.voters.iter().filter_map(|voter| self.digest(*voter));
         votes().find(|digest| votes().filter(|other| other == digest).count() > self.voters.len() / 2)

@@ -1,7 +1,9 @@
 //! Computes this node's state digest at a `VerifyState` entry, and exchanges it with the other members.
 //!
 //! Invariant: each node decides only whether its own state has diverged, so a diverged leader cannot stop other nodes.
-//! A request includes the sender's digest, so the other members learn a diverged node's digest before it stops.
+//!
+//! A request for a digest includes the sender's own digest. The other members therefore learn a diverged node's digest
+//! before that node stops.
 
 use std::cell::Cell;
 use std::ops::ControlFlow;
@@ -30,10 +32,10 @@ use crate::time::clock::Clock;
 
 /// The interval between digest requests to a member.
 const ASK_EVERY: Duration = Duration::from_millis(200);
-/// How long to wait for the digest of a member that does not report that it is still computing. A digest that arrives
+/// How long to wait for a member's digest, unless the member reports that it is still computing. A digest that arrives
 /// later is still recorded.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// How long a diverged node keeps running, so that a waiting `cluster verify` gets the result from it.
+/// How long a diverged node keeps running, so that it can return the result to a waiting `cluster verify` command.
 const LINGER: Duration = Duration::from_secs(1);
 /// The digest computation pauses after this many bytes, to leave disk and CPU time for clients.
 const PIECE_BYTES: usize = 1024 * 1024;
@@ -113,7 +115,8 @@ impl Verifier {
         let index = LogIndex(state::applied(|key| view.meta(key))?.map_or(0, |id| id.index));
         let membership = state::membership(|key| view.meta(key))?;
         let members: Vec<NodeId> = membership.nodes().map(|(id, _)| NodeId(*id)).collect();
-        // Skip comparisons from before this node joined the cluster. A new node applies those entries too.
+        // Skip comparisons from before this node joined the cluster. A new node sees them when it applies old
+        // `VerifyState` entries to catch up.
         if !members.contains(&me) {
             return Ok(());
         }

@@ -29,7 +29,7 @@ pub(crate) enum Agreement {
     /// The leader's clock agrees with the clocks of a majority.
     Agreed { median: Offset },
     /// The leader's clock does not agree with a majority, so the leader must not propose. `transfer_candidates` are the
-    /// members whose clocks do agree with a majority.
+    /// members that could take over as leader, because their clocks do agree with a majority.
     Apart {
         median: Offset,
         transfer_candidates: BTreeSet<NodeId>,
@@ -252,8 +252,8 @@ mod tests {
             }
         }
 
-        /// If the leader may propose, its clock is within the bound of the median. If it may not, every transfer
-        /// candidate would be allowed to propose as the leader.
+        /// If the leader may propose, its clock is close to the median: they differ by at most `bound`. If it may not
+        /// propose, each of the `transfer_candidates` would be allowed to after taking over as leader.
         #[test]
         fn who_agrees_is_near_the_median_and_who_does_not_gives_way(
             offsets in prop::collection::vec(prop::option::of(any_offset()), 1..8),

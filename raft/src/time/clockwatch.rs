@@ -25,7 +25,7 @@ pub(crate) struct ClockWatch {
     // The members whose offset was exported at the last check (`shown`), and those whose clock was skewed (`off`).
     shown: BTreeSet<NodeId>,
     off: BTreeSet<NodeId>,
-    // Whether it was already logged that writes are blocked and no other node can take over.
+    // Whether this node has already logged that writes are blocked and that no other node can take over as leader.
     stuck: bool,
 }
 

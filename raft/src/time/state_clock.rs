@@ -1,13 +1,17 @@
-//! Computes the state's time on the leader, starting at its election. The logic is pure: times are passed as arguments.
+//! Computes the state's time on the leader, starting when the leader is elected. The logic is pure: times are passed as
+//! arguments.
 //!
-//! Invariant: the time never decreases, jumps or stops. It advances with the monotonic clock, slightly faster if the
-//! majority's clocks are ahead of it and slower if they are behind. This correction never overshoots those clocks.
+//! Invariant: the state's time never decreases, jumps or stops. It advances with the monotonic clock. It runs slightly
+//! faster if it is behind the majority's wall clocks, and slower if it is ahead of them. This correction never
+//! overshoots those clocks.
 
 use pushrail_model::time::{Span, Timestamp};
 
-/// If the majority's clocks are ahead, time runs 0.1% faster, so a one-day window ends at most 86 s early.
+/// If the majority's clocks are ahead, the state's time runs 0.1% faster. A one-day retry window then ends at most 86 s
+/// early.
 const GAIN: u64 = 1000;
-/// If the majority's clocks are behind, time runs 10% slower, so retries are slightly late but still happen.
+/// If the majority's clocks are behind, the state's time runs 10% slower. Retries are then slightly late, but they
+/// still happen.
 const LOSS: u64 = 10;
 /// The minimum interval between updates of the clock's reference point (`from` and `since`). If every read updated it,
 /// frequent reads would round the small rate correction down to zero.
@@ -143,7 +147,7 @@ mod tests {
                 last = time;
             }
             let (passed, counted) = (now - 7, last.since(noon()).0);
-            // The bounds allow for the rate correction of one additional `STRETCH` interval.
+            // These bounds have a tolerance: the rate correction that accumulates in one more `STRETCH` interval.
             prop_assert!(counted <= passed + passed / GAIN + STRETCH.0 / GAIN, "{counted} of {passed}");
             prop_assert!(counted + STRETCH.0 >= passed - passed / LOSS, "{counted} of {passed}");
         }

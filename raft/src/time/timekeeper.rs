@@ -16,8 +16,8 @@ use crate::time::agreement::{Agreement, Clocks, Offset};
 use crate::time::clock::Clock;
 use crate::time::state_clock::{self, StateClock};
 
-/// A new leader keeps the members' clock readings that it received up to this long before its election. The offset
-/// computed from such a reading is as accurate as that from a newer reading.
+/// A new leader keeps the members' clock readings that it received up to this long before its election. They are still
+/// accurate, because a clock's offset changes only when the clock is adjusted.
 const HEARD_LATELY: Duration = Duration::from_secs(3);
 
 /// The leader's source of time. Every node has a `Timekeeper`, but it provides the time only while the node is the
@@ -29,7 +29,7 @@ pub(crate) struct Timekeeper {
     // The zero point of the monotonic times used here.
     origin: Instant,
     kept: Mutex<Kept>,
-    // Changes whenever the time may have become available or unavailable.
+    // Notifies waiters whenever the state's time may have become available or unavailable.
     changes: watch::Sender<u64>,
 }
 
@@ -52,14 +52,14 @@ struct Heard {
 #[derive(Clone, Copy, Debug)]
 struct Predecessors {
     state: Timestamp,
-    // The offset of the previous leader's time from this node's monotonic clock.
+    // The offset from this node's monotonic clock to the state's time as the previous leader announced it.
     followed: Option<Offset>,
 }
 
 /// The reason that no time is available.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum NoTime {
-    /// This node is not the leader, or not in the requested term.
+    /// This node is not the leader, or it is the leader of a different term than the requested one.
     NotLeading,
     /// This node has only just become the leader.
     NotYet { why: String },
@@ -150,8 +150,8 @@ impl Timekeeper {
         kept.term == Some(term) && kept.predecessors.is_some()
     }
 
-    /// Records that all entries before `term` are applied, so that the clock can start. `state` is the time stored in
-    /// the state, and `followed` is the current time according to the previous leader.
+    /// Records that all entries from terms before `term` are applied, so that the state's clock can start. `state` is
+    /// the time stored in the state, and `followed` is the current time according to the previous leader.
     pub(crate) fn begin(&self, term: u64, state: Timestamp, followed: Option<Timestamp>) {
         let now = self.now();
         let mut kept = self.lock();
@@ -240,7 +240,7 @@ impl Timekeeper {
         }
     }
 
-    /// Returns the leader's view of the clocks, or `None` if this node is not the leader.
+    /// Returns what the leader knows about the members' clocks, or `None` if this node is not the leader.
     pub(crate) fn sight(&self) -> Option<Sight> {
         let now = self.now();
         let mut kept = self.lock();

@@ -74,9 +74,9 @@ async fn secure(tls: &PeerTls, name: ServerName<'static>, stream: TcpStream) -> 
     }
 }
 
-/// Whether the TLS handshake failed because the peer responded in plain text. Only this error allows a fallback to
-/// plain text, because falling back after a broken connection or a rejected certificate would permit a downgrade
-/// attack.
+/// Whether the TLS handshake failed because the peer responded in plain text. This is the only error after which a node
+/// may fall back to plain text. Falling back after a broken connection or a rejected certificate would permit a
+/// downgrade attack.
 fn is_plain_text(error: &io::Error) -> bool {
     let cause = error.get_ref().and_then(|cause| cause.downcast_ref());
     matches!(cause, Some(rustls::Error::InvalidMessage(_)))

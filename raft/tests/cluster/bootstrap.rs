@@ -32,7 +32,7 @@ fn unformed(world: &World) -> bool {
         .all(|node| !world.replica(node).status().initialised)
 }
 
-/// Returns the members, with different addresses for `node`.
+/// Returns the cluster's members, with the addresses of `node` replaced by `addresses`.
 fn but(world: &World, node: u64, addresses: NodeAddresses) -> BTreeMap<NodeId, NodeAddresses> {
     let mut members = world.members();
     members.insert(NodeId(node), addresses);
@@ -222,7 +222,7 @@ async fn a_node_with_a_wiped_directory_counts_again_once_it_has_caught_up() {
     assert!(knows(&wiped.view(), "before"));
 }
 
-/// Sends a pre-vote request for node `from` to node `to`.
+/// Sends node `to` a pre-vote request that names node `from` as the candidate.
 async fn ask_for_a_vote(world: &World, from: u64, to: u64) -> Result<proto::VoteResponse, Status> {
     let address = world.members()[&NodeId(to)].peer.clone();
     let mut client = PeerClient::connect(format!("http://{address}")).await.unwrap();

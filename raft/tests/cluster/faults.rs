@@ -226,7 +226,7 @@ async fn put_back(world: &mut World, aside: &Path, nodes: &[u64]) {
     }
 }
 
-/// Returns the term and its leader, which determine the order of log IDs.
+/// Returns the current term and its leader. Log IDs are ordered by this pair.
 fn reign(replica: &Replica) -> (u64, Option<NodeId>) {
     let status = replica.status();
     (status.term, status.leader)

@@ -76,7 +76,8 @@ async fn commands_that_can_wait_share_the_entry_of_another_node_or_get_their_own
             indexes.push(make_tenant(&world.replica(node % 3 + 1), &name).await.index);
         }
         let index = riding.await.unwrap().token.index;
-        // One shared entry in any round is enough. On a slow machine, the other node may not propose anything in time.
+        // The test passes if the proposals share an entry in at least one round. On a slow machine, the other node may
+        // not propose anything in time in a given round.
         if indexes.contains(&index) {
             return;
         }
@@ -221,7 +222,7 @@ async fn a_batch_that_no_node_could_apply_is_refused_before_it_is_in_the_log() {
         (2, unreadable),
         (3, of_tomorrow),
         (4, too_large),
-        // A valid batch, sent with a different number than it contains.
+        // A valid batch, but the message gives a batch number that differs from the one inside the batch.
         (5, sound.batch.clone()),
     ]
     .into_iter()

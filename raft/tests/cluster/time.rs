@@ -31,7 +31,7 @@ async fn stamp(replica: &Replica, id: &str) -> Timestamp {
     }
 }
 
-/// Asserts that the state's time matches the true time, within the error that an election may cause.
+/// Asserts that the state's time matches the true time, allowing for the small deviation that an election may cause.
 fn assert_right(world: &World, time: Timestamp) {
     let apart = Span(time.0.abs_diff(world.clock.wall().0)).as_duration();
     assert!(

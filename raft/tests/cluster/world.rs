@@ -42,10 +42,11 @@ pub(crate) struct World {
     clocks: BTreeMap<NodeId, Arc<NodeClock>>,
 }
 
-/// A node's clocks, which are the shared test clock plus a wall clock error.
+/// A node's clocks. They follow the shared test clock, but the wall clock can be set to be wrong by an offset.
 struct NodeClock {
     world: Arc<TestClock>,
-    // The error of the wall clock, in microseconds. A negative value means that the clock is behind.
+    // How far the wall clock is ahead of the true time, in microseconds. A negative value means that the clock is
+    // behind.
     wrong: AtomicI64,
 }
 
@@ -114,7 +115,7 @@ impl World {
         self.running.insert(NodeId(node), replica);
     }
 
-    /// Sets the error of a node's wall clock, in microseconds. Zero makes it correct.
+    /// Sets how far a node's wall clock is ahead of the true time, in microseconds. Zero makes it correct.
     pub(crate) fn set_wall(&self, node: u64, wrong: i64) {
         self.clocks[&NodeId(node)].wrong.store(wrong, Ordering::Relaxed);
     }
@@ -239,8 +240,8 @@ fn free_port() -> u16 {
     let own = u16::try_from(std::process::id() % 400).unwrap() * 30;
     for _ in 0..PORTS {
         let port = FIRST + (own + NEXT.fetch_add(1, Ordering::Relaxed)) % PORTS;
-        // Reserve the port against other test processes by binding an abstract socket until this process exits.
-        // `jepsen/src/ports.rs` uses the same socket name.
+        // Keep other test processes from choosing this port by binding an abstract Unix socket that is named after it.
+        // The socket stays bound until this process exits. `jepsen/src/ports.rs` uses the same socket name.
         let name = net::SocketAddr::from_abstract_name(format!("pushrail-port-{port}")).unwrap();
         if let Ok(reservation) = net::UnixDatagram::bind_addr(&name)
             && TcpListener::bind(("127.0.0.1", port)).is_ok()

@@ -32,7 +32,8 @@ impl DataDir {
         };
         match first_foreign(root) {
             Ok(Some(name)) => Err(refused(&name)),
-            // Check again under the lock, because another process may have created a node in the directory meanwhile.
+            // Check again that the directory is unused, now that the lock is held. Another process may have created a
+            // node in it meanwhile.
             Ok(None) => Some(Self::open(root, node)?)
                 .filter(Self::is_fresh)
                 .ok_or_else(|| refused(IDENTITY)),
@@ -53,7 +54,9 @@ impl DataDir {
     }
 
     /// Removes the contents of a directory whose creation did not finish.
-    /// Order: the identity record is removed last, because it marks the other files as incomplete.
+    ///
+    /// Order: the identity record is removed last. It marks the directory as incomplete, so the remaining files are
+    /// still recognized as incomplete if the removal is interrupted.
     pub(crate) fn discard_unfinished(&self) -> io::Result<()> {
         if !self.is_fresh() {
             return Ok(());

@@ -17,8 +17,8 @@ use pushrail_rocks::ScrubPlace;
 use super::*;
 use crate::types::{LeaderId, LogEntry, LogId, Payload, TypeConfig, Vote};
 
-/// The number of bit flips to try per file, in addition to its first and last byte. State files get fewer, because each
-/// try opens a whole database.
+/// The number of bit flips to try per file, in addition to flips in the file's first and last byte. State files get
+/// fewer, because each try opens a whole database.
 const FLIPS: usize = 24;
 const FLIPS_OF_STATE: usize = 5;
 /// The index of the last entry.
@@ -45,7 +45,8 @@ async fn stopped(node: u64) -> tempfile::TempDir {
     stopped_after(node, None).await
 }
 
-/// Like `stopped`, but purges the log up to `purged` once ten more entries have been written.
+/// Like `stopped`, but also purges the log up to the index `purged`. The purge happens once ten entries have been
+/// written after that index.
 async fn stopped_after(node: u64, purged: Option<u64>) -> tempfile::TempDir {
     let root = tempfile::tempdir().unwrap();
     let mut stores = open(root.path(), node).unwrap();
@@ -61,7 +62,8 @@ async fn stopped_after(node: u64, purged: Option<u64>) -> tempfile::TempDir {
         hears.await.unwrap().unwrap();
         let rows = Table::ALL.into_iter().flat_map(|table| {
             (0..2_u64).map(move |row| {
-                // Like all replicated data, the values are identical on all nodes. The file layout is not.
+                // The values are the same on every node, as replicated data always is. Only the layout of the files
+                // differs between nodes.
                 let value = format!("{index} {row} ").repeat(50 + usize::try_from(row).unwrap() * 300);
                 Change::Put {
                     table,

@@ -1,5 +1,6 @@
-//! Tests a data directory whose oldest log entries have been purged. The node restarts whether the log or the state was
-//! flushed last, and reports an error if there is a gap between them.
+//! Tests a data directory whose oldest log entries have been purged. The node must restart regardless of whether the
+//! log or the state was flushed last. It must report an error if there is a gap between the state and the start of the
+//! log.
 
 use std::fs;
 
@@ -59,7 +60,8 @@ async fn a_purged_log_starts_and_knows_the_members() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_purged_log_that_is_behind_the_state_begins_anew_after_it() {
-    // End the log with 0, 2 or 6 uncommitted entries: none, fewer, and more than the 3 entries that replace them.
+    // End the log with 0, 2 or 6 uncommitted entries. Three entries replace them, so this covers a tail that is empty,
+    // shorter and longer than its replacement.
     for tail in [0, 2, 6] {
         let root = tempfile::tempdir().unwrap();
         let mut stores = purged(root.path()).await;

@@ -24,7 +24,8 @@ async fn a_state_of_a_later_term_than_the_log_is_made_again_though_the_log_is_lo
     for index in 0..5 {
         live(&mut stores, index).await;
     }
-    // These entries were never committed. The next leader's entries replaced them but were not flushed here.
+    // These entries were never committed. The next leader's entries replaced them, but this node had not yet flushed
+    // the replacements.
     for index in 5..9 {
         append(&mut stores, entry(index)).await;
     }
@@ -101,7 +102,8 @@ pub(super) async fn live(stores: &mut Stores, index: u64) {
     stores.machine.apply(stream).await.unwrap();
 }
 
-/// Copies all files under `from`, as a killed process would leave them. Only background work writes during the copy.
+/// Copies all files under `from`, to simulate what a killed process leaves on disk. Only background work can write to
+/// the files during the copy.
 pub(super) fn image(from: &Path) -> tempfile::TempDir {
     let image = tempfile::tempdir().unwrap();
     let mut left: Vec<PathBuf> = vec![from.to_path_buf()];

@@ -29,9 +29,10 @@ pub(crate) struct LogOptions {
     /// The maximum size of one file.
     pub(crate) chunk_bytes: usize,
     /// The maximum number of records in one file. A file of small entries reaches this limit before the size limit, so
-    /// it is closed and can be purged sooner.
+    /// the file is closed sooner and can be purged sooner.
     pub(crate) chunk_records: usize,
-    /// The size of the entry cache, in addition to the entries of the newest file.
+    /// The size of the entry cache. The entries of the newest file are kept in memory too, and do not count towards
+    /// this size.
     pub(crate) cache_bytes: usize,
     pub(crate) mark_sync_every: Duration,
     pub(crate) after_flush: Option<FlushHook>,

@@ -93,9 +93,10 @@ impl Disk {
         files
     }
 
-    /// Copies the files as a process killed now would leave them.
-    /// Order: copy the watermark first and the oldest log file last. A copy made during writes then reflects a single
-    /// moment, with only some of the newest data missing.
+    /// Copies the files in the state in which they would be left if the process were killed now.
+    ///
+    /// Order: copy the watermark first and the oldest log file last. Even if the log is being written, the copy then
+    /// reflects a single moment, with only some of the newest data missing.
     fn image(&self) -> Self {
         let image = Self {
             root: tempfile::tempdir().unwrap(),

@@ -11,8 +11,9 @@ pub(super) const SLOT_BYTES: usize = 128;
 const HEAD_BYTES: usize = 8;
 const NUMBERS: usize = 10;
 
-/// One of the two records in the watermark file. It holds the log's synced position (`mark`), the directory and start
-/// that wrote it (`origin`), and a sequence number that identifies the newer record.
+/// One of the two records in the watermark file. `mark` is the position up to which the log was synced. `origin`
+/// identifies the data directory and the run of the node that wrote the record. The sequence number tells which of the
+/// two records is newer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Slot {
     pub(super) sequence: u64,

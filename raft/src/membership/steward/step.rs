@@ -72,8 +72,8 @@ pub(super) fn heard_since(
         .count()
 }
 
-/// Returns the nodes whose shards must move because they are leaving permanently. A node with a named successor is
-/// included only once the successor is ready.
+/// Returns the nodes that are leaving permanently, and whose shards must therefore move. A node that is being replaced
+/// is included only once its replacement is ready.
 pub(crate) fn retiring(
     wishes: &BTreeMap<NodeId, MemberWish>,
     known: &BTreeMap<NodeId, Granted>,
@@ -86,7 +86,7 @@ pub(crate) fn retiring(
     leaving.map(|(node, _)| *node).collect()
 }
 
-/// Whether a member is leaving and does not have to wait for its successor.
+/// Whether a member is leaving and does not have to wait for a node that replaces it.
 fn is_due(
     wish: &MemberWish,
     wishes: &BTreeMap<NodeId, MemberWish>,
@@ -136,8 +136,10 @@ impl Members {
             .filter(|node| !self.owners.contains(node))
     }
 
-    /// Returns the next set of voters, which must have a majority of ready nodes. It includes all pending changes if
-    /// possible, and otherwise the first single addition or removal that keeps such a majority.
+    /// Returns the next set of voters. A majority of that set must be ready.
+    ///
+    /// The set includes all pending changes if possible. Otherwise it includes only the first addition or removal that
+    /// keeps a majority ready.
     fn next_voters(&self) -> Option<BTreeSet<NodeId>> {
         let leaving: BTreeSet<NodeId> = self.leaving().filter(|node| self.voters.contains(node)).collect();
         // A replacement becomes a voter only when the voter that it replaces leaves.

@@ -31,7 +31,7 @@ pub(super) struct Open {
     pub(super) pinned: Option<u64>,
     /// Whether the leader may delay the batch, because none of its commands is urgent.
     pub(super) can_wait: bool,
-    /// The IDs of the leader sessions on which a copy of this batch is in flight.
+    /// The IDs of the sessions (connections to a leader) on which a copy of this batch is in flight.
     pub(super) copies: Vec<u64>,
     /// Whether a copy of this batch had an unknown outcome, and so may have entered the log.
     pub(super) unknown: bool,
@@ -109,7 +109,8 @@ impl Open {
         self.waiters.iter().any(Option::is_some)
     }
 
-    /// Whether the batch is definitely not in any log, because no copy of it is in flight or had an unknown outcome.
+    /// Whether the batch is definitely not in any log. This is true if no copy of it is in flight and no copy had an
+    /// unknown outcome.
     pub(super) fn is_certain(&self) -> bool {
         !self.unknown && self.copies.is_empty()
     }
@@ -134,7 +135,8 @@ impl Open {
         }
     }
 
-    /// Returns the waiting commands, to be sent in another batch. Call this only if the batch is definitely in no log.
+    /// Returns the waiting commands, to be sent in another batch. Call this only if the batch is definitely not in any
+    /// log, or the commands could be applied twice.
     pub(super) fn dissolve(self) -> Vec<Waiter> {
         self.waiters.into_iter().flatten().collect()
     }

@@ -180,7 +180,7 @@ pub(super) async fn next(
         .ok_or_else(|| Status::invalid_argument("received an empty message"))
 }
 
-/// An open file, with the length and checksum of the data from an earlier transfer.
+/// An open file, with the length and checksum of the data that an earlier transfer left in it.
 struct Opened {
     file: File,
     held: u64,
@@ -212,7 +212,8 @@ fn tidy(dir: &Path, names: &BTreeSet<String>) -> io::Result<()> {
     Ok(())
 }
 
-/// Returns how many bytes of `file` are not yet in `dir` from an earlier transfer.
+/// Returns how many bytes of `file` are still missing from `dir`. An earlier transfer may have left part of the file
+/// there.
 fn missing_bytes(dir: &Path, file: &proto::SnapshotFile) -> u64 {
     let held = fs::metadata(dir.join(&file.name)).map_or(0, |held| held.len());
     file.bytes.saturating_sub(held)

@@ -1,5 +1,5 @@
-//! The receiving side of a snapshot transfer. It accepts one snapshot at a time, and has the Raft core install it once
-//! all earlier entries have been flushed and, if committed, applied.
+//! The receiving side of a snapshot transfer. It accepts one snapshot at a time. Before it asks the Raft core to
+//! install the snapshot, it waits until all appended entries are flushed and all committed entries are applied.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -22,7 +22,7 @@ use crate::snapshot::{Snapshot, Snapshots};
 use crate::state::own::OwnState;
 use crate::types::Vote;
 
-/// The timeout for applying the committed entries before a snapshot is installed.
+/// How long to wait for the committed entries to be applied before a snapshot is installed.
 const APPLYING: Duration = Duration::from_secs(60);
 
 /// How long the files of an interrupted transfer are kept. A sender that wants to resume retries every few seconds.
@@ -100,8 +100,8 @@ impl Receiver {
         wishes.send(last).await.ok();
     }
 
-    /// Schedules the removal of an interrupted transfer's files, unless another transfer resumes it. The node may have
-    /// caught up from the log, in which case the files only waste space.
+    /// Schedules the removal of an interrupted transfer's files, unless another transfer resumes the download. The node
+    /// may have caught up from the log instead, and the files would then only waste space.
     pub(crate) fn forget_unless_resumed(&self) {
         let resumed = self.newest.lock().unwrap_or_else(PoisonError::into_inner).clone();
         let (snapshots, under_way) = (self.snapshots.clone(), Arc::clone(&self.under_way));
@@ -141,7 +141,8 @@ impl Receiver {
             return Ok(mine);
         }
         if self.peers.places().is_empty() {
-            // Record the members, so that this node can ask them whether it was removed before it finished joining.
+            // Record the members' addresses. If this node is removed from the cluster before it finishes joining, it
+            // can then find out by asking them.
             let members = offer.members.iter().cloned().map(wire::member_from);
             self.peers
                 .locate(members.map(|(node, at)| (NodeId(node), at.peer)).collect());
@@ -173,8 +174,8 @@ impl Receiver {
 
     /// Waits until all appended entries are synced and all committed entries are applied.
     async fn settle(&self) -> Result<(), Status> {
-        // Order: wait for the flush before reading the commit index, so that the Raft core has handled the flush
-        // notifications when it reports that index.
+        // Order: wait for the flush before reading the commit index. The Raft core then handles the flush notifications
+        // before it reports that index.
         self.log
             .flushed()
             .await
@@ -185,8 +186,8 @@ impl Receiver {
     }
 
     async fn install(&self, vote: Vote, snapshot: Snapshot) -> Result<Vote, Status> {
-        // Order: wait for pending entries once before blocking appends, so that the second wait, which blocks them, is
-        // short.
+        // Order: wait for the pending entries twice, first while appends are still allowed and then with appends
+        // blocked. The first wait keeps the second one short.
         self.settle().await?;
         let held = self.gate.write().await;
         self.settle().await?;

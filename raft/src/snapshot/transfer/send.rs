@@ -33,8 +33,8 @@ pub(crate) async fn send(
     vote: &Vote,
     snapshot: Snapshot,
 ) -> Result<Vote, Status> {
-    // Keep the log entries after the Raft core's snapshot, because replication resumes from there, even though the
-    // state that is actually sent is newer.
+    // Keep the log entries after the index of the Raft core's snapshot. The state that is actually sent is newer, but
+    // the core resumes replication from that index.
     let after = LogIndex(snapshot.meta.last_log_id.map_or(0, |id| id.index));
     let SnapshotFiles::Own(snapshots) = snapshot.snapshot else {
         return Err(Status::internal("a received snapshot cannot be forwarded"));
@@ -92,7 +92,7 @@ fn broken(error: &io::Error) -> Status {
     Status::data_loss(format!("the snapshot could not be read: {}", in_full(error)))
 }
 
-/// A checkpoint, and its files in the order of the offer.
+/// A checkpoint, and its files in the order in which they are offered to the receiver.
 struct Offered {
     made: Files,
     files: Vec<(String, u64)>,
@@ -151,8 +151,8 @@ impl Offered {
 
     fn sum(&self, beginning: &proto::SnapshotBeginning) -> Result<Part, pushrail_machine::store::StoreError> {
         let sum = self.read(beginning.file, |file| seal::sum_up(file, beginning.length))?;
-        // If this file is shorter than the receiver's prefix, the two files differ. Respond with 0, so that the
-        // checksums do not match.
+        // If this file is shorter than the part that the receiver already has, the two files differ. Respond with 0, so
+        // that the checksums do not match.
         Ok(Part::Sum(sum.unwrap_or(0)))
     }
 

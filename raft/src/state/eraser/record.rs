@@ -24,8 +24,8 @@ pub(super) struct Record {
 pub(super) struct Position {
     /// The log index of the last erasure; zero before the first.
     pub(super) index: u64,
-    /// A lower bound on the time of all erasures after `index`. The deadline for removing them from disk is computed
-    /// from this time, because the state records only the last erasure, not the oldest pending erasure.
+    /// No erasure after `index` happened before this time. The deadline for removing those erasures from disk is
+    /// computed from this time, because the state records only the last erasure, not the oldest pending one.
     pub(super) time_micros: u64,
 }
 
@@ -87,8 +87,8 @@ impl Record {
         bytes
     }
 
-    /// Whether a pass that removes the pending erasures from disk must begin now. Erasures accumulate during the first
-    /// half of the time limit `within`, and the second half is left for the pass.
+    /// Whether it is time to begin a pass that removes the pending erasures from disk. `within` is the time limit for
+    /// removing them. Erasures accumulate during its first half, and the second half is left for the pass.
     pub(super) fn is_due(&self, now: Timestamp, within: Duration) -> bool {
         now.since(Timestamp(self.clean.time_micros)) >= Span::from_duration(within / 2)
     }

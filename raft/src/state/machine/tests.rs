@@ -156,7 +156,8 @@ async fn an_unknown_entry_stops_the_node_and_leaves_nothing_behind() {
     assert!(apply(&mut machine, [naming(4, 9)]).await.is_err());
 }
 
-/// Returns an entry of empty batches. Each changes only one row, which stores the batch's responses.
+/// Returns an entry that consists of empty batches. Each batch changes exactly one row, the one that stores its
+/// responses.
 fn touching(index: u64, rows: u64) -> LogEntry {
     let batches: Vec<Bytes> = (0..rows)
         .map(|place| BatchNumber(index * rows + place))

@@ -13,7 +13,8 @@ struct World {
 }
 
 impl World {
-    /// Creates a world in which node 1 leads in term 5, and the two other nodes have not reported.
+    /// Creates a test setup in which node 1 is the leader in term 5, and the two other nodes have not reported their
+    /// clocks.
     fn led() -> Self {
         let clock = Arc::new(TestClock::new());
         let shared: Arc<dyn Clock> = Arc::<TestClock>::clone(&clock);
@@ -30,7 +31,8 @@ impl World {
         world
     }
 
-    /// Reports a clock for `node` that is `ahead` of the system clock, regardless of the test clock's adjustments.
+    /// Reports a clock reading for `node`: the system time plus `ahead`. Adjustments of the test clock do not affect
+    /// it.
     fn hear(&self, node: u64, ahead: Duration) {
         let right = crate::time::clock::SystemClock.wall();
         let wall = right.plus(Span::from_duration(ahead));
@@ -119,7 +121,8 @@ fn a_leader_whose_own_clock_jumps_says_nothing_more_and_names_everybody() {
         panic!("{sight:?}");
     };
     assert_eq!(transfer_candidates.len(), 2);
-    // Check only the start of the offset, because this message is created slightly later than `why`.
+    // Check only the first digit of the offset. This message is created slightly later than `why`, so the exact offset
+    // may differ.
     let apart = sight.apart.unwrap_or_default();
     assert!(apart.contains("node 1 +3"), "{apart}");
 

@@ -170,7 +170,7 @@ async fn a_log_that_begins_anew_holds_nothing_of_what_it_had() {
     log.purge(id(1, 4)).await.unwrap();
     log.save_committed(Some(id(1, 8))).await.unwrap();
 
-    // Simulate that entries of a later term were committed and replaced the log's uncommitted entries.
+    // Simulate a later term whose committed entries have replaced this log's uncommitted entries.
     log.begin_after(id(2, 12)).unwrap();
     assert_eq!(log.last(), Some(id(2, 12)));
     let killed = disk.image();
