@@ -26,8 +26,8 @@ pub enum BatchAnswer {
 /// The responses to the commands of one batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Answers {
-    /// The index of the log entry that applied the batch. Any state that has reached this index includes the batch's
-    /// effects.
+    /// The index of the log entry in which the batch was applied. Any state that has reached this index includes the
+    /// batch's effects.
     pub index: LogIndex,
     /// One response for each command, in order.
     pub responses: Vec<Response>,

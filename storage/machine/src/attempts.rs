@@ -1,5 +1,5 @@
 //! Writes the attempt log. Every attempt is recorded exactly once, whether or not its verdict changed the delivery. The
-//! only other module that changes attempt records is `expunge`, which erases the responses in them.
+//! only other module that changes attempt records is `expunge`, which erases the receivers' responses from them.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::{AttemptMark, Delivery};
@@ -13,9 +13,10 @@ use crate::keys::{AttemptKey, FailedAttemptKey, Key, TransformedKey};
 use crate::store::{Read, StoreError};
 use crate::tables;
 
-/// Whether this attempt is already recorded. The delivery's row lists its latest attempts, so that list is checked
-/// first. The attempt log is read only if the list is full, because older attempts may then have been dropped from the
-/// list.
+/// Whether this attempt is already recorded.
+///
+/// The delivery's row lists its latest attempts, so that list is checked first. The attempt log is read only if the
+/// list is full, because only a full list may have dropped older attempts.
 pub(crate) fn on_record(read: &dyn Read, delivery: &Delivery, attempt: &Attempt) -> Result<bool, StoreError> {
     let same = |mark: &AttemptMark| {
         mark.number == attempt.number && mark.epoch == attempt.epoch && mark.run == attempt.run

@@ -1,6 +1,6 @@
 //! Links each tenant's change log entries into a hash chain. Each entry's hash covers the previous hash, so a reader
-//! can verify that no entry was altered, removed or inserted. The head of the chain is stored separately, so the chain
-//! continues even if entries or the tenant are deleted.
+//! can verify that no entry was altered, removed or inserted. The newest hash is also stored separately, so the chain
+//! can continue even after its entries or the tenant are deleted.
 
 use bytes::Bytes;
 use pushrail_model::change::{Change, ChangeLink};

@@ -24,7 +24,8 @@ pub fn text(id: ChangeId, change: &Change) -> String {
     let Change {
         at,
         actor,
-        // The request id is omitted, because anyone who knows it could repeat the request and see a credential again.
+        // The request id is omitted, because anyone who knows it could repeat the request and receive any credential
+        // that was in the original response.
         request_id: _,
         details,
         link,
@@ -293,8 +294,8 @@ fn moment(at: Timestamp) -> String {
     )
 }
 
-/// Converts days since 1970 to year, month and day. The calculation starts years in March, so that a leap day is the
-/// last day of its year, and uses eras of 400 years, which all have the same length.
+/// Converts days since 1970 to year, month and day. The calculation starts each year in March, so that a leap day is
+/// the last day of its year. It counts in eras of 400 years, because all such eras have the same number of days.
 fn date(days: u64) -> (u64, u64, u64) {
     let days = days + 719_468;
     let (era, day) = (days / 146_097, days % 146_097);

@@ -1,4 +1,5 @@
-//! The only writer of the change log. Commands without an actor, such as those of older versions, are not recorded.
+//! The only writer of the change log. A command is not recorded if it has no actor (who made the change). Commands from
+//! older versions, for example, have none.
 
 use std::collections::BTreeMap;
 
@@ -16,7 +17,7 @@ use crate::keys::{ChangeKey, Ended};
 use crate::store::StoreError;
 use crate::tables::names;
 
-/// Records a change in the change log, if there is an actor.
+/// Records a change in the change log. Does nothing if the command has no actor.
 pub(crate) fn record(
     context: &mut Context<'_, '_>,
     actor: Option<&Actor>,
@@ -91,8 +92,8 @@ pub(crate) fn record_by_destination(
     Ok(())
 }
 
-/// Returns the actor's name. Commands of older versions have no actor and carry only a name, which is passed as
-/// `former` and returned instead.
+/// Returns the actor's name, or `former` if there is no actor. Commands from older versions carry only a name instead
+/// of an actor, and the caller passes that name as `former`.
 pub(crate) fn name_of<'c>(actor: Option<&'c Actor>, former: &'c str) -> &'c str {
     actor.map_or(former, |actor| actor.name.as_str())
 }

@@ -1,5 +1,6 @@
 //! The commands that change the state. Each has a file with its fields, its encoding and its handler. A command applies
-//! to one partition or to the cluster, and carries decisions that were made before it was proposed.
+//! to one partition or to the whole cluster. It contains the results of decisions, such as routing, that were made
+//! before it was proposed.
 //!
 //! Invariant: a rejected command writes nothing, because handlers validate before they write.
 
@@ -146,7 +147,7 @@ commands! {
     expire_dead_letters::ExpireDeadLetters,
     /// Deletes a tenant's oldest expired events.
     drop_events::DropEvents,
-    /// Deletes events that were kept past their retention and are no longer needed.
+    /// Deletes events that were kept beyond their retention period, once they are no longer needed.
     drop_retained::DropRetained,
     /// Deletes expired replay results and finished jobs.
     drop_requests::DropRequests,

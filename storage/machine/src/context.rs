@@ -52,7 +52,8 @@ pub(crate) struct TenantContext {
     pub(crate) retention: Retention,
     /// The tenant's publishing limits.
     pub(crate) quota: Quota,
-    /// Whether the tenant has been removed. It then accepts no events, and its retention still applies to stored data.
+    /// Whether the tenant has been removed. A removed tenant accepts no new events, but its stored data is still kept
+    /// for the tenant's retention periods.
     pub(crate) removed: bool,
 }
 
@@ -302,8 +303,9 @@ impl<'t, 'b> Context<'t, 'b> {
         self.changed.insert(queue);
     }
 
-    /// Writes the rows that were collected while the entry was applied: counters, change log entries and the index of
-    /// attempts in recording order. Returns the hints, which include the earliest due time for each queue.
+    /// Writes the rows that were collected while the entry was applied: the counters, the change log entries, and the
+    /// index that lists attempts in the order in which they were recorded. Returns the hints, which include the
+    /// earliest due time for each queue.
     pub(crate) fn finish(self) -> Result<Vec<Hint>, StoreError> {
         let health = self.tally.write(self.txn)?;
         let health = health.into_iter().map(|of| Hint::Health { of, at: self.began });

@@ -40,7 +40,7 @@ impl Erased {
 /// The last log entry that erased one kind of data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Erasure {
-    /// The entry's index. Entries up to this one may contain the erased data.
+    /// The entry's log index. Log entries up to this index may still contain the erased data.
     pub index: LogIndex,
     /// The entry's time.
     pub at: Timestamp,

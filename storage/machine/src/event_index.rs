@@ -65,8 +65,8 @@ pub(crate) fn put(context: &mut Context<'_, '_>, id: EventId, event: &NewEvent) 
     }
 }
 
-/// A row of the search index that is deleted with its event. The command lists these rows, so that `apply` need not
-/// read the events to find them.
+/// Identifies a search index row to delete together with its event. The commands that delete events list these rows, so
+/// that `apply` need not read the events to find them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventIndexRow {
     /// The event's index in the command's list of events.

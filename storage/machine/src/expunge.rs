@@ -32,8 +32,8 @@ pub(crate) fn payload(context: &mut Context<'_, '_>, event: &Event, actor: &str)
     Ok(discarded)
 }
 
-/// Erases the receivers' responses from the records of a delivery's attempts, including responses that were shared with
-/// other events in a batch.
+/// Erases the receivers' responses from the records of a delivery's attempts. If an attempt was part of a batch, this
+/// also erases the response that it shares with the batch's other events.
 pub(crate) fn answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<(), StoreError> {
     for attempt in own_answers(context, key)? {
         shared_answers(context, &attempt)?;
@@ -75,8 +75,8 @@ fn own_answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<Vec<A
     Ok(erased)
 }
 
-/// Erases the responses to the batched requests that included this attempt. Such a response is stored only with the
-/// batch's first event, but it may quote any event of the batch.
+/// Erases the responses to the batch requests that this attempt was part of. Such a response is stored only in the
+/// attempt record of the batch's first event, but it may quote any event in the batch.
 fn shared_answers(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
     if let Some(exchange) = attempt.exchange {
         let first = AttemptKey {

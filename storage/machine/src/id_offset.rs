@@ -1,9 +1,9 @@
 //! Ensures that no id is issued twice, from data format 2 on.
 //!
-//! The id of an event or change log entry starts with a number: the log index plus an offset. The index alone, as in
-//! format 1, is not enough, because a cluster that restarts from old copies of its data directories reuses indexes.
+//! The id of an event or change log entry starts with a number: the log index plus an offset. Format 1 uses the index
+//! alone, but a cluster that restarts from old copies of its data directories reuses indexes, and so would reuse ids.
 //! Each new leader's first entry therefore raises the offset until the number equals the cluster time in microseconds.
-//! No log grows by one entry per microsecond, so all earlier ids are lower.
+//! A log grows by less than one entry per microsecond, so every earlier id has a lower number.
 
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;

@@ -97,8 +97,8 @@ impl Check {
         dead_letters::jobs(read, &mut self.wrong)
     }
 
-    /// Checks that each scheduled delivery has one due row, that each dead one has a dead letter with an expiry row,
-    /// and that the counters are correct.
+    /// Checks that each scheduled delivery has exactly one due row, and that each dead delivery has a dead letter and
+    /// an expiry row. Also checks that the counters are correct.
     fn deliveries(&mut self, read: &dyn Read, targets: &Targets) -> Result<(), StoreError> {
         let (mut due, mut letters, mut expiries) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         let mut counts: BTreeMap<DestinationCountsKey, DestinationCounts> = BTreeMap::new();
@@ -244,7 +244,7 @@ impl Check {
     }
 
     /// Checks that all deliveries of each event exist. Also checks that a stored event is marked as retained if and
-    /// only if it is before the tenant's deletion cursor.
+    /// only if the deletion of the tenant's expired events has already passed it.
     fn events(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let mut wanted = Vec::new();
         read.scan(EventKey::TABLE, KeyRange::prefix(&[]), &mut |key, _| {
@@ -317,8 +317,8 @@ impl Check {
         self.attempts_by_record(read)
     }
 
-    /// Checks the index of attempts in recording order. Each attempt that was recorded since the index was introduced
-    /// must be listed exactly once, under the time of its recording.
+    /// Checks the index that lists attempts in the order in which they were recorded. Each attempt that was recorded
+    /// since the index was introduced must be listed exactly once, under the time at which it was recorded.
     fn attempts_by_record(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let now = clock(read)?;
         let mut listed = BTreeSet::new();
@@ -368,8 +368,8 @@ impl Check {
         Ok(())
     }
 
-    /// Checks that responses are stored only for batches that a node may still repeat: those that it sent since its
-    /// last restart, with a number of at least `lowest_open`.
+    /// Checks that responses are stored only for batches that a node may still send again. These are the batches that
+    /// the node has sent since its last restart and whose number is at least `lowest_open`.
     fn sessions(&mut self, read: &dyn Read) -> Result<(), StoreError> {
         let heads: BTreeMap<_, _> = all::<SessionKey>(read)?
             .into_iter()
@@ -405,8 +405,8 @@ impl Check {
     }
 }
 
-/// Subtracts the deliveries whose rows have been deleted from the counters, so that the result can be compared with a
-/// scan of the stored deliveries.
+/// Returns the counts of only those deliveries that are still stored. The counters also include deliveries whose rows
+/// have been deleted, so they cannot be compared directly with a scan of the table.
 fn with_rows(counts: DestinationCounts) -> DestinationCounts {
     DestinationCounts {
         delivered: counts.delivered.saturating_sub(counts.delivered_dropped),

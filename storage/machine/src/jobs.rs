@@ -91,7 +91,8 @@ fn record_as(
     Ok(())
 }
 
-/// Returns the job as it was at its start. The change log does not record a job's progress in between.
+/// Returns the job as it was when it started. The change log uses this as the job's previous state, because it does not
+/// record a job's progress.
 fn begun(job: &Job) -> Job {
     Job {
         state: JobState::Running,

@@ -1,7 +1,9 @@
-//! The keys of all tables. Keys consist of fixed-size big-endian parts, so they sort by their parts in order. A string
-//! at the end takes up the rest of the key. Keys of tenant data start with the partition or shard, followed by the
-//! tenant, so no query can cross tenants by mistake. In attempt and expiry tables, the day or hour comes before those
-//! parts.
+//! The keys of all tables.
+//!
+//! A key is a sequence of fixed-size big-endian parts, so keys sort by their first part, then by their second, and so
+//! on. A string at the end takes up the rest of the key. Keys of tenant data start with the partition or shard,
+//! followed by the tenant, so a query cannot read another tenant's rows by mistake. In attempt and expiry tables, the
+//! day or hour comes first, before the partition.
 
 mod part;
 pub(crate) mod related;
@@ -92,7 +94,8 @@ key!(
     Meta, ApiKeyKey { id: ApiKeyId } tag 6
 );
 key!(
-    /// The requests that a node denied in one minute. `key` is the id of their API key, or empty.
+    /// The requests that a node denied in one minute. `key` is the id of the API key that the requests used, or empty
+    /// if they had no valid key.
     Meta, DeniedKey { minute: u32, node: NodeId, key: String } tag 7
 );
 key!(
@@ -197,7 +200,7 @@ key!(
     }
 );
 key!(
-    /// The position up to which a tenant's expired events have been deleted.
+    /// The tenant's deletion cursor: the position up to which its expired events have been deleted.
     EventCursors, EventCursorKey { partition: Partition, tenant: TenantNo }
 );
 key!(
@@ -266,7 +269,7 @@ key!(
     }
 );
 key!(
-    /// The attempts of a tenant that one entry recorded. These keys sort in log order.
+    /// The attempts of a tenant that one log entry recorded. These keys sort in log order.
     AttemptsByRecord, AttemptsByRecordKey {
         day: u32,
         partition: Partition,
@@ -276,7 +279,7 @@ key!(
     }
 );
 key!(
-    /// The time since which attempts are indexed in recording order.
+    /// The time from which attempts are also indexed by the order in which they were recorded.
     Meta, RecordOrderKey {} tag 30
 );
 key!(
@@ -327,7 +330,7 @@ key!(
     }
 );
 key!(
-    /// Indexes requests by the hour after which they may be deleted.
+    /// Indexes stored request results by the hour after which they may be deleted.
     RequestExpiry, RequestExpiryKey {
         hour: u32,
         partition: Partition,
@@ -355,7 +358,7 @@ key!(
     EventIndex, EventIndexKey { partition: Partition, tenant: TenantNo, hash: u64, seq: EventSeq }
 );
 key!(
-    /// Indexes attempts that failed, or that were delivered with a non-2xx status.
+    /// Indexes attempts that failed, and attempts that counted as delivered although their status was not 2xx.
     FailedAttempts, FailedAttemptKey {
         day: u32,
         partition: Partition,
@@ -370,7 +373,7 @@ key!(
     }
 );
 key!(
-    /// How much of the existing events and attempts the search indexes cover.
+    /// Records which of the stored events and attempts the search indexes cover.
     Meta, IndexReachKey {} tag 60
 );
 key!(

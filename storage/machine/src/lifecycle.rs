@@ -1,6 +1,6 @@
 //! The state transitions of a delivery. Only this module writes deliveries and their dependent rows (due rows, dead
-//! letters, expiry rows and counters). The one exception is `purge`, through which retention deletes finished
-//! deliveries.
+//! letters, expiry rows and counters). The one exception is the `purge` module, which deletes finished deliveries when
+//! their retention ends.
 //!
 //! Invariant: a scheduled delivery has exactly one row in the `Due` table, a dead delivery has exactly one dead letter,
 //! and any other delivery has neither.
@@ -196,8 +196,8 @@ pub(crate) fn pass_turn(
         return Ok(());
     };
     let next = ordering::leave(context, key, group)?;
-    // Do not reschedule the next delivery if the destination has been removed. Its deliveries are being cancelled in
-    // order of due time, so a rescheduled delivery could be missed.
+    // Do not make the next delivery due if the destination has been removed. Its deliveries are being cancelled in
+    // order of due time, so the cancellation could miss a delivery whose due time changed.
     let Some((next, mut waiting)) = next.filter(|_| !target.removed) else {
         return Ok(());
     };
@@ -247,7 +247,8 @@ pub(crate) fn remember(context: &mut Context<'_, '_>, key: &DeliveryKey, deliver
     tables::put(context.txn, key, delivery);
 }
 
-/// Returns the latest time for which a retry may be scheduled. Paused or disabled time extends the retry window.
+/// Returns the latest time for which a retry may be scheduled. The retry window is extended by the time for which the
+/// destination was paused or disabled.
 pub(crate) fn last_retry(target: DestinationContext, delivery: &Delivery, window: Span) -> Timestamp {
     let held = Span(target.held.0.saturating_sub(delivery.held_before.0));
     delivery.first_due.plus(window).plus(held)

@@ -1,4 +1,4 @@
-//! An in-memory store. Tests apply log entries to it, and use it as the reference for the RocksDB store.
+//! An in-memory store. Tests apply log entries to it, and check that the RocksDB store behaves the same way.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

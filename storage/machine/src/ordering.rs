@@ -107,9 +107,10 @@ pub(crate) fn members(
     Ok(members)
 }
 
-/// Returns the event position of the first delivery in an ordering group. The scan starts where the previous scan of
-/// the group in this log entry ended. Otherwise each attempt of a batch would skip the same deleted rows again, which
-/// takes quadratic time.
+/// Returns the event position of the first delivery in an ordering group.
+///
+/// If the group has already been scanned while applying this log entry, the scan resumes where the previous one ended.
+/// Otherwise every attempt in a batch would scan past the same deleted rows again, which would take quadratic time.
 fn first(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,

@@ -17,7 +17,9 @@ pub(crate) struct Run {
 
 impl Run {
     /// Adds the next row to delete.
-    /// Invariant: no row that must be kept is between this row and the previous one.
+    ///
+    /// Invariant: no row that must be kept lies between this row and the previous one, because the rows may be deleted
+    /// as one range.
     pub(crate) fn add(&mut self, key: Vec<u8>) {
         self.keys.push(key);
     }

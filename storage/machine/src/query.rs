@@ -58,7 +58,7 @@ pub fn restored(read: &dyn Read) -> Result<Option<Restored>, StoreError> {
     tables::get(read, &RestoredKey {})
 }
 
-/// Returns the last entry at which the nodes compared their states.
+/// Returns the last log entry at which the nodes compared their states.
 pub fn verification(read: &dyn Read) -> Result<Option<Verification>, StoreError> {
     tables::get(read, &VerificationKey {})
 }

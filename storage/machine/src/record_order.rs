@@ -1,6 +1,8 @@
-//! Writes the index of attempts in recording order. The index is needed because the attempt log is sorted by start
-//! time, so a slow attempt is inserted before attempts that were already recorded. A log entry's attempts are collected
-//! while its commands are applied, and written once at the end.
+//! Writes the index that lists attempts in the order in which they were recorded.
+//!
+//! The attempt log cannot provide that order, because it is sorted by start time: a slow attempt is inserted before
+//! attempts that were recorded earlier. The attempts that one log entry records are collected while its commands are
+//! applied, and their index rows are written once at the end.
 
 use std::collections::BTreeMap;
 
@@ -50,8 +52,8 @@ impl RecordOrder {
     }
 }
 
-/// Records the time from which attempts are indexed in recording order. The clock first advances by one microsecond, so
-/// that all attempts without index rows have an earlier time.
+/// Stores the time from which attempts are indexed in the order in which they were recorded. It first advances cluster
+/// time by one microsecond, so that all attempts without index rows were recorded before the stored time.
 pub(crate) fn begin(context: &mut Context<'_, '_>) {
     context.tick();
     tables::put(context.txn, &RecordOrderKey {}, &RecordOrderBegun(context.now));

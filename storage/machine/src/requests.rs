@@ -1,5 +1,6 @@
-//! Makes requests that change settings idempotent. A request's result is stored under its id. A repeat gets its
-//! response from that row and is never executed again, whatever has happened since. Only this module writes these rows.
+//! Makes requests that change settings idempotent. A request's result is stored under the request id. A repeated
+//! request is answered from the stored result and is never executed again, whatever has happened since. Only this
+//! module writes stored results.
 //!
 //! Invariant: a stored result exists exactly as long as its row in the expiry index. `DropBuckets` deletes both, no
 //! earlier than [`limits::REQUEST_WINDOW`](pushrail_model::limits::REQUEST_WINDOW) after the request was applied.
@@ -36,7 +37,7 @@ pub enum Act {
     Rotate = 6,
 }
 
-/// The object of a request, within its tenant.
+/// What a request acts on: the tenant itself, or one of its destinations or routes.
 #[derive(Clone, Copy, Debug)]
 pub enum Object<'a> {
     /// The tenant itself.

@@ -15,11 +15,12 @@ use crate::store::{KeyRange, StoreError};
 use crate::txn::Txn;
 use crate::{format, id_offset, tables};
 
-/// The placeholder owner of a restored cluster's shards. No member has this id. Using a placeholder instead of deleting
-/// the assignments preserves the shards' epochs.
+/// The placeholder owner of a restored cluster's shards. No member has this id. The shards are assigned to this
+/// placeholder because deleting their assignments would also lose their epochs.
 pub const NOBODY: NodeId = NodeId(0);
 
-/// Converts the state of `source` into that of the new `cluster`, as if by an entry at `term` and `index`.
+/// Converts the state of the cluster `source` into the state of the new `cluster`. The changes are made as if a log
+/// entry with this `term` and `index` had made them.
 pub fn restore(
     txn: &mut Txn<'_>,
     source: ClusterRow,

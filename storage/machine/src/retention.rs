@@ -9,8 +9,8 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::command::Bucketed;
 
-/// Whether all of a tenant's rows in the day or hour `bucket` have expired. This assumes the worst case, in which the
-/// newest row was written at the very end of the bucket.
+/// Whether all of a tenant's rows in the day or hour `bucket` have expired. The rows are not read: the check assumes
+/// that the newest row was written at the very end of the bucket.
 pub(crate) fn bucket_over(rows: Bucketed, bucket: u32, retention: &Retention, now: Timestamp) -> bool {
     bucket_ends(rows, bucket).plus(kept(rows, retention)) <= now
 }
@@ -64,13 +64,14 @@ pub(crate) fn event_over(accepted: Timestamp, retention: &Retention, now: Timest
     accepted.plus(retention.events()) <= now
 }
 
-/// Whether an attempt record could have expired under the shortest retention, so that its absence is not corruption.
+/// Whether an attempt record could have expired under the shortest retention that a tenant can configure. If so, a
+/// missing record does not indicate corruption.
 pub(crate) fn attempt_may_be_gone(start: Timestamp, now: Timestamp) -> bool {
     let day_ends = bucket_ends(Bucketed::Attempts, start.day());
     day_ends.plus(limits::RETENTION_MIN) <= now
 }
 
-/// Whether a replay result or finished job from the time `at` has expired.
+/// Whether a replay result or finished job with the timestamp `at` has expired.
 pub(crate) fn request_over(at: Timestamp, now: Timestamp) -> bool {
     at.plus(limits::REQUESTS_KEPT) <= now
 }
@@ -126,8 +127,8 @@ mod tests {
 
         assert!(!over(Bucketed::Attempts, 10, 13 * day - 1));
         assert!(over(Bucketed::Attempts, 10, 13 * day));
-        // An idempotency key from hour 100 is in bucket 124, because the default retention is 24 hours. With a
-        // retention of two hours, it has expired by the end of hour 102.
+        // An idempotency key that is written in hour 100 goes into bucket 124, because the default retention is 24
+        // hours. If its tenant's retention is two hours, the key has expired by the end of hour 102.
         assert!(!over(Bucketed::IdempotencyKeys, 124, 103 * hour - 1));
         assert!(over(Bucketed::IdempotencyKeys, 124, 103 * hour));
     }

@@ -18,7 +18,7 @@ pub(crate) enum Standing {
     New,
     /// The batch was applied before, with these responses.
     Repeated(Answers),
-    /// The sender no longer waits for the batch, or has restarted since.
+    /// The batch is obsolete: its sender no longer waits for a response, or has restarted since it sent the batch.
     Retired,
 }
 
@@ -39,7 +39,7 @@ pub(crate) fn standing(read: &dyn Read, batch: &Batch) -> Result<Standing, Store
     })
 }
 
-/// Stores the responses to a new batch, and deletes those that its sender no longer needs.
+/// Stores the responses to a new batch, and deletes the earlier responses that the batch's sender no longer needs.
 pub(crate) fn keep(
     context: &mut Context<'_, '_>,
     batch: &Batch,

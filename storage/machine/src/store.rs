@@ -5,11 +5,14 @@ use std::ops::ControlFlow;
 
 use bytes::Bytes;
 
-/// A table: a set of rows with one key format, stored in one column family. Each variant is described as key → value.
+/// A table: a set of rows with one key format, stored in one RocksDB column family.
+///
+/// Each variant's comment has the form "parts of the key → value". In these comments, "seq" is an event's position in
+/// the log (an `EventSeq`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Table {
-    /// tag byte, further parts depending on the tag → cluster-wide rows, such as the clock, the cluster's identity, the
-    /// data format, members and API keys.
+    /// tag byte, further parts that depend on the tag → a value that depends on the tag. This table holds the
+    /// cluster-wide rows, such as the clock, the cluster's identity, the data format, members and API keys.
     Meta,
     /// partition, tenant number → tenant.
     Tenants,
@@ -27,11 +30,11 @@ pub enum Table {
     Replays,
     /// node → the node's boot id, and the lowest batch number for which it awaits a response.
     Sessions,
-    /// node, boot, batch number → log index, responses.
+    /// node, boot id, batch number → log index, responses.
     SessionBatches,
-    /// partition, tenant, hash of key → key, content hash, event, acceptance time.
+    /// partition, tenant, hash of the idempotency key → idempotency key, content hash, event, acceptance time.
     Idempotency,
-    /// hour, partition, tenant, hash of key → nothing. This is the expiry index of `Idempotency`.
+    /// hour, partition, tenant, hash of the idempotency key → nothing. This is the expiry index of `Idempotency`.
     IdempotencyExpiry,
     /// partition, tenant, seq → event.
     Events,
@@ -47,10 +50,10 @@ pub enum Table {
     DestinationCounts,
     /// shard → number of scheduled deliveries.
     ShardCounts,
-    /// day, partition, tenant, destination, start, seq, run, number, epoch → attempt.
+    /// day, partition, tenant, destination, start time, seq, run, attempt number, epoch → attempt.
     Attempts,
-    /// day, partition, tenant, start, destination, seq, run, number, epoch → nothing. This indexes `Attempts` by start
-    /// time across a tenant's destinations.
+    /// day, partition, tenant, start time, destination, seq, run, attempt number, epoch → nothing. This indexes
+    /// `Attempts` by start time across a tenant's destinations.
     AttemptsByTenant,
     /// partition, tenant → the position up to which expired events have been deleted.
     EventCursors,
@@ -79,7 +82,8 @@ pub enum Table {
     FormerDestinations,
     /// hour, partition, tenant, destination, minute → attempt counters.
     MinuteCounts,
-    /// partition, tenant, destination, hash of ordering key, seq → nothing. The row exists while the delivery is open.
+    /// partition, tenant, destination, hash of ordering key, seq → nothing. The row exists while the delivery is
+    /// scheduled or is a dead letter.
     Ordered,
     /// partition, tenant, hash of search term, seq → nothing. This is the search index of `Events`.
     EventIndex,
@@ -212,9 +216,11 @@ pub trait Read {
     /// Calls `visit` for each row in `range`, in the range's direction.
     fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError>;
 
-    /// Calls `visit` for each row in `ranges`, which must be ascending, sorted and disjoint. In RocksDB this is much
-    /// faster than separate scans. It may iterate over tombstones between the ranges, so do not use it on tables with
-    /// many deletions, such as `Due`.
+    /// Calls `visit` for each row in `ranges`. The ranges must be sorted and disjoint, and each must have the ascending
+    /// direction.
+    ///
+    /// In RocksDB this is much faster than separate scans. However, it may step over every deletion marker (tombstone)
+    /// between the ranges, so do not use it on tables with many deletions, such as `Due`.
     fn scan_ranges(
         &self,
         table: Table,
@@ -265,7 +271,8 @@ pub enum Change {
     },
 }
 
-/// The changes of one or more entries. They are committed in one write together with the applied index.
+/// The changes that one or more log entries make. They are committed in one write, together with the index of the last
+/// applied entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Changes(pub Vec<Change>);
 

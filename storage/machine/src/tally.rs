@@ -136,7 +136,8 @@ impl Tally {
         }
     }
 
-    /// Counts the deletion of a finished delivery's row. The delivery remains in the total for its state.
+    /// Counts that a finished delivery's row was deleted. The total for the delivery's state, such as `delivered`, does
+    /// not decrease.
     pub(crate) fn drops(&mut self, delivery: &DeliveryKey, state: DeliveryState) {
         let deltas = self.deltas(delivery);
         match state {
@@ -189,8 +190,8 @@ impl Tally {
         }
         for (key, added) in self.minutes {
             if added.dead > 0 {
-                // Report the destination whenever it has new dead letters. The comparison of totals above misses the
-                // case in which the entry removed as many dead letters as it added.
+                // Report the destination whenever it has new dead letters. The code above only compares totals, so it
+                // misses the case in which this log entry removed as many dead letters as it added.
                 changed.push((key.partition, key.tenant, key.destination));
             }
             let counted = tables::get(txn, &key)?.unwrap_or_default();

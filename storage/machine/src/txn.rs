@@ -1,7 +1,8 @@
-//! A transaction: pending writes on top of a base view. `apply` reads and writes only through it, and sees its own
-//! writes.
+//! A transaction: pending writes on top of a read-only view of the store. `apply` reads and writes only through a
+//! transaction, and sees its own writes.
 //!
-//! Invariant: reads depend only on what was written, never on how the entries were grouped into commits.
+//! Invariant: a read returns the same result whether earlier writes are still pending or already committed. The state
+//! therefore never depends on how log entries were grouped into commits.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Range;
@@ -82,8 +83,8 @@ impl<'a> Txn<'a> {
         self.pending.iter().map(|pending| pending.rows.len()).sum()
     }
 
-    /// Returns the number of pending range deletions. Many ranges slow down reads, because a read of a row without a
-    /// pending write checks all ranges of its table.
+    /// Returns the number of pending range deletions. Many of them slow down reads: unless a row has its own pending
+    /// write, reading it checks every deleted range of its table.
     pub fn ranges(&self) -> usize {
         self.pending.iter().map(|pending| pending.cleared.len()).sum()
     }
@@ -92,7 +93,8 @@ impl<'a> Txn<'a> {
     pub fn into_changes(self) -> Changes {
         let mut changes = Vec::new();
         for (table, mut pending) in Table::ALL.into_iter().zip(self.pending) {
-            // Order: ranges come before rows, because a row within a deleted range was put after the deletion.
+            // Order: emit the range deletions before the single rows. A row within a deleted range was written after
+            // that deletion, so the opposite order would delete it.
             pending.cleared.sort();
             changes.extend(
                 pending
@@ -198,7 +200,8 @@ impl<'t> Overlay<'t> {
         Ok(self.flow)
     }
 
-    /// Returns whether a pending write replaces the stored row at `key`. If the write is a put, its row is visited.
+    /// Returns whether a pending put or deletion overrides the stored row at `key`. For a put, this also calls `visit`
+    /// with the new row.
     fn show_instead_of(&mut self, key: &[u8], visit: &mut Visit<'_>) -> Result<bool, StoreError> {
         let Some((own, row)) = self.rows.next_if(|(own, _)| own.as_slice() == key) else {
             return Ok(false);

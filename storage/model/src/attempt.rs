@@ -8,14 +8,15 @@ use crate::payload::Transformed;
 use crate::time::{Span, Timestamp};
 use crate::verdict::Verdict;
 
-/// One request that delivered a batch of events. The response is stored only in the first event's attempt record.
+/// Describes a request that sent a batch of events. The response is stored only in the attempt record of the batch's
+/// first event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Exchange {
     /// The first event of the batch.
     pub first: EventSeq,
     /// The index of this destination in the first event's list of destinations. It is part of that event's delivery id.
     pub place: u16,
-    /// The run (series of attempts) that the first event's delivery was in when the batch was sent.
+    /// The run (series of attempts) of the first event's delivery at the time when the batch was sent.
     pub run: Run,
     /// The attempt number of the batch's first event, within its delivery's run.
     pub number: AttemptNumber,
@@ -28,7 +29,8 @@ pub struct Exchange {
 /// A batch that the destination rejected because of one of its events. The other events are sent again.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refusal {
-    /// The first event of the batch. The destination's response is stored once, in this event's attempt record.
+    /// The first event of the batch. The destination's response is stored only once, in the attempt record of that
+    /// first event.
     pub first: EventSeq,
     /// The index of this destination in the first event's list of destinations. It is part of that event's delivery id.
     pub place: u16,
@@ -75,11 +77,11 @@ pub struct Attempt {
     pub verdict: Verdict,
     /// The batch request that the attempt was part of, or `None` if the event was sent alone.
     pub exchange: Option<Exchange>,
-    /// Earlier batches that contained this event and that the destination rejected, oldest first. They do not count as
-    /// attempts.
+    /// Earlier batches that contained this event and that the destination rejected, oldest first. These requests do not
+    /// count as attempts of the delivery.
     pub refusals: Vec<Refusal>,
-    /// The attempt that ran the destination's transform and produced the content that this attempt sent. `None` if the
-    /// event was sent as published.
+    /// The attempt in which the destination's transform ran and produced the content that this attempt sent. `None` if
+    /// the event was sent as it was published, without a transform.
     pub transformed_by: Option<AttemptMark>,
     /// The transform's result, if this attempt ran the transform. It is stored once, separately from the attempt
     /// record.

@@ -23,8 +23,8 @@ pub(crate) fn encode(bytes: &[u8]) -> String {
     text
 }
 
-/// Decodes exactly `N` bytes. Returns `None` for a wrong length, an invalid character or non-zero padding bits, so that
-/// each id has only one valid encoding.
+/// Decodes `text` into exactly `N` bytes. Returns `None` for a wrong length, an invalid character or non-zero padding
+/// bits, so that each id has only one valid encoding.
 pub(crate) fn decode<const N: usize>(text: &str) -> Option<[u8; N]> {
     if text.len() != (N * 8).div_ceil(5) {
         return None;

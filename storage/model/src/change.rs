@@ -44,7 +44,7 @@ pub enum Action {
     DestinationResumed,
     /// A destination was removed.
     DestinationRemoved,
-    /// The last scheduled deliveries and dead letters of a removed destination were cancelled.
+    /// The cancellation of a removed destination's scheduled deliveries and dead letters finished.
     DeliveriesCancelled,
     /// A destination's credential was rotated.
     CredentialRotated,
@@ -52,7 +52,7 @@ pub enum Action {
     RouteCreated,
     /// A route was changed.
     RouteUpdated,
-    /// A route was removed, by itself or with its destination.
+    /// A route was removed, either on its own or together with its destination.
     RouteRemoved,
     /// Dead letters were replayed.
     DeadLettersReplayed,
@@ -136,7 +136,7 @@ pub enum ObjectState {
         cause: Option<Cause>,
         /// The job's state.
         state: JobState,
-        /// The number of deliveries that the job was started for, or `None` if it could not be counted.
+        /// The number of deliveries that the job covered when it started, or `None` if they could not be counted.
         total: Option<u64>,
         /// The number of deliveries that the job had replayed, discarded or retried.
         taken: u64,
@@ -157,7 +157,7 @@ pub enum ObjectState {
     ApiKey(Box<ApiKey>),
 }
 
-/// The action of a change and the object that it affected.
+/// Describes a change: what was done, and to which object.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeDetails {
     /// The object's tenant, or [`TenantId::none`] for a change to the cluster.
@@ -179,7 +179,8 @@ pub struct ChangeDetails {
     pub deliveries: Vec<DeliveryId>,
     /// For a credential rotation, the time at which the replaced credential expires.
     pub overlap_until: Option<Timestamp>,
-    /// For a credential rotation, the end of the previous rotation's overlap period, as it was before this change.
+    /// For a credential rotation, the time at which the credential that the previous rotation replaced was due to
+    /// expire, before this change was made.
     pub overlap_before: Option<Timestamp>,
     /// The affected job, if any.
     pub job: Option<JobNo>,
@@ -220,7 +221,8 @@ pub struct Change {
     pub link: Option<ChangeLink>,
 }
 
-/// A link in the change log's hash chain. The complete chain proves that no entry was altered, removed or inserted.
+/// A link in the change log's hash chain. Verifying the whole chain proves that no entry was altered, removed or
+/// inserted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChangeLink {
     /// The entry's position in the chain, starting at 1.

@@ -83,7 +83,8 @@ pub enum Content {
     Expunged,
 }
 
-/// A delivery's reference to one of its attempts, which locates the attempt record without an index.
+/// A reference that a delivery stores for one of its attempts. It has enough information to locate the attempt's record
+/// without an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttemptMark {
     /// When the attempt started. This is part of the key of the attempt's record.
@@ -105,12 +106,12 @@ pub struct Delivery {
     pub state: DeliveryState,
     /// The current run (series of attempts). The first run is 1, and each replay starts the next.
     pub run: Run,
-    /// The number of attempts in the current run. The next attempt has this number plus one.
+    /// The number of attempts made in the current run. The next attempt's number is this value plus one.
     pub attempts_made: u32,
     /// When the first attempt of this run was due. The retry window starts here.
     pub first_due: Timestamp,
-    /// The total time that the destination had spent paused or disabled when this run started. The retry window is
-    /// extended by any such time beyond this amount.
+    /// The total time that the destination had already spent paused or disabled when this run started. Subtracting it
+    /// from the destination's current total gives the time by which this run's retry window is extended.
     pub held_before: Span,
     /// The maximum number of retries that the retry policy allowed when the delivery last failed, or 0 before the first
     /// failure.

@@ -24,8 +24,8 @@ pub enum DestinationState {
         /// A human-readable reason.
         why: String,
     },
-    /// The destination was removed. Its id can be reused, but its row is kept for the stored deliveries that refer to
-    /// it.
+    /// The destination was removed. A new destination can reuse its id, but its row is kept because stored deliveries
+    /// refer to it.
     Removed {
         /// When the destination was removed, in cluster time.
         at: Timestamp,
@@ -42,7 +42,7 @@ impl DestinationState {
 }
 
 /// A destination's configuration, as the caller provides it. This crate does not interpret the settings or the
-/// credential. The adapter has already validated them on the node that received the request.
+/// credential. The node that received the request has already validated them with the destination type's adapter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct DestinationSpec {
     /// The destination type, such as `webhook`.
@@ -55,14 +55,15 @@ pub struct DestinationSpec {
     pub retry: RetryPolicy,
     /// The maximum number of concurrent attempts.
     pub concurrency: u32,
-    /// The maximum number of events per second, or 0 for as many as the destination type allows.
+    /// The maximum number of events to send per second, or 0 for as many as the destination type allows.
     pub rate_limit: u32,
-    /// Whether a dead letter blocks later events with its ordering key until it is replayed, discarded or expired.
+    /// Whether a dead letter blocks later events that have the same ordering key. The block lasts until the dead letter
+    /// is replayed, is discarded or expires.
     pub hold_behind_dead: bool,
     /// How long the destination may fail without a success before it is disabled. Zero means never, and `None` means
     /// [`limits::DISABLE_AFTER`].
     pub disable_after: Option<Span>,
-    /// JavaScript that transforms an event before it is sent, or empty.
+    /// JavaScript that transforms an event before it is sent. Empty if the destination has no transform.
     pub transform: String,
     /// A human-readable description.
     pub description: String,
@@ -137,15 +138,16 @@ pub struct Destination {
     pub state: DestinationState,
     /// The total time that the destination has spent paused or disabled, excluding a pause that is still in progress.
     pub held: Span,
-    /// Since when the destination has been paused or disabled, or `None` if it is active.
+    /// When the destination stopped being active because it was paused or disabled. `None` while it is active.
     pub held_since: Option<Timestamp>,
-    /// The destination's version, which increases by one with each change. It starts above the version of every object
-    /// removed from the tenant, so a reused id never repeats a version.
+    /// The destination's version, which increases by one with each change. The first version is higher than that of any
+    /// object deleted from the tenant. A new destination that reuses a deleted one's id therefore never repeats its
+    /// versions.
     pub version: u64,
     /// When the destination was created, in cluster time.
     pub created: Timestamp,
-    /// The version of the destination at which the current credential was set. Only the response to the request that
-    /// set the credential may show it, and this version identifies that request.
+    /// The version that the destination had when the current credential was set. This version identifies the request
+    /// that set the credential. Only the response to that request may show the credential.
     pub credential_version: u64,
     /// Increases by one whenever the credential is replaced or re-encrypted.
     pub credential_revision: u64,

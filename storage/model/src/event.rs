@@ -62,7 +62,7 @@ pub struct IdempotencyKey {
 /// The optional fields of an event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Details {
-    /// Key-value attributes, which receivers get and searches can use.
+    /// Key-value attributes. They are sent to receivers, and can be used to search for the event.
     pub attributes: BTreeMap<String, String>,
     /// The ordering key, or empty if the event has none. Destinations that preserve order receive events with the same
     /// key in order.
@@ -116,8 +116,8 @@ impl NewEvent {
         })
     }
 
-    /// Returns the error of a filter that failed on a route to `destination`. Returns `None` if no such filter failed,
-    /// or if another route to `destination` matched.
+    /// Returns the error message of a failed filter on one of the routes to `destination`. Returns `None` if no such
+    /// filter failed, or if another route to `destination` matched.
     pub fn filter_error(&self, destination: DestinationNo) -> Option<&str> {
         let own = || {
             self.decisions_with_errors()

@@ -60,10 +60,10 @@ pub struct Latest {
     pub failing_since: Option<Timestamp>,
     /// The last of the consecutive failures.
     pub last_failure: Option<LastFailure>,
-    /// When the destination started to count as failing, because of many consecutive failures or a failure that affects
-    /// all events. A success clears this field.
+    /// When the destination was marked as failing. That happens after many consecutive failures, or after one failure
+    /// that affects all events. A success clears this field.
     pub failing: Option<Timestamp>,
-    /// When the destination last recovered, which means that a delivery succeeded while the destination counted as
+    /// When the destination last recovered. A destination recovers when a delivery succeeds while it is marked as
     /// failing.
     pub recovered: Option<Timestamp>,
     /// The time of the last failed attempt that preceded the last success.
@@ -129,13 +129,13 @@ impl Latest {
     }
 }
 
-/// Health is computed from recent attempts. This is how far back an attempt counts as recent.
+/// The period of recent attempts from which health is computed.
 pub const LOOKS_BACK: Span = Span::from_secs(15 * 60);
 /// The number of consecutive failures at which a destination is degraded.
 const DEGRADED_FAILURES: u64 = 3;
 /// The number of consecutive failures at which a destination is failing.
 const FAILING_FAILURES: u64 = 10;
-/// The minimum number of attempts for the success rate to be meaningful.
+/// The minimum number of attempts that are needed before the success rate affects health.
 const RATE_ATTEMPTS_MIN: u64 = 20;
 /// A destination is degraded below this number of successes per thousand attempts.
 const DEGRADED_PER_MILLE: u64 = 950;

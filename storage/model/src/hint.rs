@@ -42,8 +42,8 @@ pub enum Hint {
     Health {
         /// The destination.
         of: DestinationRef,
-        /// The cluster time of the log entry that caused this hint. The change in health is dated at this time or
-        /// later.
+        /// The cluster time of the log entry that caused this hint. The timestamp of the change in health is no earlier
+        /// than this time.
         at: Timestamp,
     },
     /// A destination was created or changed, for example paused, resumed or disabled.

@@ -129,7 +129,7 @@ number!(
     LogIndex, u64
 );
 number!(
-    /// Identifies one start of a node's process. Each start gets a higher id than all earlier starts of that node.
+    /// Identifies one start of a node's process. The id is higher each time the node starts.
     BootId, u64
 );
 number!(
@@ -181,7 +181,7 @@ impl FromStr for JobId {
 pub struct EventSeq {
     /// The index of the entry that accepted the event.
     pub index: u64,
-    /// The position among all events of the entry, starting at 0.
+    /// The event's position among the events of that entry, starting at 0.
     pub position: u32,
 }
 
@@ -260,7 +260,7 @@ impl FromStr for EventId {
 pub struct DeliveryId {
     /// The event to deliver.
     pub event: EventId,
-    /// The index in the event's list of destinations, starting at 0.
+    /// The index of the delivery's destination in the event's list of destinations, starting at 0.
     pub place: u16,
 }
 

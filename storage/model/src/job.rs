@@ -1,4 +1,5 @@
-//! Jobs, which replay, discard or retry many deliveries in bounded steps that the leader proposes.
+//! Jobs, which replay, discard or retry many deliveries. A job runs in steps of limited size, and the leader proposes
+//! each step.
 
 use crate::change::Actor;
 use crate::ids::{DestinationNo, EventSeq, JobNo};
@@ -12,7 +13,7 @@ pub enum JobKind {
     Replay,
     /// Discards the deliveries permanently.
     Discard,
-    /// Makes deliveries that are waiting for a retry due immediately.
+    /// Retries waiting deliveries now, instead of at their scheduled time.
     Retry,
 }
 
@@ -56,11 +57,15 @@ pub struct JobWindow {
     pub cancelled_too: bool,
 }
 
-/// A job's position in the rows that it scans. A job scans dead letters in order of their failure time, deliveries that
-/// wait for a retry in order of due time, and other deliveries in order of destination and event.
+/// A job's position in the rows that it scans. The order of the scan depends on what the job covers:
+///
+/// - dead letters, by the time at which they failed;
+/// - deliveries that are waiting for a retry, by due time;
+/// - other deliveries, by destination and then by event.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct JobCursor {
-    /// When the delivery became a dead letter. For a job that scans waiting deliveries, when the delivery was due.
+    /// When the delivery became a dead letter. If the job scans deliveries that are waiting for a retry, this is the
+    /// delivery's due time instead.
     pub died: Timestamp,
     /// The delivery's event.
     pub seq: EventSeq,
@@ -88,7 +93,7 @@ pub struct Job {
     pub started: Timestamp,
     /// The position up to which deliveries have been examined.
     pub cursor: JobCursor,
-    /// The number of deliveries that the job was started for, or `None` if there were too many to count.
+    /// The number of deliveries that the job covered when it started, or `None` if there were too many to count.
     pub total: Option<u64>,
     /// The number of deliveries that the job has replayed, discarded or retried.
     pub taken: u64,
@@ -100,8 +105,8 @@ pub struct Job {
     pub ended: Option<Timestamp>,
     /// Who cancelled the job. Empty if it was not cancelled or the caller gave no name.
     pub ended_by: String,
-    /// The caller who started the job. Set only if the job's start was recorded in the change log, in which case its
-    /// end is recorded there too.
+    /// The caller who started the job, if the change log recorded the start. When this is set, the change log also
+    /// records the end of the job.
     pub on_record: Option<Actor>,
     /// The time range whose events the job replays, or `None` for any other kind of job.
     pub window: Option<JobWindow>,

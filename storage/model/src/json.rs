@@ -1,8 +1,8 @@
-//! Parses untrusted JSON from callers, tenants and their servers, with limits on its depth and its number of values.
+//! Parses untrusted JSON from callers, tenants and their servers, and limits its depth and its number of values.
 //!
-//! Invariant: untrusted input is parsed into a `Value` only in this module. `Value`'s own deserializer is unsafe for
-//! such input: it parses a string under the key `$serde_json::private::RawValue` as another document with a fresh depth
-//! limit, so nested documents can overflow the stack.
+//! Invariant: untrusted input is parsed into a `Value` only in this module. `Value`'s own deserializer is not safe for
+//! such input. When it finds a string under the key `$serde_json::private::RawValue`, it parses that string as a new
+//! document, with a new depth limit. Documents nested in this way can overflow the stack.
 
 use std::cell::Cell;
 use std::fmt;
@@ -12,7 +12,7 @@ use serde_json::{Error, Map, Value};
 
 use crate::limits::JSON_VALUES_MAX;
 
-/// Parses a document of fewer than 128 levels and at most [`JSON_VALUES_MAX`] values.
+/// Parses a JSON document that has fewer than 128 levels of nesting and at most [`JSON_VALUES_MAX`] values.
 pub fn parse(json: impl AsRef<[u8]>) -> Result<Value, Error> {
     let mut deserializer = serde_json::Deserializer::from_slice(json.as_ref());
     let value = deserialize(&mut deserializer)?;
@@ -32,7 +32,8 @@ pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, 
     Builder(&Cell::new(JSON_VALUES_MAX)).deserialize(deserializer)
 }
 
-/// Counts the elements of an array or the members of an object up to the first syntax error, without storing them.
+/// Counts the elements of an array or the members of an object, without storing them. Counting stops at the first
+/// syntax error.
 pub fn length(json: &[u8]) -> usize {
     let mut length = 0;
     // A syntax error is ignored here. The caller reports it later, when it parses the document.

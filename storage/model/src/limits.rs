@@ -16,8 +16,8 @@ pub const IDEMPOTENCY_KEY_BYTES_MAX: usize = 256;
 pub const REQUEST_ID_BYTES_MAX: usize = 128;
 /// The default for the maximum payload size, which a node's configuration can change.
 pub const PAYLOAD_BYTES_DEFAULT: usize = 256 * 1024;
-/// The highest payload size that can be configured. A log entry with one such event must stay far below the message
-/// size that other nodes accept.
+/// The upper bound for the configured maximum payload size. A log entry with a payload of this size must stay far
+/// smaller than the largest message that other nodes accept.
 pub const PAYLOAD_BYTES_HARD_MAX: usize = 1024 * 1024;
 /// Maximum events in one `PublishBatch` call.
 pub const PUBLISH_BATCH_EVENTS_MAX: usize = 500;
@@ -68,8 +68,8 @@ pub const COUNT_READS_MAX: usize = 100_000;
 pub const COUNT_PARTS_MAX: u32 = 60;
 /// Maximum bytes in the name of an actor, the caller who requested a change.
 pub const ACTOR_BYTES_MAX: usize = 256;
-/// Maximum destinations whose credentials one command may re-encrypt. Even if the destinations also have previous
-/// credentials, the command stays far below the size limit of a log entry.
+/// Maximum destinations whose credentials one command may re-encrypt. The limit keeps the command far below the size
+/// limit of a log entry, even if the destinations also have previous credentials.
 pub const COMMAND_REWRAPS_MAX: usize = 16;
 /// Maximum deliveries that one step of a destination's removal cancels.
 pub const COMMAND_CANCELS_MAX: usize = 256;
@@ -78,7 +78,8 @@ pub const COMMAND_CANCELS_MAX: usize = 256;
 pub const PREVIOUS_CREDENTIALS_MAX: usize = 3;
 /// The default time for which a credential stays valid after it is rotated.
 pub const CREDENTIAL_OVERLAP_DEFAULT: Span = Span::DAY;
-/// The maximum time for which a credential stays valid after it is rotated.
+/// Maximum change log rows that are examined for one page of results. If a filter matches few rows, the call returns a
+/// short page instead of taking a long time.
 pub const CREDENTIAL_OVERLAP_MAX: Span = Span(7 * Span::DAY.0);
 /// Maximum change log rows that are examined for one page of results. With this limit, a filter that matches few rows
 /// returns short pages instead of responding slowly.
@@ -87,14 +88,14 @@ pub const CHANGES_LOOKED_AT_MAX: usize = 10_000;
 pub const ENTRY_BYTES_WANTED: usize = 1024 * 1024;
 /// Maximum bytes in a log entry.
 pub const ENTRY_BYTES_MAX: usize = 2 * 1024 * 1024;
-/// The target amount of work in a log entry, measured in deliveries, when commands and batches are combined. It equals
-/// two commands of the maximum size. With only a limit on bytes, small events with many routes could create 100,000
-/// deliveries in one entry.
+/// The target amount of work in a log entry that combines several commands or batches, measured in deliveries. The
+/// target equals two commands of the maximum size. If entries were limited only in bytes, small events with many routes
+/// could create 100,000 deliveries in one entry.
 pub const ENTRY_WEIGHT_WANTED: usize = 2 * COMMAND_DELIVERIES_MAX;
 /// Maximum bytes in a message between peers. It is far above the size of an entry, so every entry can be replicated.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
-/// Maximum batches of commands per node whose responses the node has not yet acknowledged. This bounds the rows that
-/// are stored to detect repeated batches.
+/// Maximum batches of commands that one node may have proposed without yet acknowledging their responses. The state
+/// stores rows for these batches to detect repeats, and this limit bounds the number of those rows.
 pub const SESSION_BATCHES_OPEN_MAX: u64 = 64;
 /// Maximum attributes of an event, or labels of a destination.
 pub const TEXTS_MAX: usize = 32;
@@ -131,7 +132,8 @@ pub const EXCERPT_FAILED_BYTES_MAX: usize = 16 * 1024;
 pub const EXCERPT_DELIVERED_BYTES_MAX: usize = 1024;
 /// Maximum bytes in an attempt's error message.
 pub const DETAIL_BYTES_MAX: usize = 1024;
-/// Maximum attempts, over all runs, that a delivery's row refers to. Older attempts remain in the attempt log.
+/// Maximum attempts that a delivery's row lists, counting all runs. Older attempts are no longer listed in the row, but
+/// remain in the attempt log.
 pub const ATTEMPT_MARKS_MAX: usize = 256;
 /// Maximum retries in a retry policy.
 pub const RETRIES_MAX: u32 = 50;
@@ -152,17 +154,19 @@ pub const DISABLE_AFTER_MIN: Span = Span::HOUR;
 /// The highest allowed setting for how long a destination may fail before it is disabled. It equals the retention of
 /// the per-minute attempt counters.
 pub const DISABLE_AFTER_MAX: Span = Span(30 * Span::DAY.0);
-/// The default retention of idempotency keys. This value must never change, because it is part of stored keys: the row
-/// that schedules an idempotency key's expiry is stored under the hour in which this default would end, regardless of
-/// the tenant's setting.
+/// The default retention of idempotency keys.
+///
+/// This value must never change, because storage keys are computed from it. Each idempotency key has a row that
+/// schedules its expiry. That row is stored under the hour in which the default retention would end, even if the tenant
+/// has a different setting.
 pub const IDEMPOTENCY_WINDOW: Span = Span::DAY;
 /// The minimum retention of idempotency keys. An hour is enough because callers usually retry within minutes.
 pub const IDEMPOTENCY_WINDOW_MIN: Span = Span::HOUR;
 /// The maximum retention of idempotency keys.
 pub const IDEMPOTENCY_WINDOW_MAX: Span = Span(7 * Span::DAY.0);
-/// The minimum time for which the id of a request that changed settings is remembered, to detect a repeat. Callers
-/// retry within minutes, or within a day if they are processing an overnight backlog. The stored requests are deleted
-/// in groups, by the hour in which this window ends.
+/// The minimum time for which the id of a request to change settings is stored, so that a repeat can be detected.
+/// Callers retry within minutes, or within a day if they are processing an overnight backlog. All requests whose time
+/// runs out in the same hour are deleted together.
 pub const REQUEST_WINDOW: Span = Span::DAY;
 /// The minimum retention of all data except idempotency keys. It is one day because expired rows are deleted a whole
 /// day at a time.
@@ -177,9 +181,11 @@ pub const MINUTES_KEPT: Span = Span(30 * Span::DAY.0);
 pub const EVENT_RETENTION: Span = Span(30 * Span::DAY.0);
 /// The maximum retention of events.
 pub const EVENT_RETENTION_MAX: Span = Span(365 * Span::DAY.0);
-/// The default retention of dead letters. This value must never change, because it is part of stored keys: the row that
-/// schedules a dead letter's expiry is stored under the day on which this default would end, regardless of the tenant's
-/// setting.
+/// The default retention of dead letters.
+///
+/// This value must never change, because storage keys are computed from it. Each dead letter has a row that schedules
+/// its expiry. That row is stored under the day on which the default retention would end, even if the tenant has a
+/// different setting.
 pub const DEAD_LETTER_RETENTION: Span = Span(14 * Span::DAY.0);
 /// The maximum retention of dead letters.
 pub const DEAD_LETTER_RETENTION_MAX: Span = Span(90 * Span::DAY.0);
@@ -188,8 +194,8 @@ pub const DEAD_LETTER_RETENTION_MAX: Span = Span(90 * Span::DAY.0);
 pub const REQUESTS_KEPT: Span = Span(30 * Span::DAY.0);
 /// Maximum replay results and finished jobs that one command may delete. Each costs a read and a deletion.
 pub const UPKEEP_REQUESTS_MAX: usize = 256;
-/// Maximum tenants for which one command may delete an expired time bucket, that is, the rows of one day or hour. Each
-/// tenant costs one or two seeks and a few range deletions.
+/// Maximum tenants whose expired rows one command may delete for one day or hour. Each tenant costs one or two seeks
+/// and a few range deletions.
 pub const UPKEEP_TENANTS_MAX: usize = 128;
 /// Maximum rows that one maintenance step may change individually. Changing this many takes the apply thread a few
 /// milliseconds.
@@ -200,14 +206,14 @@ pub const UPKEEP_LETTERS_MAX: usize = 256;
 pub const UPKEEP_EVENTS_MAX: usize = 512;
 /// Maximum distinct destinations across all events that one command deletes. Each destination costs a seek.
 pub const UPKEEP_DESTINATIONS_MAX: usize = 256;
-/// Maximum expired events that one command may check again, after they were kept because a delivery still needed them.
-/// Each check involves a few rows.
+/// Maximum retained events that one command may check again. A retained event has expired, but was kept because a
+/// delivery still needed it. Each check involves a few rows.
 pub const UPKEEP_RETAINED_MAX: usize = 128;
 /// Maximum total bytes of the events in one maintenance command, unless the command has only one event. The size
 /// matters because the apply thread must read a whole event in order to delete only its payload.
 pub const UPKEEP_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The minimum number of adjacent rows that are deleted as a range. A range deletion slows reads more than a few single
-/// deletions do.
+/// The minimum number of adjacent rows for which a range deletion is used. Fewer rows are deleted one by one, because a
+/// range deletion slows reads more than a few single deletions do.
 pub const RANGE_ROWS_MIN: usize = 32;
 /// The default number of rows in a page.
 pub const PAGE_DEFAULT: usize = 50;
@@ -230,10 +236,10 @@ pub const PREVIEW_EVENTS: usize = 100;
 /// Maximum bytes in a gRPC request: a full batch plus room for framing. The extra room lets a slightly oversized batch
 /// get an explanatory error instead of a broken stream.
 pub const REQUEST_BYTES_MAX: usize = PUBLISH_BATCH_BYTES_MAX + 1024 * 1024;
-/// The number of consecutive failed requests after which the sender only probes a destination, by sending one event at
-/// a time.
+/// The number of consecutive failed requests after which a destination receives only probes. A probe is a request with
+/// a single event.
 pub const FAILURES_MAX: u32 = 20;
-/// How long a destination's consecutive failures must last before the sender only probes it with single events. The
-/// wait avoids probing a destination that rejects only some events, because such a destination is likely to accept
-/// another event within this time.
+/// How long a destination's consecutive failures must last before it receives only probes (requests with a single
+/// event). A destination that rejects only some events is likely to accept another event within this time, so it is not
+/// slowed down.
 pub const FAILING_FOR: Span = Span::from_secs(5);

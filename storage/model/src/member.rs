@@ -14,8 +14,8 @@ pub struct NodeAddresses {
     pub http: String,
 }
 
-/// The most recently requested state of a member. The members that founded the cluster have no such row until a change
-/// to them is requested.
+/// The most recently requested state of a member. A founding member of the cluster has no such row until someone
+/// requests a change to that member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberWish {
     /// The member's addresses. Empty if the member is one of the cluster's founding nodes and is leaving.

@@ -13,13 +13,14 @@ pub struct Quota {
     pub deliveries_waiting: u64,
 }
 
-/// A tenant's recent use of its quota. Each accepted event is charged as time, for example 100 ms at a quota of 10
-/// events per second. The further these timestamps are in the future, the more the tenant has exceeded its rates.
+/// A tenant's recent use of its quota, measured in time. Each accepted event moves these timestamps forward, for
+/// example by 100 ms at a quota of 10 events per second. The further the timestamps are in the future, the more the
+/// tenant has exceeded its rates.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct QuotaUse {
-    /// The time at which the events accepted so far will have been paid off at the allowed event rate.
+    /// When the events accepted so far stop counting against the quota of events per second.
     pub events_until: Timestamp,
-    /// The time at which the payload bytes accepted so far will have been paid off at the allowed byte rate.
+    /// When the payloads accepted so far stop counting against the quota of bytes per second.
     pub bytes_until: Timestamp,
 }
 

@@ -10,7 +10,7 @@ pub enum ReplayOf {
     DeadLetters,
     /// Replays deliveries that have ended, including successful ones.
     Ended,
-    /// Makes deliveries that are waiting for a retry due immediately.
+    /// Retries waiting deliveries now, instead of at their scheduled time.
     Waiting,
 }
 

@@ -27,8 +27,8 @@ pub enum Response {
         number: DestinationNo,
         /// The destination's version.
         version: u64,
-        /// The destination's shard. A pause is acknowledged only after this shard's owner has reported a fence, its
-        /// promise to start no more attempts with the old settings.
+        /// The destination's shard. A call that pauses the destination returns only after this shard's owner has
+        /// reported a fence. With the fence, the owner promises to start no more attempts with the old settings.
         shard: ShardId,
     },
     /// The route that the command created, changed or removed.
@@ -53,7 +53,8 @@ pub enum Response {
     Shards(u32),
     /// The result of a maintenance step.
     Swept {
-        /// The number of deleted items: time buckets, keys, dead letters or events.
+        /// The number of deleted items. An item is a key, a dead letter, an event, or a time bucket (the rows of one
+        /// day or hour).
         dropped: u64,
         /// The number of expired events that were kept because a delivery needs them.
         retained: u64,
@@ -109,8 +110,9 @@ pub enum AttemptAnswer {
 }
 
 /// Why the state machine rejected a command.
-/// Invariant: the strings that are put into the variants' fields never change, because `apply` stores them. Only the
-/// `#[error]` messages may be reworded.
+///
+/// Invariant: the text that the code puts into a variant's string fields must never change, because `apply` stores it
+/// in the state. Only the `#[error]` messages may be reworded.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Rejection {
     /// The cluster has already been initialised.
@@ -132,7 +134,8 @@ pub enum Rejection {
         /// The object's id.
         id: String,
     },
-    /// The request repeats an earlier request, and the object of that request has since been removed.
+    /// The request repeats an earlier request, but the object that the earlier request applied to has since been
+    /// removed.
     #[error("{kind} `{id}` has been removed since")]
     RemovedSince {
         /// The kind of object.

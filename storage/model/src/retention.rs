@@ -1,5 +1,5 @@
-//! How long a tenant's data is kept. A tenant's row stores only the periods that were set explicitly. Defaults are
-//! looked up on each use, so they apply without an update to any tenant's row.
+//! How long a tenant's data is kept. A tenant's row stores only the periods that were set explicitly. For the other
+//! periods, the default is looked up on each use, so it never has to be written to the row.
 
 use std::fmt;
 
@@ -54,7 +54,7 @@ impl Retention {
         self.idempotency_keys.unwrap_or(limits::IDEMPOTENCY_WINDOW)
     }
 
-    /// Returns these settings, with each unset field filled in from `stands`, the tenant's current settings.
+    /// Returns these settings, and fills in each unset field from the tenant's current settings (`stands`).
     #[must_use]
     pub fn over(self, stands: Self) -> Self {
         Self {

@@ -4,7 +4,7 @@
 use crate::ids::AttemptNumber;
 use crate::time::Span;
 
-/// A factor from 0.5 to 1.0 that a delay is multiplied by, in parts per million.
+/// A factor from 0.5 to 1.0 by which a delay is multiplied. It is stored in parts per million.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Jitter(u32);
 
@@ -46,8 +46,8 @@ pub enum Waits {
 pub struct RetryPolicy {
     /// The delays before retries.
     pub waits: Waits,
-    /// The retry window: how long after the first attempt was due a retry may still be scheduled. Time during which the
-    /// destination is paused or disabled does not count.
+    /// The retry window: the period in which retries may be scheduled. It starts when the first attempt is due. Time
+    /// during which the destination is paused or disabled does not count.
     pub window: Span,
     /// The minimum delay after a sign of overload (such as 429, 503 or a timeout), unless the receiver specified a
     /// delay.
@@ -55,7 +55,8 @@ pub struct RetryPolicy {
 }
 
 impl Default for RetryPolicy {
-    /// Delays of 5 s × 4ⁿ capped at 6 h, up to 10 retries within 24 h, and a minimum delay of 60 s after overload.
+    /// Returns the default policy. The delay starts at 5 s and grows fourfold with each retry, up to 6 h. There are at
+    /// most 10 retries within 24 h. After a sign of overload, the minimum delay is 60 s.
     fn default() -> Self {
         Self {
             waits: Waits::Exponential {

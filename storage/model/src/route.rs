@@ -79,14 +79,14 @@ pub struct Route {
     pub number: RouteNo,
     /// The event types that the route matches.
     pub pattern: Pattern,
-    /// A JavaScript expression that must be true for the event, or empty.
+    /// The filter: a JavaScript expression that must be true for an event to match. Empty if the route has no filter.
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationNo,
     /// The public id of the route's destination.
     pub destination_id: DestinationId,
-    /// The route's version, which increases by one with each change. It starts above the version of every object
-    /// removed from the tenant, so a reused id never repeats a version.
+    /// The route's version, which increases by one with each change. The first version is higher than that of any
+    /// object deleted from the tenant. A new route that reuses a deleted one's id therefore never repeats its versions.
     pub version: u64,
     /// When the route was created, in cluster time.
     pub created: Timestamp,

@@ -1,6 +1,6 @@
-//! Detects quotes, whitespace and variables in a configuration value that a shell would have removed or expanded.
-//! Docker environment files, systemd units and TOML keep them literally, so the value would silently refer to a
-//! different path or name.
+//! Detects stray quotes, whitespace and variables in a configuration value. A shell would remove or expand them, but
+//! Docker environment files, systemd units and TOML keep them as they are. Without this check, the value would silently
+//! refer to a different path or name.
 
 const QUOTED: &str = "quotes are treated as part of the value: remove them";
 const BLANK: &str = "leading or trailing whitespace is treated as part of the value: remove it";

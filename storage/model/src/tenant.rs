@@ -17,8 +17,9 @@ pub struct Tenant {
     /// The log index of the last change that affects how events are routed: a change of the routes or of the encryption
     /// recipients, or the creation or removal of a destination.
     pub routing_revision: LogIndex,
-    /// The tenant's version, which increases by one with each change. It starts above the version of every tenant
-    /// removed from the partition, so a reused id never repeats a version.
+    /// The tenant's version, which increases by one with each change. The first version is higher than that of any
+    /// tenant deleted from the partition. A new tenant that reuses a deleted one's id therefore never repeats its
+    /// versions.
     pub version: u64,
     /// When the tenant was created, in cluster time.
     pub created: Timestamp,
@@ -34,8 +35,8 @@ pub struct Tenant {
     pub retention: Retention,
     /// The tenant's publishing limits.
     pub quota: Quota,
-    /// The highest version of any object removed from the tenant. New objects start above it, so a reused id never
-    /// repeats an earlier version.
+    /// The highest version of any object that was deleted from the tenant. A new object starts at a higher version, so
+    /// it never repeats a version of a deleted object with the same id.
     pub spent_version: u64,
     /// When the tenant was removed, in cluster time. Its row is kept because its events may still be stored.
     pub removed: Option<Timestamp>,

@@ -1,5 +1,5 @@
-//! Reads text files in UTF-8 or UTF-16, with or without a byte-order mark: configuration, keys, secrets and
-//! batches. Payloads are never decoded.
+//! Decodes text files in UTF-8 or UTF-16. A byte-order mark is optional for UTF-8, and required for UTF-16. This is
+//! used for files of configuration, keys, secrets and batches, but never for payloads.
 
 const BYTE_ORDER_MARK: char = '\u{feff}';
 

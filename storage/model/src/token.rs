@@ -1,4 +1,5 @@
-//! Consistency tokens. A caller passes an opaque token back to read a state that is at least as new as the token.
+//! Consistency tokens. A token is an opaque value that identifies a state. A caller passes it to a later read, which
+//! then sees a state that is at least as recent.
 
 use std::fmt;
 use std::str::FromStr;

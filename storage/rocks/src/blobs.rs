@@ -79,9 +79,9 @@ fn walk(path: &Path) -> io::Result<Option<Damage>> {
     }
     let mut head = [0; HEAD];
     file.read_exact(&mut head)?;
-    // After the magic number and version, the header has the column family id (below 256 here), a TTL flag, the
-    // compression type and two expiry times. Our blobs never expire, so all of these bytes must be zero, except the
-    // first byte of the id and the compression type.
+    // After the magic number and version, the header has the column family id, a TTL flag, the compression type and two
+    // expiry times. Our ids fit in one byte and our blobs never expire. Only the first byte of the id and the
+    // compression type may therefore be non-zero.
     let rest = [&head[9..13], &head[14..]].concat();
     if !head.starts_with(&BEGINS) || rest.iter().any(|byte| *byte != 0) {
         return Ok(Some(Damage::Changed(0)));

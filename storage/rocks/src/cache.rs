@@ -1,8 +1,9 @@
 //! Caches the small rows that are read for every event, such as its tenant, its destination and their counters. A
 //! lookup in RocksDB costs several times as much as a cache hit, even if RocksDB has the row in memory.
 //!
-//! Invariant: a cache entry is valid from the commit at which its row was read or written up to the latest commit. A
-//! view of an earlier commit ignores the entry, so no view sees a value that is newer than its own commit.
+//! Invariant: each cache entry records the commit at which its row was read or written, and is valid from that commit
+//! to the latest one. A view of an earlier commit ignores the entry, so no view sees a value that is newer than the
+//! view.
 
 use std::collections::HashMap;
 
@@ -14,7 +15,7 @@ use crate::layout::{META, place};
 use crate::store::Meta;
 use crate::view::stored_key;
 
-/// A key with its table's prefix. Almost all keys fit inline.
+/// A row's key, including its table's prefix. Almost all keys are short enough to need no heap allocation.
 pub(crate) type StoredKey = SmallVec<[u8; 48]>;
 
 /// The size of each half of the cache (`newer` and `older`). Together the halves hold the rows of about 10,000 active

@@ -19,7 +19,8 @@ pub(crate) fn read_error(dir: &Path, what: impl Into<String>) -> impl FnOnce(roc
             (true, Some((path, offset))) => {
                 format!("{what} ({} is damaged at byte {offset})", path.display())
             }
-            // Every blob file passes its own checksums, so one of them must have been replaced by a different file.
+            // Every blob file passes its own checksums, yet RocksDB reports corruption. One of the files must have been
+            // replaced by a different, intact file.
             (true, None) => match blobs::names(dir) {
                 Some(names) => format!("{what} (one of {names} was replaced by a different file)"),
                 None => what,

@@ -35,7 +35,7 @@ impl Default for RocksOptions {
             memtable_bytes: 48 * MIB,
             cache_bytes: 24 * MIB,
             // Normally one thread flushes and one compacts. RocksDB uses the third thread when compaction falls behind,
-            // for example during a long rewrite of the files.
+            // for example while a long rewrite of the database's files occupies the second thread.
             background_jobs: 3,
         }
     }
@@ -100,7 +100,7 @@ pub(crate) fn place(table: Table) -> (Family, u8) {
         Table::Jobs => (Family::Config, 31),
         Table::RunningJobs => (Family::Config, 32),
         Table::FormerRoutes => (Family::Config, 22),
-        // Prefix 23 is reserved: it was used for markers of removed objects.
+        // Do not reuse prefix 23. It was once used for rows that marked removed objects.
         Table::Removals => (Family::Config, 24),
         Table::Changes => (Family::Config, 25),
         Table::ChangesByTime => (Family::Config, 26),
@@ -120,10 +120,10 @@ pub(crate) fn place(table: Table) -> (Family, u8) {
 
 /// Options that RocksDB's C interface can only set on an open database.
 pub(crate) const QUEUE_DYNAMIC: [(&str, &str); 1] = [
-    // A scan that skips this many consecutive tombstones replaces them with one range tombstone, which speeds up later
-    // scans. This matters when a shard moves: the new owner scans each queue from its start, where every delivery since
-    // the last compaction has left a tombstone. The test `a_second_scan_does_not_walk_what_was_consumed_again` measures
-    // the effect.
+    // When a scan skips this many consecutive tombstones, RocksDB replaces them with one range tombstone, which speeds
+    // up later scans. This matters when a shard moves. The new owner scans each queue from its start, and every
+    // delivery since the last compaction has left a tombstone there. The test
+    // `a_second_scan_does_not_walk_what_was_consumed_again` measures the effect.
     ("min_tombstones_for_range_conversion", "64"),
 ];
 
@@ -144,9 +144,9 @@ impl Shared {
     }
 }
 
-/// Configures a block cache that is split into few shards. By default, RocksDB splits the cache into up to 64 shards of
-/// about a megabyte each. A block near that size evicts everything else in its cache shard, and a larger block is read
-/// from disk again on every use.
+/// Configures a block cache with a few large cache shards. By default, RocksDB splits the cache into up to 64 cache
+/// shards of about a megabyte each. A block of nearly that size would evict everything else in its cache shard, and a
+/// larger block would be read from disk again on every use.
 fn cache(bytes: usize) -> LruCacheOptions {
     let parts = (bytes / CACHE_PART_BYTES).clamp(1, 64);
     let mut cache = LruCacheOptions::default();
@@ -160,8 +160,8 @@ pub(crate) fn database(options: &RocksOptions, shared: &Shared) -> Options {
     let mut db = Options::default();
     db.create_if_missing(true);
     db.create_missing_column_families(true);
-    // Invariant: all column families are flushed atomically. There is no write-ahead log, so a crash could otherwise
-    // leave the applied index and the rows at different entries.
+    // Invariant: all column families are flushed atomically. There is no write-ahead log, so after a crash the stored
+    // applied index might otherwise not match the stored rows.
     db.set_atomic_flush(true);
     db.set_write_buffer_manager(&shared.memtables);
     db.set_paranoid_checks(true);
@@ -230,8 +230,8 @@ fn base(options: &RocksOptions, shared: &Shared, block_bytes: usize) -> Options 
     let mut family = Options::default();
     family.set_block_based_table_factory(&blocks);
     // Give all families the same memtable size. With atomic flush, the first memtable that fills up triggers a flush of
-    // all families, and that should be the memtable with the payloads. The size is a third of the total, so that one
-    // set of memtables can fill while another set is flushed.
+    // all families. Equal sizes ensure that this is normally the memtable with the payloads. The size is a third of the
+    // total, so that one set of memtables can fill while another set is flushed.
     family.set_write_buffer_size(options.memtable_bytes / 3);
     family.set_max_write_buffer_number(4);
     // Most rows that `apply` looks up are not in a memtable. A Bloom filter lets those lookups skip the memtable.
@@ -244,8 +244,8 @@ fn base(options: &RocksOptions, shared: &Shared, block_bytes: usize) -> Options 
     family.set_level_zero_stop_writes_trigger(40);
     family.set_compression_type(DBCompressionType::Lz4);
     family.set_bottommost_compression_type(DBCompressionType::Zstd);
-    // Use zstd's default window and strategy, with the fast compression level 1. The database has few levels, so its
-    // bottom level is rewritten often.
+    // Use zstd's default window and strategy. Choose the fast compression level 1, because the database has few LSM
+    // levels and therefore rewrites the bottom one often.
     family.set_bottommost_compression_options(-14, 1, 0, 0, true);
     family
 }

@@ -33,14 +33,14 @@ const BLOB_REFERENCE_BYTES: usize = 32;
 pub enum Reclaimed {
     /// Files were rewritten.
     Done,
-    /// Nothing is worth rewriting, or an erasure is rewriting the same files.
+    /// Nothing is worth rewriting, or the same files are already being rewritten to erase payloads.
     Skipped,
     /// The step needs more free space than the caller allowed.
     NoRoom,
 }
 
-/// For each column family, the sequence number of the last commit that deleted rows, and the sequence number up to
-/// which deleted rows have been compacted away.
+/// Tracks which column families may still contain deleted rows. Each family has two sequence numbers: the last commit
+/// that deleted rows, and the last commit whose deleted rows a compaction has removed.
 #[derive(Default)]
 pub(crate) struct Deletions {
     last: [AtomicU64; Family::ALL.len()],
@@ -60,7 +60,8 @@ impl RocksStore {
     }
 
     /// Compacts a column family to drop the rows that were deleted up to `sequence`, using at most `room_bytes` of free
-    /// disk space. The caller must first wait until all older views are closed.
+    /// disk space. The caller must first wait until all views from before `sequence` are closed, because a compaction
+    /// keeps the rows that an open view can see.
     pub fn compact_deleted(
         &self,
         of: Family,
@@ -148,9 +149,9 @@ impl RocksStore {
         tune(PIECE_BYTES_DEFAULT, BLOB_GC_AGE_CUTOFF)
     }
 
-    /// Estimates how many bytes of table files a compaction writes before it frees any space. The first estimate is the
-    /// files' current size. If that exceeds `room_bytes`, this function measures the live rows instead, because most
-    /// rows may have been deleted.
+    /// Estimates how many bytes of table files a compaction writes before it frees any space. The estimate is normally
+    /// the files' current size. If that exceeds `room_bytes`, the function measures the live rows instead, which gives
+    /// a lower estimate when most rows have been deleted.
     fn output_bytes(&self, of: Family, room_bytes: u64) -> Result<u64, StoreError> {
         // Add a megabyte for RocksDB's manifest and options files.
         let at_most = MIB + self.table_bytes(of)?.min(PIECE_OUTPUT_BYTES);
@@ -177,7 +178,8 @@ impl RocksStore {
         Ok(bytes)
     }
 
-    /// Lists the blob files, oldest first. RocksDB's C interface reports their garbage only in this text property.
+    /// Lists the blob files, oldest first. This parses a text property, because RocksDB's C interface has no other way
+    /// to report how much garbage each file contains.
     fn blob_files(&self) -> Result<Vec<BlobFile>, StoreError> {
         let text = self
             .db()
@@ -220,9 +222,9 @@ struct BlobFile {
     garbage_bytes: u64,
 }
 
-/// Returns the longest prefix of `files` that frees enough space to justify rewriting those blob files and the table
-/// files. The result is a prefix because RocksDB selects blob files by age alone, so rewriting one file means rewriting
-/// all older files.
+/// Returns the oldest `files` that are worth rewriting. The result is the longest prefix of the list that frees enough
+/// space to justify rewriting both those blob files and the table files. It must be a prefix because RocksDB selects
+/// blob files only by age, and cannot rewrite one without rewriting all older ones.
 fn worthwhile(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile] {
     let (mut written, mut freed, mut count) = (table_bytes, 0, 0);
     for (index, file) in files.iter().enumerate() {
@@ -236,8 +238,8 @@ fn worthwhile(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile
 }
 
 /// Returns how many of `files` one step can rewrite within `room_bytes`. A step with more than one file may use only
-/// half of that space. The margin is needed because RocksDB is given a fraction of all files, not a count, and the step
-/// itself adds files.
+/// half of that space, because it may rewrite more files than planned. RocksDB is told to rewrite a fraction of all
+/// files, not a fixed number, and the step itself adds files.
 fn fitting(files: &[BlobFile], room_bytes: u64) -> usize {
     let mut written = 0;
     let fits = |(index, file): &(usize, &BlobFile)| {

@@ -80,7 +80,8 @@ impl RocksStore {
         &self,
         work: impl FnOnce() -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        // Order: increment the count before reading `cancelled`, so that no rewrite escapes a cancellation.
+        // Order: increment `running` before reading `cancelled`. Otherwise a concurrent cancellation could see no
+        // running rewrite, and this one would continue.
         self.rewrites().running.fetch_add(1, Ordering::SeqCst);
         let result = self.check_cancelled().and_then(|()| work());
         self.rewrites().running.fetch_sub(1, Ordering::SeqCst);

@@ -15,7 +15,7 @@ pub struct ScrubPlace {
     next: Vec<u8>,
 }
 
-/// The result of a step that found no corruption.
+/// The result of one step of a scrub, if the step found no corruption.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Scrubbed {
     /// The bytes of keys and values that were read.

@@ -150,7 +150,7 @@ impl RocksStore {
         self.db.path().to_path_buf()
     }
 
-    /// Whether a view or another clone of this handle still holds the database open.
+    /// Whether a view or another clone of this `RocksStore` still keeps the database open.
     pub fn in_use(&self) -> bool {
         // Two references to the database are expected: one from this handle and one from the store's own view of the
         // latest commit.
@@ -192,7 +192,8 @@ impl RocksStore {
         self.db
             .write_opt(batch, &options)
             .map_err(store_error("commit to the state"))?;
-        // Order: update the cache before any view can include this commit.
+        // Order: update the cache before any view can include this commit. Otherwise such a view could read outdated
+        // rows from the cache.
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let number = cache.commit(&changes.0, meta);
         drop(cache);
@@ -304,8 +305,8 @@ impl std::fmt::Debug for RocksStore {
     }
 }
 
-/// Reads the latest committed state. Only the thread that commits can rely on successive reads to see the same state.
-/// Other threads need a view for that.
+/// Reads the latest committed state. A commit can happen between two reads, so only the thread that commits can rely on
+/// them to see the same state. Other threads must use a view to get consistent reads.
 impl Read for RocksStore {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.view().get(table, key)

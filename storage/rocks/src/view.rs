@@ -32,7 +32,8 @@ pub struct View(Arc<Commit>);
 struct Commit {
     number: u64,
     cache: Arc<Mutex<Cache>>,
-    // Order: `options` points to the snapshot in `pinned`, so it must be declared, and therefore dropped, first.
+    // Order: declare `options` before `pinned`, so that it is dropped first. `options` points to the snapshot that
+    // `pinned` owns.
     options: ReadOptions,
     pinned: Pinned,
 }

@@ -4,7 +4,7 @@ use std::process::Command;
 
 /// The instruction budgets. Each item has the number of a Callgrind dump, the name of the measured work, and the
 /// permitted instructions per event. A budget is about 15% above the count of an optimised x86-64 build. Dumps 1 and 4
-/// only cover setting up the state.
+/// have no budget, because they only cover setting up the state.
 const BUDGETS: [(usize, &str, usize); 4] = [
     (2, "event accepted, among 64", 17_300),
     (3, "attempt recorded, among 64", 22_900),
@@ -58,8 +58,8 @@ pub(crate) fn counted<T>(work: impl FnOnce() -> T) -> T {
     std::hint::black_box(work())
 }
 
-/// Ends one measurement. Callgrind writes its instruction count to a file and resets it whenever this function is
-/// called.
+/// Ends one measurement. Whenever this function is called, Callgrind writes the instruction count to a file and resets
+/// the count.
 #[inline(never)]
 pub(crate) fn end_part() {
     std::hint::black_box(INSIDE);

@@ -1,6 +1,8 @@
-//! Measures the apply thread's cost of accepting events and recording attempts: one or 64 per entry, and with and
-//! without the search indexes. The ratios show the gain from batching and the cost of the indexes, while the absolute
-//! times depend on the machine. With `--budget`, the benchmark counts instructions instead of measuring time.
+//! Measures how long the apply thread takes to accept events and record attempts. It runs with one and with 64 of them
+//! per entry, and with and without the search indexes.
+//!
+//! The absolute times depend on the machine, but their ratios show the gain from batching and the cost of the indexes.
+//! With `--budget`, the benchmark counts instructions instead of measuring time.
 
 #![allow(
     clippy::print_stdout,
@@ -88,7 +90,7 @@ fn main() {
 enum Sort {
     /// Events without attributes or keys, all delivered.
     Plain,
-    /// Events with an attribute and an idempotency key, all failed.
+    /// Events that have an attribute and an idempotency key, and whose attempts all fail.
     Found,
 }
 
@@ -146,8 +148,8 @@ impl Log {
         }
     }
 
-    /// Returns the time per event for the entries since the last call. It uses the median entry's time, because other
-    /// processes on the machine hardly affect the median.
+    /// Returns the time per event for the entries that were applied since the last call. It uses the median of the
+    /// entries' times, because other processes on the machine hardly affect the median.
     fn lap(&mut self, events_in_entry: usize) -> Duration {
         budget::end_part();
         let mut spent = std::mem::take(&mut self.spent);

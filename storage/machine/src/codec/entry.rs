@@ -26,7 +26,7 @@ pub fn encode_batch(batch: &Batch) -> Bytes {
     batch.to_wire().encode_to_vec().into()
 }
 
-/// Decodes the output of [`encode_batch`]. Payloads are slices of `bytes`.
+/// Decodes the output of [`encode_batch`]. The decoded payloads are slices of `bytes`, not copies.
 pub fn decode_batch(bytes: Bytes) -> Result<Batch, DecodeError> {
     Batch::from_wire(proto::Batch::decode(bytes)?)
 }
@@ -51,8 +51,8 @@ fn length_of(length: usize) -> u32 {
     u32::try_from(length).expect("an entry is bounded by limits::ENTRY_BYTES_MAX")
 }
 
-/// Decodes the entry at `index`, proposed in `term`. On a [`StoreError`] the node must stop, because it may not skip an
-/// entry that it does not understand.
+/// Decodes the entry at `index`, which was proposed in `term`. If this returns a [`StoreError`], the node must stop.
+/// Skipping an entry that it does not understand would make its state differ from the other nodes' states.
 pub fn decode_entry(term: u64, index: LogIndex, payload: &Bytes) -> Result<Entry, StoreError> {
     read_entry(term, index, payload.clone()).map_err(|error| {
         let (index, what) = (index.0, error.in_full());

@@ -41,7 +41,7 @@ pub(crate) fn encode<T: Wire<Message: Message>>(value: &T) -> Bytes {
     value.to_wire().encode_to_vec().into()
 }
 
-/// Decodes the output of [`encode`]. Byte fields are slices of `bytes`.
+/// Decodes the output of [`encode`]. The decoded byte fields are slices of `bytes`, not copies.
 pub(crate) fn decode<T: Wire<Message: Message + Default>>(bytes: Bytes) -> Result<T, DecodeError> {
     T::from_wire(T::Message::decode(bytes)?)
 }

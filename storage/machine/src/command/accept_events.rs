@@ -38,8 +38,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AcceptEvents) -> R
         return Ok(reject::limit_reached("events in a command", limit));
     }
     if command.events.iter().any(|event| event.working_key.is_some()) {
-        // The command carries the keys of private events, so the keys are in the Raft log even if no delivery needs
-        // them. Tell the nodes to erase this entry from their logs.
+        // The command contains the encryption keys of private events, so those keys are in the Raft log even if no
+        // delivery needs them. Tell the nodes to erase this entry from their logs.
         erasure::note(context, Erased::Keys);
     }
     let answers = command
@@ -83,7 +83,7 @@ fn accept(
     }
     let Some(targets) = targets(context, partition, event)? else {
         // The event's list of destinations is invalid for this routing revision. Respond as if the routes had changed,
-        // so that the node routes the event again, which corrects the list.
+        // so that the proposing node routes the event again and gets a correct list.
         return Ok(EventAnswer::RoutingMoved(revision));
     };
 
@@ -167,8 +167,8 @@ fn targets(
     Ok(Some(targets))
 }
 
-/// Stores the idempotency key of the event `id`. If the same key was used before and has expired, `outlived` is its old
-/// row. That row is overwritten, and its entry in the expiry index is deleted.
+/// Stores the idempotency key of the event `id`. If the same key was used before and has expired, `outlived` is the old
+/// row for that key. That row is overwritten, and its entry in the expiry index is deleted.
 fn keep_key(
     context: &mut Context<'_, '_>,
     key: &KeptKeyKey,

@@ -90,8 +90,9 @@ fn next_events(
     Ok(found.len())
 }
 
-/// Erases the receivers' responses from the tenant's next attempt records, and returns the number of records read.
-/// Records are sorted by day and then by tenant, so one step covers at most one day.
+/// Erases the receivers' responses from the next group of the tenant's attempt records, and returns the number of
+/// records read. One step covers at most one day, because records are sorted by day first, so a tenant's records are
+/// adjacent only within a day.
 fn next_attempts(
     context: &mut Context<'_, '_>,
     of: &ExpungeKey,

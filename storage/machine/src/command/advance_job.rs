@@ -133,8 +133,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
     Ok(jobs::response(&job))
 }
 
-/// Returns the actor who removed the job's destination, or `None` if the job is not recorded in the change log. Only
-/// the actor's name is set. The actor's address can be found in the change log entry of the removal.
+/// Returns the actor who removed the job's destination, or `None` if the job's start was not recorded in the change
+/// log. The returned `Actor` has a name but no address. The address is in the change log entry for the removal.
 fn remover(context: &Context<'_, '_>, key: &JobKey, job: &Job) -> Result<Option<Actor>, StoreError> {
     if job.on_record.is_none() {
         return Ok(None);
@@ -166,8 +166,8 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
         seq: cursor.seq,
     };
     let range = KeyRange {
-        // Start the scan after the job's cursor. Previous steps deleted the dead letters before the cursor, so an
-        // earlier start would iterate over all of their tombstones.
+        // Start the scan after the job's cursor. Previous steps deleted the dead letters before the cursor, so a scan
+        // that started earlier would waste time on their tombstones (RocksDB's deletion markers).
         start: just_after(&place(job.cursor.died, job.cursor).encode()),
         end: Some(prefix(&[
             &key.partition,

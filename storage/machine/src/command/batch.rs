@@ -29,8 +29,8 @@ pub struct Batch {
     pub boot: BootId,
     /// The number that the sender gave the batch.
     pub number: BatchNumber,
-    /// The lowest batch number for which the sender still awaits a response. The stored responses to lower numbers are
-    /// deleted, and batches with lower numbers are ignored.
+    /// The lowest batch number for which the sender still awaits a response. The state machine deletes its stored
+    /// responses to this sender's earlier batches, and ignores those batches if they arrive again.
     pub lowest_open: BatchNumber,
     /// The commands.
     pub commands: Vec<Command>,

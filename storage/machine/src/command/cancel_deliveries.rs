@@ -65,9 +65,11 @@ pub(super) fn handle(
         rows += 1;
     }
     removal.cancelled += u64::from(rows);
-    // Save how far both scans got, so that the next step does not iterate over the tombstones of earlier steps.
-    // Invariant: no row is inserted before the saved positions. A removed destination gets no new deliveries and no
-    // replays, and its failed attempts change nothing.
+    // Save how far both scans got, so that the next step does not scan the deletion markers (tombstones) that earlier
+    // steps left.
+    //
+    // Invariant: no row is inserted before the saved positions, where later steps would miss it. This holds because a
+    // removed destination gets no new deliveries and no replays, and its failed attempts change nothing.
     removal.waiting = waiting.last().copied().unwrap_or(removal.waiting);
     removal.dead = dead.last().copied().unwrap_or(removal.dead);
     if done {

@@ -22,7 +22,8 @@ pub struct CancelJob {
     pub tenant: TenantId,
     /// The job.
     pub job: JobNo,
-    /// The caller's name, in commands of older versions that have no `actor`. It is empty in newer commands.
+    /// The caller's name. Only commands from older versions, which have no `actor`, set this field. It is empty in
+    /// newer commands.
     pub former_actor: String,
     /// The request id, for the change log.
     pub request_id: String,

@@ -1,5 +1,6 @@
-//! `CountCauses` backfills the counters of dead letters by cause, one step at a time. Until this command first runs, no
-//! causes are counted, so that older logs still produce the same state.
+//! `CountCauses` adds the existing dead letters to the per-cause counters, one step at a time. The counters are not
+//! maintained until this command first runs, so that reapplying a log from an older version still produces the same
+//! state.
 
 use bytes::Bytes;
 

@@ -1,5 +1,5 @@
-//! `DiscardDeadLetters` discards selected dead letters, so they are never attempted again. Their attempts and the
-//! caller's name remain recorded.
+//! `DiscardDeadLetters` discards selected dead letters, so they are never attempted again. Their attempt records are
+//! kept, and the caller's name is recorded.
 
 use pushrail_model::change::{Action, Actor};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
@@ -23,7 +23,8 @@ use crate::tables::{self, names};
 pub struct DiscardDeadLetters {
     /// The tenant.
     pub tenant: TenantId,
-    /// The caller's name, in commands of older versions that have no `actor`. It is empty in newer commands.
+    /// The caller's name. Only commands from older versions, which have no `actor`, set this field. It is empty in
+    /// newer commands.
     pub former_actor: String,
     /// The tenant's deliveries to discard, at most [`pushrail_model::limits::COMMAND_DISCARDS_MAX`].
     pub deliveries: Vec<DeliveryKey>,

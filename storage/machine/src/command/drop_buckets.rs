@@ -1,6 +1,7 @@
 //! `DropBuckets` deletes expired time buckets. A bucket is one day of attempts, or one hour of idempotency keys,
-//! request results or per-minute counters. The handler checks again that the bucket has expired, using the tenant's
-//! retention where it applies. A bucket that is already empty costs one seek.
+//! request results or per-minute counters. The handler does not trust the proposer: it checks again that the bucket has
+//! expired. For attempts and idempotency keys, that check uses the tenant's retention period. A bucket that is already
+//! empty costs only one database seek.
 
 use std::collections::BTreeSet;
 
@@ -30,8 +31,8 @@ pub struct DropBuckets {
     /// The bucket's day or hour, counted from the Unix epoch.
     pub bucket: u32,
     /// The tenants whose rows are deleted, at most [`pushrail_model::limits::UPKEEP_TENANTS_MAX`]. A tenant is skipped
-    /// if its retention still covers the bucket. The list is empty for request results and per-minute counters, which
-    /// are deleted for all tenants at once.
+    /// if the bucket has not yet expired under its retention period. The list is empty for request results and
+    /// per-minute counters, which are deleted for all tenants at once.
     pub tenants: Vec<TenantNo>,
 }
 
@@ -104,8 +105,8 @@ fn drop_minutes(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<
     })
 }
 
-/// Deletes one hour of stored request results for all tenants of the partition. Their keys contain the tenant's id
-/// instead of its number, because the tenant may have been removed.
+/// Deletes one hour of stored request results for all tenants of the partition. The results are keyed by tenant id and
+/// not by tenant number, because a result can outlive its tenant.
 fn drop_requests(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<Response, StoreError> {
     let mut expired = Vec::new();
     if retention::bucket_over(command.rows, command.bucket, &Retention::default(), context.now) {
@@ -128,9 +129,11 @@ fn drop_requests(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result
     })
 }
 
-/// Deletes one day of attempts for the tenants in `over`. Keys of the attempt log and its indexes start with day,
-/// partition and tenant, so one range per table covers a tenant. Adjacent ranges are merged. If all tenants of a
-/// partition have the same retention, a day therefore costs one deletion per table.
+/// Deletes one day of attempts for the tenants in `over`.
+///
+/// Keys of the attempt log and its indexes start with the day, the partition and the tenant, so a tenant's day is one
+/// key range in each table. Adjacent ranges are merged. If all tenants of a partition have the same retention, deleting
+/// a day therefore takes only one range deletion per table.
 fn drop_attempts(
     context: &mut Context<'_, '_>,
     command: &DropBuckets,
@@ -177,8 +180,9 @@ fn drop_attempts(
     })
 }
 
-/// Whether the attempt log or its recording-order index has a row in this key range. Both are checked, because an
-/// attempt that starts before midnight and is recorded after midnight has its index row under the next day.
+/// Whether the `Attempts` table or its index `AttemptsByRecord` has a row in this key range. The index can have a row
+/// even if the table has none: an attempt that starts before midnight and is recorded after midnight is indexed under
+/// the next day.
 fn any_attempts(read: &dyn Read, start: &[u8], end: &[u8]) -> Result<bool, StoreError> {
     Ok(any(read, Table::Attempts, start, end)? || any(read, Table::AttemptsByRecord, start, end)?)
 }

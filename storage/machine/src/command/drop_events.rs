@@ -1,5 +1,5 @@
 //! `DropEvents` deletes a tenant's oldest expired events and their deliveries. An event that a delivery still needs is
-//! marked as retained, and `DropRetained` checks it again later.
+//! marked as retained instead, and `DropRetained` checks that event again later.
 
 use std::collections::BTreeMap;
 
@@ -28,8 +28,8 @@ pub struct DropEvents {
     pub partition: Partition,
     /// The tenant.
     pub tenant: TenantNo,
-    /// The expected position up to which the tenant's expired events have already been deleted. The command has no
-    /// effect if the stored position differs.
+    /// The expected value of the tenant's deletion cursor, which marks how far its expired events have been deleted.
+    /// The command has no effect if the stored cursor differs.
     pub from: EventSeq,
     /// The events that follow the position `from`, in order and without gaps, at most
     /// [`pushrail_model::limits::UPKEEP_EVENTS_MAX`].
@@ -148,8 +148,9 @@ fn due(context: &mut Context<'_, '_>, command: &DropEvents) -> Result<bool, Stor
 
 type Deliveries = BTreeMap<DestinationNo, Vec<(DeliveryKey, DeliveryState)>>;
 
-/// Reads the events' deliveries, grouped by destination. An event's destinations never change, so the command lists
-/// them. A delivery's state can change between proposing and applying the command, so the states are read here.
+/// Reads the events' deliveries, grouped by destination. The destinations are taken from the command, which is safe
+/// because an event's destinations never change. The deliveries themselves must be read from the store, because their
+/// states may have changed since the command was proposed.
 fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliveries, StoreError> {
     let mut found = Deliveries::new();
     let (Some(first), Some(last)) = (command.events.first(), command.events.last()) else {
@@ -172,8 +173,7 @@ fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliver
     Ok(found)
 }
 
-/// For each expired event: which parts of the event are still needed by its deliveries, and the destinations of those
-/// deliveries.
+/// Maps each expired event to the parts of it that its deliveries still need, and to those deliveries' destinations.
 type Needs = BTreeMap<EventSeq, (Need, Vec<DestinationNo>)>;
 
 fn needs(deliveries: &Deliveries, need: impl Fn(DeliveryState) -> Need) -> Needs {

@@ -1,5 +1,6 @@
-//! `DropRequests` deletes replay results and finished jobs once their requests can no longer be repeated. The handler
-//! checks expiry itself, and keeps rows that have not expired.
+//! `DropRequests` deletes replay results and finished jobs. These rows are kept to recognise a repeated request, and
+//! expire when the period for repeating it ends. The handler checks each row's expiry itself, and keeps rows that have
+//! not expired.
 
 use pushrail_model::ids::{JobNo, TenantNo};
 use pushrail_model::job::JobState;

@@ -1,5 +1,6 @@
-//! `DropRetained` checks events that were kept past their retention. An event that is no longer needed is deleted with
-//! its deliveries. If only its metadata is needed, its payload is deleted. Other events are unchanged.
+//! `DropRetained` checks events that were kept past their retention period. If no delivery needs an event anymore, the
+//! event is deleted with its deliveries. If the deliveries need only the event's metadata, the payload is deleted.
+//! Other events are unchanged.
 
 use std::collections::BTreeSet;
 

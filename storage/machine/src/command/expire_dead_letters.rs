@@ -36,8 +36,8 @@ pub struct ExpireDeadLetters {
 pub struct LetterRef {
     /// The delivery.
     pub delivery: DeliveryKey,
-    /// When the delivery became a dead letter. If the delivery is replayed and fails again, the new dead letter has a
-    /// different time and is not expired by mistake.
+    /// When the delivery became a dead letter. If the delivery is replayed and fails again before the command is
+    /// applied, the new dead letter has a different time, so the command does not expire it by mistake.
     pub died: Timestamp,
 }
 
@@ -97,8 +97,8 @@ fn put_on_record(
     Ok(())
 }
 
-/// Expires a dead letter, and returns whether it was expired. Nothing changes if the dead letter has been replayed or
-/// discarded, or if the tenant's retention has been extended, since the command was proposed.
+/// Expires a dead letter, and returns `true` if it did. Nothing changes if, since the command was proposed, the dead
+/// letter has been replayed or discarded or the tenant's retention has been extended.
 fn expire(context: &mut Context<'_, '_>, letter: &LetterRef) -> Result<bool, StoreError> {
     let key = &letter.delivery;
     let retention = context.retention(key.partition, key.tenant)?;

@@ -18,7 +18,7 @@ use crate::{changes, reject, tables};
 pub struct ExpungeTenant {
     /// The tenant.
     pub tenant: TenantId,
-    /// The request id. If the request is repeated, events that were published after the first request are not erased.
+    /// The request id. It keeps a repeated request from erasing events that were published after the first request.
     pub request_id: String,
     /// The caller.
     pub actor: Actor,

@@ -11,8 +11,8 @@ use crate::command::{
 };
 
 impl Command {
-    /// Returns the oldest data format that supports this command. The ids in the command matter too, because data
-    /// format 1 allows fewer characters and shorter ids.
+    /// Returns the oldest data format that supports this command. The result also depends on the ids in the command,
+    /// because data format 1 allows only shorter ids with a smaller set of characters.
     pub fn format(&self) -> u32 {
         let names: &[&str] = match self {
             Self::InitCluster(command) => return command.format,

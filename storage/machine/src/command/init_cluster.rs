@@ -17,7 +17,7 @@ use pushrail_model::format::FIRST;
 /// Sets the cluster's id, hash key and initial data format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InitCluster {
-    /// The cluster's random 128-bit id, which keeps nodes of different clusters from mixing.
+    /// The cluster's random 128-bit id, which keeps a node from communicating with the nodes of another cluster.
     pub cluster: u128,
     /// The seed that nodes use to hash idempotency keys and event contents.
     pub hash_key: u64,

@@ -26,7 +26,7 @@ pub struct PutRoute {
     pub id: RouteId,
     /// The event types that the route matches.
     pub pattern: Pattern,
-    /// A JavaScript expression that must be true for the event, or empty.
+    /// A JavaScript expression that an event must satisfy to match the route. Empty if the route has no filter.
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationId,

@@ -1,4 +1,4 @@
-//! `RaiseFormat` raises the data format for all later commands.
+//! `RaiseFormat` switches the cluster to a newer data format, which applies to all later commands.
 
 use pushrail_model::response::Response;
 

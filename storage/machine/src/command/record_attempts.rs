@@ -142,10 +142,12 @@ enum Step {
 
 /// Decides how an attempt's verdict changes the delivery.
 ///
-/// A success in the current run settles the delivery whichever node made the attempt, unless the delivery was discarded
-/// or cancelled. A failure applies only if it is the next attempt of the current run and epoch. Failures at a removed
-/// destination are ignored, because its deliveries are being cancelled in order of due time, and a rescheduled delivery
-/// could be missed.
+/// A success in the current run marks the delivery as delivered, no matter which node made the attempt, unless the
+/// delivery was discarded or cancelled.
+///
+/// A failure changes the delivery only if it is the next attempt of the current run and epoch. Failures at a removed
+/// destination are ignored. That destination's deliveries are being cancelled in order of due time, so the cancellation
+/// could miss a delivery whose due time changed.
 fn next_step(
     attempt: &Attempt,
     delivery: &Delivery,
@@ -204,8 +206,8 @@ fn could_have_been_made(attempt: &Attempt, delivery: &Delivery) -> bool {
     let of_that_run = delivery.marks.iter().filter(|mark| mark.run == attempt.run);
     match of_that_run.map(|mark| mark.number.0).max() {
         Some(last) => attempt.run < delivery.run && (1..=last).contains(&number),
-        // The delivery's list of attempts has none from the attempt's run. That is plausible only if the list is full,
-        // so that older attempts have been dropped from it.
+        // The delivery's list of attempts contains no attempt from this run. That is plausible only if the list is
+        // full, because older attempts may then have been dropped from it.
         None => {
             attempt.run < delivery.run
                 && attempt.run.0 >= 1

@@ -1,6 +1,7 @@
 //! `RemoveDestination` removes a destination with its routes and its credential, and advances the tenant's routing
-//! revision. The id can be reused immediately, and no more attempts start. `CancelDeliveries` then cancels the open
-//! deliveries in steps. The destination's row is kept under its internal number, because stored deliveries refer to it.
+//! revision. No more attempts start, and a new destination can reuse the id immediately. `CancelDeliveries` then
+//! cancels the scheduled deliveries and dead letters in steps. The destination's row is kept under its internal number,
+//! because stored deliveries refer to that number.
 
 use bytes::Bytes;
 

@@ -1,5 +1,6 @@
-//! `RemoveTenant` removes a tenant that has no destinations, routes or API keys. Its id can be reused immediately. Its
-//! row is kept under its number, which is never reused, because its events may still be stored.
+//! `RemoveTenant` removes a tenant that has no destinations, routes or API keys. A new tenant can reuse the id
+//! immediately. The removed tenant's events may still be stored, so its row is kept under its internal number, which is
+//! never reused.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::TenantId;
@@ -63,7 +64,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
         );
         return Ok(reject::not_empty("tenant", &command.id, holds));
     }
-    // API keys refer to the tenant by id, so they would grant access to a later tenant with the same id.
+    // Refuse to remove a tenant that still has API keys. Keys refer to the tenant by id, so they would grant access to
+    // a later tenant with the same id.
     let keys = api_keys::of_tenant(context.txn, &command.id)?;
     if keys > 0 {
         return Ok(reject::not_empty(
@@ -98,7 +100,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
         }
     }
     // Record the highest version that this tenant or its objects have used. A later tenant with the same id starts
-    // above that version, so that no version is repeated under the same id.
+    // counting its versions above that one, so that an id never has the same version twice.
     let next = cluster::next_tenant(context.txn, partition)?;
     tables::put(
         context.txn,

@@ -27,8 +27,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> 
         return Ok(Response::Done);
     }
     tables::delete(context.txn, &RestoredKey {});
-    // The cluster that was backed up may have kept running and issuing event ids until now. Raise the id offset, so
-    // that this cluster's new ids are higher than all of those.
+    // The original cluster may have kept running after the backup and issued more event ids. Raise the id offset, so
+    // that this cluster's new ids are higher than any id that the original can have issued until now.
     context.id_offset = id_offset::lifted(context.id_offset, context.index, context.now);
     let format = Format {
         format: context.format,
@@ -36,8 +36,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> 
         id_offset: context.id_offset,
     };
     tables::put(context.txn, &FormatKey {}, &format);
-    // Let the retry windows of all active destinations run again. Updating all destinations in one step is acceptable,
-    // because no publish or attempt is waiting to be applied yet.
+    // Resume the retry windows of all active destinations. Updating every destination in one command may be slow, but
+    // that is acceptable because no publishes or attempts are waiting to be applied yet.
     for (key, mut destination) in
         tables::rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
     {

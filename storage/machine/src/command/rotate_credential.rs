@@ -1,5 +1,5 @@
-//! `RotateCredential` replaces a destination's credential. The previous one stays valid until the overlap ends. Without
-//! an overlap, all earlier credentials become invalid immediately.
+//! `RotateCredential` replaces a destination's credential. The previous credential stays valid for a period that the
+//! caller chooses, the overlap. If the overlap is zero, all earlier credentials become invalid immediately.
 
 use bytes::Bytes;
 
@@ -62,8 +62,9 @@ pub(super) fn handle(
         act: Act::Rotate,
         id: &command.request_id,
     };
-    // The content hash omits the credential. A repeated request therefore gets the stored response and its credential
-    // is ignored, so it cannot restore a secret that has since been replaced.
+    // The hash that identifies a repeated request does not cover the credential. A repeated request therefore gets the
+    // stored response, and its credential is ignored. This keeps the repeat from restoring a secret that has since been
+    // replaced.
     let content_hash = rotation_content(command.overlap);
     if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
         return Ok(answer);

@@ -136,7 +136,8 @@ pub(super) fn handle(
     ))
 }
 
-/// Restarts the timer that disables a failing destination, so that a resumed destination gets the full time again.
+/// Restarts the timer that disables a failing destination, so that a resumed destination is disabled again only after
+/// another full period of failures.
 fn fail_anew(
     context: &mut Context<'_, '_>,
     partition: Partition,

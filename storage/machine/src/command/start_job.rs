@@ -19,7 +19,7 @@ use crate::reject;
 use crate::store::StoreError;
 use crate::tables::{self, names};
 
-/// Starts a job over the deliveries that match when the command is applied.
+/// Starts a job. The job covers the deliveries that match at the time when this command is applied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartJob {
     /// The tenant.
@@ -30,7 +30,8 @@ pub struct StartJob {
     pub destination: Option<DestinationId>,
     /// If set, the job covers only dead letters whose last attempt failed with this cause.
     pub cause: Option<Cause>,
-    /// The caller's name, in commands of older versions that have no `actor`. It is empty in newer commands.
+    /// The caller's name. Only commands from older versions, which have no `actor`, set this field. It is empty in
+    /// newer commands.
     pub former_actor: String,
     /// The request id. A repeated request returns the job that the first request started.
     pub request_id: String,
@@ -40,8 +41,8 @@ pub struct StartJob {
     pub window: Option<JobWindow>,
     /// The maximum number of events per second, or 0 for as many as the destination can handle.
     pub rate: u32,
-    /// The number of matching deliveries, as counted by the proposing node. Jobs over dead letters ignore this field
-    /// and use the stored counters.
+    /// The number of matching deliveries, as counted by the proposing node. A job that replays or discards dead letters
+    /// ignores this field, and takes the number from the stored counters.
     pub total: Option<u64>,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
@@ -189,7 +190,7 @@ fn total(
     })
 }
 
-/// Limits the time range to events that were accepted before this entry.
+/// Limits the time range to events that were accepted before the log entry that is being applied.
 fn up_to_now(context: &Context<'_, '_>, window: JobWindow) -> JobWindow {
     let here = EventSeq {
         index: context.index.0 + context.id_offset,

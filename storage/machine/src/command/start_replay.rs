@@ -29,19 +29,19 @@ pub struct StartReplay {
     pub tenant: TenantId,
     /// The request id. A repeated request gets the results of the first request.
     pub request_id: String,
-    /// All deliveries that the caller listed, including any that are not this tenant's, at most
-    /// [`pushrail_model::limits::COMMAND_REPLAYS_MAX`].
+    /// The deliveries to replay, at most [`pushrail_model::limits::COMMAND_REPLAYS_MAX`]. This is the caller's complete
+    /// list, so it may include deliveries that do not belong to this tenant.
     pub deliveries: Vec<DeliveryKey>,
-    /// The hash of the delivery ids as the caller listed them, which a repeated request must match. The node that
-    /// receives the API call hashes the ids and not the storage keys, because an id may no longer resolve to a key by
-    /// the time of the repeat.
+    /// A hash of the delivery ids that the caller listed. A repeated request must have the same hash. The node that
+    /// receives the API call hashes the ids and not the storage keys, because an id may no longer resolve to a key when
+    /// the request is repeated.
     pub content_hash: u128,
     /// The caller. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
     /// Whether to write one change log entry per destination instead of a single entry, so that the replay is found
     /// when the change log is filtered by destination.
     pub by_destination: bool,
-    /// The states in which a listed delivery is replayed: dead, finished in any way, or waiting for a retry.
+    /// Which state a listed delivery must be in to be replayed: dead, finished in any way, or waiting for a retry.
     pub of: ReplayOf,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
@@ -64,7 +64,8 @@ message!(
     }
 );
 
-/// `DeadLetters` is encoded as unspecified, because commands that predate this field replay dead letters.
+/// `DeadLetters` is encoded as protobuf's unspecified value. Older commands lack this field and so decode to that
+/// value, and they must still replay dead letters.
 impl Field<i32> for ReplayOf {
     fn to_field(&self) -> i32 {
         let choice = match self {
@@ -253,8 +254,8 @@ fn retry(
         return Ok(ReplayAnswer::NotWaiting);
     };
     if due > context.now && delivery.attempts_made == 0 {
-        // The delivery has never been attempted and its first attempt is delayed on purpose, so there is nothing to
-        // retry.
+        // The delivery is waiting for a first attempt that is delayed on purpose. No attempt has failed, so there is
+        // nothing to retry.
         return Ok(ReplayAnswer::NotWaiting);
     }
     context.hint_again(target.queue);

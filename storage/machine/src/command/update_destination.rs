@@ -1,5 +1,5 @@
-//! `UpdateDestination` replaces a destination's configuration if its version is still the expected one. The destination
-//! type and the credential do not change.
+//! `UpdateDestination` replaces a destination's configuration, provided that the destination still has the version that
+//! the command expects. The destination type and the credential do not change.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::delivery::DeliveryKey;
@@ -39,8 +39,8 @@ pub struct UpdateDestination {
 }
 
 /// The maximum number of dead letters that a destination may have when an update turns off `hold_behind_dead`. Such an
-/// update unblocks the deliveries that wait behind each dead letter. With this many dead letters, that takes a few
-/// hundred milliseconds.
+/// update unblocks the deliveries that wait behind every dead letter, all in one command. At this limit, applying the
+/// command takes a few hundred milliseconds.
 const LETTERS_MAX: usize = 10_000;
 
 message!(

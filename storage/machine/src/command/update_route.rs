@@ -1,6 +1,8 @@
-//! `UpdateRoute` changes a route if its version is still the expected one, and advances the tenant's routing revision.
-//! The route gets a new internal number. The old version is kept under the old number, because the routing decisions of
-//! stored events refer to that number.
+//! `UpdateRoute` changes a route, provided that the route still has the version that the command expects. It also
+//! advances the tenant's routing revision.
+//!
+//! The changed route gets a new internal number. The old version is kept under the old number, because the routing
+//! decisions of stored events refer to that number.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{DestinationId, RouteId, RouteNo, TenantId};
@@ -27,7 +29,7 @@ pub struct UpdateRoute {
     pub id: RouteId,
     /// The event types that the route matches.
     pub pattern: Pattern,
-    /// A JavaScript expression that must be true for the event, or empty.
+    /// A JavaScript expression that an event must satisfy to match the route. Empty if the route has no filter.
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationId,

@@ -1,4 +1,4 @@
-//! `UpdateTenant` changes a tenant if its version is still the expected one.
+//! `UpdateTenant` changes a tenant, provided that the tenant still has the version that the command expects.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::TenantId;
@@ -85,8 +85,9 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
     }
     tenant.quota = command.quota;
     if tenant.recipients != command.recipients {
-        // Events in flight may have been encrypted for the previous recipients, or not at all. Advancing the routing
-        // revision rejects those events, so that their nodes encrypt them again.
+        // Events that are being published right now may have been encrypted for the previous recipients, or not at all.
+        // Advance the routing revision, so that those events are rejected and the nodes that proposed them encrypt them
+        // again.
         tenant.routing_revision = context.index;
         tenant.recipients.clone_from(&command.recipients);
     }

@@ -18,8 +18,8 @@ impl Command {
             Self::CountCauses(CountCauses { read_max, .. }) => size(*read_max),
             Self::IndexAttempts(IndexAttempts { read_max, .. }) => size(*read_max),
             Self::CancelDeliveries(_) => limits::COMMAND_CANCELS_MAX,
-            // These commands affect more rows than they list, so their weight is the maximum amount of work that the
-            // proposing node puts into one command.
+            // These commands affect more rows than they list, so the length of the list would understate their work.
+            // Their weight is instead the most work that a proposing node puts into one such command.
             Self::DropBuckets(_)
             | Self::DropEvents(_)
             | Self::DropRetained(_)
@@ -68,8 +68,9 @@ impl Batch {
 }
 
 fn deliveries(command: &AcceptEvents) -> usize {
-    // Compute each event's weight in deliveries. An event without destinations must still be stored, so it counts as
-    // one delivery. Each attribute adds a small row to the search index, so eight attributes count as one delivery.
+    // Compute each event's weight, where one unit is the cost of one delivery. An event without destinations must still
+    // be stored, so it counts as one delivery. Each attribute adds only a small row to the search index, so eight
+    // attributes count as one delivery.
     let each = command
         .events
         .iter()

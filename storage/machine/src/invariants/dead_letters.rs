@@ -10,7 +10,8 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 use crate::tables::counts::CauseCount;
 
-/// Checks that the counters by cause match the dead letters that have been counted so far.
+/// Checks that the per-cause counters match the dead letters. Dead letters that the `CountCauses` backfill has not
+/// reached yet are left out.
 pub(super) fn causes(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), StoreError> {
     let counting = tables::get(read, &CauseCountingKey {})?.unwrap_or_default();
     let all = || KeyRange::prefix(&[]);
@@ -30,8 +31,11 @@ pub(super) fn causes(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), Sto
     Ok(())
 }
 
-/// Checks that exactly the running jobs are marked as running, that exactly the finished ones have an end time, and
-/// that no job processes more dead letters than its total.
+/// Checks three properties of each job:
+///
+/// - It is marked as running if and only if it is running.
+/// - It has an end time if and only if it has finished.
+/// - It has not processed more dead letters than its total.
 pub(super) fn jobs(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), StoreError> {
     let mut running = BTreeSet::new();
     for (key, job) in tables::rows::<JobKey>(read, KeyRange::prefix(&[]), usize::MAX)? {

@@ -1,5 +1,5 @@
-//! Checks that the key of a private event is stored exactly while it is needed, and that no transform result outlives
-//! its event's payload.
+//! Checks that the key of a private event is stored for as long as it is needed and no longer. Also checks that no
+//! transform result outlives its event's payload.
 
 use std::collections::BTreeMap;
 

@@ -160,8 +160,8 @@ pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
     Ok(())
 }
 
-/// Checks that a removed destination has no open delivery before the position up to which its deliveries have been
-/// cancelled. That position only moves forward, so such a delivery would never be cancelled.
+/// Checks that the cancellation of a removed destination's deliveries has not left an open delivery behind its saved
+/// position. That position only moves forward, so such a delivery would never be cancelled.
 fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let removals: BTreeMap<_, _> = all::<RemovalKey>(read)?.into_iter().collect();
     let removal_of = |partition, tenant, destination| {
@@ -190,8 +190,8 @@ fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Checks that `spent_version` covers the versions of all removed objects. A new object starts above `spent_version`,
-/// so it never repeats a version of an earlier object with the same id.
+/// Checks that `spent_version` is at least as high as the version of every removed object. A new object's version
+/// starts above `spent_version`, so it never repeats a version of an earlier object with the same id.
 fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let mut spent = BTreeMap::new();
     for (key, tenant) in all::<TenantKey>(read)? {
@@ -265,7 +265,7 @@ pub(super) fn step(check: &mut Check, before: &dyn Read, after: &dyn Read) -> Re
 
 /// The tenant's id, the kind of object and the object's id.
 type Name = (String, &'static str, String);
-/// The numbers of the tenant and the object, and the object's version.
+/// The tenant's internal number, the object's internal number, and the object's version.
 type Life = ((u32, u32), u64);
 
 /// Returns the object that currently has each id, and its version.

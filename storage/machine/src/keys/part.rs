@@ -163,7 +163,7 @@ impl Part for EventSeq {
     }
 }
 
-/// The cause and status by which the index groups failed attempts.
+/// The cause and status code under which an attempt is listed in the index of failed attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct FailureGroup {
     /// The cause of the failure, or `None` if the attempts were delivered.

@@ -1,4 +1,4 @@
-//! Derives keys from each other, such as a row's index entries and its expiry row.
+//! Derives one key from another, such as the keys of a row's index entries and expiry row from the row's own key.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
@@ -55,7 +55,7 @@ impl MinuteCountsKey {
 }
 
 impl ChangeKey {
-    /// Returns this entry's key in the index by time.
+    /// Returns this change log entry's key in the `ChangesByTime` index.
     pub(crate) fn by_time(&self) -> ChangeByTimeKey {
         ChangeByTimeKey {
             at: self.at,
@@ -94,7 +94,7 @@ impl RequestKey {
 }
 
 impl RequestExpiryKey {
-    /// Returns the key of the request that expires.
+    /// Returns the key of the stored request result that this expiry row refers to.
     pub(crate) fn request(&self) -> RequestKey {
         RequestKey {
             partition: self.partition,
@@ -201,8 +201,8 @@ impl JobKey {
 }
 
 impl AttemptKey {
-    /// Returns an attempt's key. It uses the start time that the attempt reports, so a repeated report has the same
-    /// key.
+    /// Returns an attempt's key in the attempt log. The key uses the start time that the attempt itself carries, so an
+    /// attempt that is reported twice gets the same key both times.
     pub(crate) fn of(attempt: &Attempt) -> Self {
         Self {
             day: attempt.start.day(),

@@ -22,7 +22,8 @@ use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::cluster::clock;
 use crate::tables::{self, damaged};
 
-/// Returns up to `newest` of a delivery's latest attempts, in recording order. Expired attempts are omitted.
+/// Returns a delivery's latest attempts, at most `newest` of them, in the order in which they were recorded. Expired
+/// attempts are omitted.
 pub fn of_delivery(
     read: &dyn Read,
     key: &DeliveryKey,
@@ -104,7 +105,7 @@ pub(crate) fn row(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
 }
 
 /// Reads an attempt record that a delivery's row refers to. Returns `None` if retention has already deleted the record.
-/// A record that is missing before it can have expired is reported as corruption.
+/// If the record is missing although it is too recent to have expired, this function reports corruption.
 fn remembered(
     read: &dyn Read,
     row: &AttemptKey,
@@ -138,8 +139,8 @@ pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<Attemp
     if attempt.observed.excerpt_sealed {
         return Ok(record);
     }
-    // The record of the batch's first event may be missing. It has the same retention as this record, but may have been
-    // deleted one step earlier.
+    // The record of the batch's first event may be missing. Both records have the same retention period, but expired
+    // records are deleted in steps, so that one may already be gone.
     if let Some(first) = tables::get(read, &first)? {
         let shared = first.attempt.observed;
         attempt.observed.excerpt = shared.excerpt;
@@ -152,8 +153,8 @@ pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<Attemp
 /// A filter for a tenant's attempts. Unset fields match everything.
 #[derive(Clone, Debug)]
 pub struct Filter {
-    /// Only attempts of this event. Use this field if the event has been deleted. If the event still exists, call
-    /// `of_event` instead.
+    /// Only attempts of this event. This field is meant for events that have been deleted. If the event still exists,
+    /// call `of_event` instead.
     pub event: Option<EventSeq>,
     /// Only attempts at this destination.
     pub destination: Option<DestinationNo>,
@@ -202,7 +203,7 @@ impl Filter {
             && self.destination.is_none_or(|wanted| wanted == destination)
     }
 
-    /// Whether all matching attempts are in the index of failed attempts.
+    /// Whether the filter can match only attempts that are in the index of failed attempts.
     fn is_indexed(&self) -> bool {
         self.outcome == Some(Came::Failed) || self.cause.is_some() || self.status.is_some_and(is_of_failure)
     }
@@ -210,8 +211,8 @@ impl Filter {
     /// Returns the destination whose records can be scanned directly for this filter, or `None` if a tenant-wide index
     /// must be scanned instead.
     fn of_destination(&self) -> Option<DestinationNo> {
-        // A filter by event may have to search the whole attempt log. That is cheaper in the per-tenant index, which
-        // has only keys, than in the destination's records, which include the responses.
+        // A filter by event may have to search the whole attempt log, so use the per-tenant index for it. That index
+        // holds only keys, whereas the destination's records include the responses and are slower to scan.
         self.destination
             .filter(|_| self.event.is_none() && !self.is_indexed())
     }
@@ -235,8 +236,8 @@ impl Filter {
     }
 }
 
-/// Whether a destination's latest requests all failed transiently. The failures must include at least `exchanges`
-/// requests and span at least `time`. This function reads at most 500 attempts.
+/// Whether a destination's latest requests all failed transiently. Returns `true` only if at least `exchanges` requests
+/// failed in a row, over a period of at least `time`. This function reads at most 500 attempts.
 pub fn only_fails(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -387,7 +388,8 @@ fn wanted(
     }
 }
 
-/// Returns the attempt start time up to which [`list`] has searched. `next` is the cursor of the page that it returned.
+/// Returns how far [`list`] has searched, as an attempt start time. `next` is the cursor of the page that `list`
+/// returned.
 pub fn reached(filter: &Filter, next: &[u8]) -> Option<Timestamp> {
     if let Ok(day) = <[u8; 4]>::try_from(next) {
         return Some(Timestamp(u64::from(u32::from_be_bytes(day)) * Span::DAY.0));

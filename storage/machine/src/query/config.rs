@@ -107,7 +107,7 @@ pub fn route(read: &dyn Read, tenant: &Tenant, id: &RouteId) -> Result<Option<Ro
     tables::get(read, &key)
 }
 
-/// Returns the earlier version of a changed or removed route, by the number that it had.
+/// Returns a route as it was before it was changed or removed. `number` is the internal number that the route had then.
 pub fn former_route(read: &dyn Read, tenant: &Tenant, number: RouteNo) -> Result<Option<Route>, StoreError> {
     let key = FormerRouteKey {
         partition: Partition::of(&tenant.id),
@@ -120,8 +120,8 @@ pub fn former_route(read: &dyn Read, tenant: &Tenant, number: RouteNo) -> Result
 /// A destination with its partition and tenant.
 pub type Placed = (Partition, TenantNo, Destination);
 
-/// Lists the destinations of all tenants after the key `after`, except removed destinations. It examines at most
-/// `limit` rows. If more rows may follow, it also returns the last examined key as a cursor.
+/// Lists the destinations of all tenants, starting after the key `after` and skipping removed destinations. Examines at
+/// most `limit` rows. If more rows may follow, also returns the last examined key as a cursor.
 pub fn all_destinations(
     read: &dyn Read,
     after: Option<&[u8]>,

@@ -41,7 +41,7 @@ pub fn shards(read: &dyn Read) -> Result<Vec<(ShardId, u64)>, StoreError> {
     Ok(counts.collect())
 }
 
-/// Returns every destination that has dead letters, with their number. It reads one row per destination.
+/// Returns every destination that has dead letters, and how many it has. Reads one row per destination.
 pub fn dead_letters(read: &dyn Read) -> Result<Vec<(DestinationRef, u64)>, StoreError> {
     let mut found = Vec::new();
     tables::scan(

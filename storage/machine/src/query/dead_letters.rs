@@ -184,7 +184,8 @@ pub fn oldest(
     Ok(oldest)
 }
 
-/// Counts a destination's dead letters in `parts` intervals of a time range. It reads at most `reads` rows.
+/// Divides a time range into `parts` intervals, and counts a destination's dead letters in each. Reads at most `reads`
+/// rows.
 pub fn deaths(
     read: &dyn Read,
     (partition, tenant, destination): (Partition, TenantNo, DestinationNo),

@@ -202,7 +202,8 @@ impl<'a> Place<'a> {
         range
     }
 
-    /// Whether the cursor is before the delivery at index `place` of the event at `key`.
+    /// Whether the delivery at index `place` of the event at `key` comes after the cursor, in the direction of the
+    /// scan.
     fn is_before(&self, key: &[u8], place: u16, direction: Direction) -> bool {
         self.event != key
             || match direction {
@@ -233,8 +234,8 @@ fn of_tenant(
         let event = events::of_row(&tables::key_of(event_key)?, value)?;
         let mut keys: Vec<(u16, DeliveryKey)> = (0..).zip(delivery_keys(&event)).collect();
         if keys.is_empty() && from.as_ref().is_none_or(|from| from.event != event_key) {
-            // Count an event without deliveries against the page's read budget too. Otherwise a long series of such
-            // events would make the scan unbounded.
+            // An event without deliveries adds no row, but it still counts against the limit on reads per page.
+            // Otherwise a long series of such events would make the scan unbounded.
             look.passed([event_key, &last_place(direction)].concat());
         }
         if direction == Direction::Descending {

@@ -14,14 +14,15 @@ pub fn delivery(read: &dyn Read, key: &DeliveryKey) -> Result<Option<Delivery>, 
     tables::get(read, key)
 }
 
-/// The number of recently seen destinations that [`keys`] tries before it reads an event.
+/// The maximum number of recently seen destinations that [`keys`] tries for a delivery id, before it falls back to
+/// reading the event.
 const ASKED_FIRST_MAX: usize = 16;
 
 /// Resolves the public ids of a tenant's deliveries to keys, in order. An unknown id gives `None`.
 ///
-/// A key contains the destination, which can be looked up in the event, but reading the event also reads its payload.
-/// The ids of one request usually share a few destinations, so the destinations of earlier ids are tried first, at the
-/// cost of one small read each.
+/// A key contains the delivery's destination, but a public id does not. The event lists the destination, but reading
+/// the event is costly because that also reads its payload. The ids of one request usually share a few destinations, so
+/// this function first tries the destinations of earlier ids, at the cost of one small read each.
 pub fn keys(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),

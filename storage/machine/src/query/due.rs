@@ -1,5 +1,6 @@
 //! Queries for due deliveries, which a shard's owner runs on its own copy of the state. A scan starts at a position
-//! that the owner remembers, so it does not iterate over the tombstones of recently deleted rows.
+//! that the owner remembers, so that it does not waste time on the deletion markers (tombstones) of recently deleted
+//! rows.
 
 use std::ops::ControlFlow;
 
@@ -54,8 +55,8 @@ pub fn heads(read: &dyn Read, shard: ShardId) -> Result<Vec<(QueueKey, Timestamp
     Ok(heads)
 }
 
-/// Returns the due time and event of up to `limit` scheduled deliveries of a destination, earliest first. The scan runs
-/// from the position `from` to the time `until`, both inclusive.
+/// Returns the due time and event position of up to `limit` scheduled deliveries of a destination, earliest first. The
+/// scan starts at the position `from` and ends at the due time `until`. Both bounds are inclusive.
 pub fn after(
     read: &dyn Read,
     queue: QueueKey,

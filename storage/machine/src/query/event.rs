@@ -145,8 +145,8 @@ fn behind(read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<Opt
 }
 
 /// Whether a delivery's event has the type `wanted`. `told` is the event type that is stored with an attempt or dead
-/// letter. Rows from older versions have no type, so the event is read instead. If the event has been deleted too, the
-/// result is false.
+/// letter. Rows that older versions wrote do not store the type, so for those rows this function reads the event. It
+/// returns `false` if that event has been deleted.
 pub(crate) fn is_of_type<T>(
     read: &dyn Read,
     of: &DeliveryKey,

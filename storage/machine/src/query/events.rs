@@ -89,8 +89,8 @@ enum Candidate<T> {
     NoRoom,
 }
 
-/// Lists a tenant's events. `from` is the previous page's `next`, or an [`End::place`]. `show` converts each event to a
-/// row. If it returns `None`, the page ends before that event.
+/// Lists a tenant's events. `from` is the previous page's `next`, or a cursor from [`End::place`]. `show` converts each
+/// event to a row of the page. If `show` returns `None`, the page ends before that event.
 pub fn list<T>(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -230,8 +230,9 @@ impl End {
     }
 }
 
-/// Converts the filter's time range to a key range, with a binary search for each end. If there is a cursor, the scan
-/// starts at the cursor, so the search for that end is skipped. The caller still checks each event's own time.
+/// Converts the filter's time range to a key range, with one binary search for each end. If there is a cursor, the scan
+/// starts there, so the starting end needs no search. The caller still checks each event's acceptance time against the
+/// filter.
 fn range<T>(
     read: &dyn Read,
     of: (Partition, TenantNo),
@@ -263,8 +264,8 @@ fn range<T>(
 /// Returns the position of the tenant's first event that was accepted at or after `time`.
 ///
 /// Acceptance times never decrease along the log, so this is a binary search: about twenty reads for a million events.
-/// Each read counts once against the page's read budget, whatever the size of the event, so that some budget is left
-/// for the page's rows.
+/// A page may make only a limited number of reads. Each read of the search counts as one, however large the event is,
+/// so that the search does not use up the reads that the page's rows need.
 pub(crate) fn first_since<T>(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),

@@ -9,7 +9,7 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 pub use crate::tables::expunges::Expunge;
 
-/// Returns the latest erasure of each tenant that has or had this id.
+/// Returns the latest payload erasure of each tenant that has this id, or had it before being removed.
 pub fn of_tenant(read: &dyn Read, id: &TenantId) -> Result<Vec<Expunge>, StoreError> {
     let mut found = Vec::new();
     for key in keys(read, id)? {

@@ -77,8 +77,8 @@ fn signs_of_all(
                 latest: counts.latest,
                 recent: recent.get(&place).copied().unwrap_or_default(),
                 overdue: match destination.state {
-                    // Scan the queue only if it has scheduled deliveries. Scanning an empty queue would iterate over
-                    // all its tombstones.
+                    // Scan the queue only if it has scheduled deliveries. Scanning an empty queue would be slow,
+                    // because the scan would pass all the deletion markers (tombstones) of its former rows.
                     DestinationState::Active if counts.scheduled > 0 => overdue(read, queue, now)?,
                     DestinationState::Active
                     | DestinationState::Paused
@@ -116,8 +116,8 @@ fn counts_of_all(
     Ok(found)
 }
 
-/// Sums each destination's per-minute counters for the last 15 minutes. The scan seeks past the earlier minutes of the
-/// hour, because reading them would be most of the work.
+/// Sums each destination's per-minute counters for the last 15 minutes. The counters are grouped by hour. The scan
+/// skips an hour's older minutes with a seek, because reading them would otherwise take most of the time.
 fn recent_of_all(
     read: &dyn Read,
     places: impl Iterator<Item = Place>,

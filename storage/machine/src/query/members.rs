@@ -12,7 +12,8 @@ use crate::tables;
 /// The first byte of every `MemberKey` in the `Meta` table.
 const TAG: u8 = 5;
 
-/// Returns the last requested state of each node that a `ChangeMembers` command has added, moved or removed.
+/// Returns the most recently requested membership of each node that a `ChangeMembers` command has added, removed or
+/// given new addresses.
 pub fn wishes(read: &dyn Read) -> Result<BTreeMap<NodeId, MemberWish>, StoreError> {
     let rows = tables::rows::<MemberKey>(read, KeyRange::prefix(&[TAG]), usize::MAX)?;
     Ok(rows.into_iter().map(|(key, wish)| (key.node, wish)).collect())

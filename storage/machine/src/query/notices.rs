@@ -19,7 +19,7 @@ use crate::query::{changes, config, counts};
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables;
 
-/// Maximum dead letters per destination and minute that are counted for notices.
+/// The maximum number of dead letters that are counted for notices, per destination and minute.
 const LETTERS_MAX: u64 = 10_000;
 const MINUTE: Span = Span::from_secs(60);
 
@@ -113,8 +113,8 @@ impl Candidates {
 }
 
 /// Returns the notices for the destinations in `candidates`, and for the change log entries from `changes_since` on.
-/// Dead letters are reported only for minutes that ended by `minutes_until`, so that each minute is complete when it is
-/// counted.
+/// Dead letters are reported per minute, and only for minutes that ended by `minutes_until`, because a later minute
+/// could still gain dead letters after it was counted.
 pub fn find(
     read: &dyn Read,
     candidates: &Candidates,
@@ -174,8 +174,9 @@ fn of_health(read: &dyn Read, place: DestinationRef, since: Timestamp) -> Result
     Ok(notices.collect())
 }
 
-/// Returns one notice per cause for a destination's dead letters in the minute that starts at `begins`. Notices that
-/// became dead letters themselves are not counted, because each would trigger another notice, endlessly.
+/// Returns one notice per cause for a destination's dead letters in the minute that starts at `begins`. A dead letter
+/// is not counted if its event is itself a notice. Otherwise each undeliverable notice would trigger another one,
+/// endlessly.
 fn of_dead_letters(
     read: &dyn Read,
     place: DestinationRef,

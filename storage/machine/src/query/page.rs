@@ -18,15 +18,15 @@ pub struct Page<T> {
 pub struct Budget {
     /// The maximum number of rows in the page.
     pub rows: usize,
-    /// The number of rows that may still be read. If this is used up before enough rows match, the page ends early and
+    /// The number of rows that may still be read. If it reaches zero before the page is full, the page ends early and
     /// the next page continues the search.
     pub reads: usize,
 }
 
-/// A value is charged to the budget as one extra read for each multiple of this many bytes, because reading a large
-/// payload costs as much as reading many small rows.
+/// Every `READ_BYTES` bytes of a value count as one extra read against the `Budget`, because reading a large payload
+/// costs as much as reading many small rows.
 const READ_BYTES: usize = 16 * 1024;
-/// The number of skipped index keys that are charged to the budget as one read, because adjacent keys are cheap to
+/// Every `READ_KEYS` skipped index keys count as one read against the `Budget`, because adjacent keys are cheap to
 /// read.
 const READ_KEYS: usize = 16;
 
@@ -73,7 +73,7 @@ impl<'b, T> Look<'b, T> {
         self.at_value(key, 0, row);
     }
 
-    /// Like `at`, but also charges for the `bytes` of the examined value.
+    /// Like `at`, but also deducts the cost of reading a value of `bytes` bytes from the read budget.
     pub(crate) fn at_value(&mut self, key: Vec<u8>, bytes: usize, row: Option<T>) {
         self.read(bytes);
         self.last = Some(key);

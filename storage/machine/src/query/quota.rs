@@ -10,7 +10,7 @@ use crate::query::config;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// Returns the tenant's recent use of its publishing rates.
+/// Returns how much of its publishing rate limits the tenant has recently used.
 pub fn used(read: &dyn Read, tenant: &Tenant) -> Result<QuotaUse, StoreError> {
     let key = QuotaUseKey {
         partition: Partition::of(&tenant.id),

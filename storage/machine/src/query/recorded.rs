@@ -17,16 +17,17 @@ use crate::tables::cluster::clock;
 use crate::tables::recorded::RecordOrderBegun;
 use crate::tables::{self, more};
 
-/// The first byte of a cursor that points among the attempts that predate the recording-order index. Those attempts are
-/// listed by start time.
+/// The first byte of a cursor into the older attempts, which were recorded before the `AttemptsByRecord` index existed.
+/// Those attempts are listed by start time.
 const BEFORE: u8 = 0;
 /// The first byte of a cursor in the recording-order index.
 const IN_ORDER: u8 = 1;
-/// The longest assumed delay between an attempt's start and its recording. Attempts that predate the recording-order
-/// index are searched by start time, so the search starts this much earlier.
+/// The longest delay that is assumed between an attempt's start and its recording. Attempts that are older than the
+/// `AttemptsByRecord` index can be searched only by start time, so that search starts this long before the requested
+/// range.
 const LATEST: Span = Span::DAY;
-/// The assumed maximum by which a node's clock runs ahead of cluster time. A fast clock can make an attempt's start
-/// time later than its recording time, so a search by start time ends this much later.
+/// The most that a node's clock is assumed to run ahead of cluster time. A fast clock can make an attempt's start time
+/// later than its recording time, so a search by start time ends this long after the requested range.
 const AHEAD: Span = Span::from_secs(60);
 
 /// Lists attempts in recording order. `from` is the previous page's `next`, or an [`End::place`]. The filter's time
@@ -136,8 +137,8 @@ fn in_order(
         }
         let of_day = prefix(&[&present, &partition, &tenant]);
         let at = |time: Timestamp| [of_day.as_slice(), &time.0.to_be_bytes()].concat();
-        // A cursor is a row's key followed by a 4-byte index into the row. Start at that row, because it may list more
-        // attempts after the cursor.
+        // A cursor is the key of an index row, followed by a 4-byte position in that row's list of attempts. Start the
+        // scan at that row, because it may list more attempts after the cursor.
         let row = from.get(..from.len().saturating_sub(4)).unwrap_or_default();
         let range = KeyRange {
             start: at(filter.since).max(row.to_vec()),
@@ -183,7 +184,8 @@ fn in_order(
     Ok(look.page())
 }
 
-/// Returns the first day with attempts, starting at the cursor's day or the filter's, whichever is later.
+/// Returns the first day that has attempts. The search starts at the cursor's day or at the first day of the filter's
+/// range, whichever is later.
 fn first_day(read: &dyn Read, from: &[u8], filter: &Filter) -> Result<Option<u32>, StoreError> {
     let begun = from.first_chunk().map(|day| u32::from_be_bytes(*day));
     next_day(read, begun.unwrap_or_default().max(filter.since.day()), filter)

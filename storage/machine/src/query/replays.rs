@@ -200,9 +200,11 @@ impl Counter<'_> {
     }
 }
 
-/// Scans ahead of a replay job's cursor, and returns the consecutive deliveries that the job would skip. Returns `None`
-/// if they are so few that an ordinary step of the job can skip them. The leader uses this so that replaying a few
-/// failures among millions of deliveries takes only a few steps.
+/// Scans ahead of a replay job's cursor, and returns the series of consecutive deliveries that the job would skip.
+/// Returns `None` if the series is short enough for an ordinary step of the job to read through it.
+///
+/// The leader passes the result to the job's next step, which jumps over the series. Replaying a few failures among
+/// millions of deliveries then takes only a few steps.
 pub fn passed_by(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),

@@ -1,6 +1,6 @@
 //! Looks up the stored results of requests that changed settings. For some changes, a node must read the tenant,
-//! destination or route before it can propose the command. It first uses these queries to check whether the request is
-//! a repeat.
+//! destination or route before it can propose the command. Before that read, the node uses these queries to check
+//! whether the request has already been applied.
 
 use bytes::Bytes;
 use pushrail_model::destination::DestinationSpec;

@@ -1,4 +1,4 @@
-//! The head of each tenant's change log hash chain.
+//! The head (the latest hash) of the hash chain that links each tenant's change log entries.
 
 use bytes::Bytes;
 use pushrail_model::change::ChangeLink;
@@ -7,7 +7,7 @@ use crate::codec::wire::message;
 use crate::keys::ChangeHeadKey;
 use crate::tables::Row;
 
-/// The end of a tenant's change log hash chain. The tenant's next change log entry links to this hash.
+/// The end of the hash chain that links a tenant's change log entries. The tenant's next entry links to this hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct ChangeHead {
     /// The number of entries in the chain.

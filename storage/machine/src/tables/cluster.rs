@@ -13,7 +13,7 @@ use crate::tables::{Row, get};
 /// The cluster's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ClusterRow {
-    /// The cluster's random id, which keeps nodes of different clusters from mixing.
+    /// The cluster's random id, which keeps a node from communicating with the nodes of another cluster.
     pub cluster: u128,
     /// The seed that nodes use to hash idempotency keys and event contents.
     pub hash_key: u64,
@@ -26,7 +26,8 @@ pub struct ClusterRow {
 pub struct Restored {
     /// The id of the cluster that the data came from.
     pub source: u128,
-    /// The time of the last entry in the restored data. Everything that the restored cluster does is later.
+    /// The time of the last log entry in the restored data. Everything that the restored cluster does has a later
+    /// timestamp.
     pub data_time: Timestamp,
 }
 
@@ -49,7 +50,7 @@ pub(crate) struct Format {
     pub(crate) format: u32,
     /// The term of the last applied entry.
     pub(crate) term: u64,
-    /// The offset that is added to an entry's index in the ids of its events and changes.
+    /// The offset that is added to a log entry's index to form the ids of its events and change log entries.
     pub(crate) id_offset: u64,
 }
 
@@ -58,8 +59,8 @@ pub(crate) struct Format {
 pub(crate) struct NextTenant {
     /// The tenant's number.
     pub(crate) number: TenantNo,
-    /// The highest version that any removed tenant of the partition, or any of its objects, has had. A new tenant's
-    /// versions start above this value.
+    /// The highest version ever used by a removed tenant of this partition, or by one of that tenant's objects. A new
+    /// tenant's versions start above this value.
     pub(crate) spent_version: u64,
 }
 

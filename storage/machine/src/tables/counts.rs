@@ -19,7 +19,7 @@ pub struct DestinationCounts {
     pub dead: u64,
     /// Successful deliveries since the destination was created.
     pub delivered: u64,
-    /// Expired dead letters since the destination was created.
+    /// The number of dead letters that have expired since the destination was created.
     pub expired: u64,
     /// How many of the deliveries counted in `delivered` have since been deleted by retention.
     pub delivered_dropped: u64,
@@ -37,7 +37,8 @@ pub struct DestinationCounts {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CauseCount(pub(crate) u64);
 
-/// The progress of counting dead letters by cause. The counters include exactly the dead letters up to this position.
+/// The progress of counting dead letters by cause. The per-cause counters include every dead letter up to this
+/// position, and none after it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct CauseCounting {
     /// The last key that was counted, or empty at the start.

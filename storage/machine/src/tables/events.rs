@@ -30,7 +30,8 @@ pub(crate) fn get(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<Opti
         .map_err(|error| unreadable(EventKey::TABLE, &key, &error))
 }
 
-/// Deletes an event's payload, transform results and filter errors, and records the time. The metadata is kept.
+/// Deletes an event's payload, transform results and filter errors, and records when they were deleted. The event's
+/// metadata is kept.
 pub(crate) fn strip(
     txn: &mut Txn<'_>,
     tenant: TenantNo,

@@ -20,7 +20,7 @@ pub struct Expunge {
     pub started: Timestamp,
     /// The number of events whose payloads have been erased.
     pub events: u64,
-    /// Whether the events are finished, so that the erasure is processing attempts.
+    /// Whether all events have been processed, so that the erasure is now processing attempts.
     pub(crate) at_attempts: bool,
     /// The key at which the next step begins.
     pub(crate) from: Bytes,

@@ -12,7 +12,7 @@ use crate::tables::Row;
 pub(crate) struct KeptKey {
     /// The caller's key.
     pub(crate) key: String,
-    /// The hash of the event's content, which a repeated request must match.
+    /// The hash of the event's content. A repeated request must have the same hash.
     pub(crate) content_hash: u128,
     /// The event that holds the key.
     pub(crate) event: EventId,

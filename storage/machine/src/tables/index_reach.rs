@@ -1,4 +1,4 @@
-//! Tracks how much of the existing data the search indexes cover.
+//! Tracks which of the stored events and attempts the search indexes cover.
 
 use bytes::Bytes;
 
@@ -6,11 +6,11 @@ use crate::codec::wire::message;
 use crate::keys::IndexReachKey;
 use crate::tables::Row;
 
-/// How much of the existing events and attempts the search indexes cover. If this row is missing, queries must assume
-/// that the indexes cover nothing.
+/// Records which of the stored events and attempts the search indexes cover. If this row is missing, queries must
+/// assume that the indexes cover nothing.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct IndexReach {
-    /// Events whose `EventSeq::index` is at least this are indexed.
+    /// An event is indexed if its `EventSeq::index` is at least this value.
     pub(crate) events_from: u64,
     /// Failed attempts from this key on are indexed.
     pub(crate) attempts_from: Bytes,

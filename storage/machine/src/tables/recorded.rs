@@ -1,4 +1,4 @@
-//! The rows of the index of attempts in recording order.
+//! The rows of the index that lists attempts in the order in which they were recorded.
 
 use pushrail_model::ids::{AttemptNumber, DestinationNo, Epoch, EventSeq, Run};
 use pushrail_model::time::Timestamp;
@@ -7,7 +7,7 @@ use crate::codec::wire::message;
 use crate::keys::{AttemptKey, AttemptsByRecordKey, RecordOrderKey};
 use crate::tables::Row;
 
-/// The time since which attempts are indexed in recording order.
+/// The time from which attempts are also indexed by the order in which they were recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct RecordOrderBegun(pub(crate) Timestamp);
 
@@ -22,7 +22,7 @@ pub(crate) struct RecordedAttempt {
     pub(crate) epoch: Epoch,
 }
 
-/// The attempts of a tenant that one entry recorded.
+/// The attempts of a tenant that one log entry recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RecordedAttempts(pub(crate) Vec<RecordedAttempt>);
 
@@ -48,7 +48,7 @@ impl Row for AttemptsByRecordKey {
 }
 
 impl AttemptsByRecordKey {
-    /// Returns the record key of an attempt that this row lists.
+    /// Returns the key in the attempt log for one of the attempts that this index row lists.
     pub(crate) fn attempt(&self, attempt: &RecordedAttempt) -> AttemptKey {
         AttemptKey {
             day: attempt.start.day(),

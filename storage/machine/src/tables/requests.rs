@@ -24,7 +24,8 @@ pub(crate) struct KnownRequest {
 pub(crate) struct Led {
     /// The tenant's number.
     pub(crate) tenant: TenantNo,
-    /// The destination's number, the number that the route was created with, or 0 if the object is the tenant.
+    /// Identifies the object. For a destination, this is its internal number. For a route, it is the number that the
+    /// route had when it was created. For the tenant itself, it is 0.
     pub(crate) object: u32,
     /// The object's version after the request.
     pub(crate) version: u64,

@@ -1,4 +1,5 @@
-//! The nodes' sessions, and the responses to batches that their senders may still repeat.
+//! Each node's session, which is used to detect its repeated batches, and the stored responses to batches that a node
+//! may still send again.
 
 use pushrail_model::ids::{BatchNumber, BootId};
 

@@ -31,7 +31,7 @@ impl TransformedKey {
     }
 }
 
-/// Deletes the transform results of the events in the range `events` for which `goes` returns true.
+/// Deletes the transform results of each event in the range `events` for which `goes` returns true.
 pub(crate) fn delete(
     txn: &mut Txn<'_>,
     (partition, tenant): (Partition, TenantNo),

@@ -1,4 +1,5 @@
-//! Tests that a transaction reads the same rows as its store does after the commit, in both directions.
+//! Tests that reads through a transaction return the same rows as reads from the store after the transaction is
+//! committed. Scans are tested in both directions.
 
 use std::ops::ControlFlow;
 

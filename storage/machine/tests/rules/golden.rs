@@ -1,5 +1,5 @@
 //! Compares the encoding of every command, response and stored row with golden files. A difference means that an old
-//! log or state would be misread. `UPDATE=1` adds new files, but existing ones must never change.
+//! log or state would be misread. Set `UPDATE=1` only to add new files, because existing ones must never change.
 
 mod asking_world;
 mod format;
@@ -49,8 +49,8 @@ use crate::payloads::private_world;
 use crate::samples;
 use crate::world::{BEGINNING, World};
 
-/// Checks that the bytes `comes` equal the golden file `name`, and returns the file's bytes. If `UPDATE=1` is set, the
-/// file is first overwritten with `comes`.
+/// Checks that `comes`, the actual bytes, equals the contents of the golden file `name`, and returns those contents. If
+/// `UPDATE=1` is set, the file is first overwritten with `comes`.
 fn golden(name: &str, comes: &[u8]) -> Bytes {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
         .join("golden")
@@ -77,7 +77,7 @@ fn batch_of(command: Command) -> Batch {
     }
 }
 
-/// Returns the name of a command in golden file names.
+/// Returns the name by which a command appears in the names of golden files.
 fn name_of(command: &Command) -> &'static str {
     match command {
         Command::InitCluster(_) => "init_cluster",
@@ -171,7 +171,7 @@ fn is_of_jobs(command: &Command) -> bool {
     )
 }
 
-/// Whether this is a retention command, or uses a field that was introduced with retention.
+/// Whether this command deletes expired data, or uses a field that was introduced together with the retention feature.
 fn is_of_upkeep(command: &Command) -> bool {
     let upkeep = matches!(
         command,

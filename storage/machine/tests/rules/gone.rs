@@ -22,8 +22,8 @@ use crate::samples;
 use crate::upkeep::run_upkeep;
 use crate::world::World;
 
-/// Returns a test state whose tenant keeps events for a day and attempts for ten, and has two destinations for all
-/// events.
+/// Returns a test state with one tenant, which keeps events for one day and attempts for ten days. The tenant has two
+/// destinations that both receive every event.
 fn world() -> World {
     let mut world = World::new();
     let retention = Retention {
@@ -120,8 +120,8 @@ fn attempts_are_found_by_the_type_of_an_event_that_has_gone() {
 #[test]
 fn the_attempts_of_an_event_are_the_same_when_it_has_gone_and_pages_go_on_from_before() {
     let mut world = world();
-    // Publish enough events that the search needs several pages. Skipping the index keys of other events uses little of
-    // a page's read budget, so this takes many events.
+    // Publish enough events that the search needs several pages. This takes many events, because a page is limited by
+    // its reads, and skipping the index key of an event that does not match costs only a fraction of a read.
     for _ in 0..60 {
         publish(&mut world, "order.paid", &Outcome::Delivered);
     }

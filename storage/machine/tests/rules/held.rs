@@ -1,5 +1,5 @@
-//! A property test of the retry window. Under any sequence of pauses and resumes, the window counts exactly the time in
-//! which the destination was active.
+//! A property test of the retry window. Under any sequence of pauses and resumes, only the time in which the
+//! destination was active counts towards the window, and all of that time does.
 
 use proptest::prelude::*;
 use proptest::test_runner::Config;

@@ -20,8 +20,8 @@ use crate::world::{BEGINNING, World};
 
 const TYPES: [&str; 3] = ["order.paid", "order.lost", "user.made"];
 
-/// Returns a test state with two tenants, each with two destinations and twelve events half a day apart, with mixed
-/// outcomes.
+/// Returns a test state with two tenants. Each tenant has two destinations and twelve events, published half a day
+/// apart. The deliveries have a mix of outcomes.
 pub(crate) fn world() -> World {
     let mut world = World::new();
     for tenant in ["acme", "globex"] {
@@ -81,7 +81,8 @@ fn half_day(number: u64) -> Timestamp {
     BEGINNING.plus(Span(number * Span::DAY.0 / 2))
 }
 
-/// Lists all rows with various small page sizes and budgets, in both directions, and checks that the results are equal.
+/// Lists all rows several times, with various small page sizes and read budgets, and in both directions. Checks that
+/// every listing returns the same rows.
 pub(crate) fn in_any_pages<T: Clone + PartialEq + Debug>(
     mut ask: impl FnMut(Direction, Option<&[u8]>, &mut Budget) -> Page<T>,
 ) -> Vec<T> {
@@ -394,8 +395,8 @@ fn who_has_seen_a_state_to_its_end_is_shown_what_came_after_it_and_nothing_twice
             .collect::<Vec<_>>()
     };
 
-    // Test each way in which ids are assigned. In format 1, ids follow the log index. Raising the format makes them
-    // jump to the cluster time, and each new leader makes them jump again.
+    // Test each way in which ids are assigned. In format 1, ids follow the log index. Raising the format makes the
+    // number in the ids jump to the cluster time in microseconds, and each new leader makes it jump again.
     for format in [format::FIRST, format::SECOND, format::SECOND] {
         world.run(Command::RaiseFormat(RaiseFormat { format }));
         publish(&mut world, "acme", 1);

@@ -46,7 +46,7 @@ fn publish_private(world: &mut World) -> Vec<DeliveryKey> {
     query::event::owed(&world.store, tenant, id).unwrap().unwrap()
 }
 
-/// Returns a permanently failed attempt with `words` in its transformed payload, its error and its response.
+/// Returns a permanently failed attempt whose transformed payload, error and response all contain the text `words`.
 fn refused(world: &World, key: DeliveryKey, words: &'static str) -> Attempt {
     let failed = samples::failed(FailureClass::Permanent, Cause::Rejected);
     let mut attempt = samples::attempt(

@@ -1,5 +1,6 @@
-//! Property tests with random commands. All invariants hold after each entry. The state, responses and hints are the
-//! same however the entries are grouped into commits, both in memory and in RocksDB with restarts.
+//! Property tests with random commands. They check that all invariants hold after each entry. They also check that the
+//! state, responses and hints do not depend on how the entries are grouped into commits. This is tested both in memory
+//! and on a RocksDB store that is restarted between commits.
 
 mod chance;
 
@@ -191,8 +192,8 @@ proptest! {
     }
 }
 
-/// Returns the settings requests that were applied within the last day, with their responses. A request's age is
-/// measured from when it was first applied, not from its repeats.
+/// Returns the requests that changed settings within the last day, with their responses. A request's age counts from
+/// when it was first applied, even if it has been repeated since.
 fn granted(world: &World, applied: &[Applied]) -> Vec<(Command, Response)> {
     let mut found = Vec::new();
     let mut first_times = BTreeMap::new();
@@ -203,7 +204,7 @@ fn granted(world: &World, applied: &[Applied]) -> Vec<(Command, Response)> {
             let BatchAnswer::Answered(answers) = answer else {
                 continue;
             };
-            // Skip a repeated batch. It returns the responses that an earlier entry stored, however old those are.
+            // Skip a repeated batch. Its responses were stored by an earlier entry, so they may be of any age.
             if answers.index != entry.index {
                 continue;
             }
@@ -260,8 +261,8 @@ fn scheduled(world: &World) -> BTreeMap<DeliveryKey, DeliveryState> {
     all
 }
 
-/// Counts all deliveries of the events that have a delivery in `owed`. All of them must still be stored, because an
-/// event's deliveries are only deleted together.
+/// Finds the events that have a delivery in `owed`, and counts all deliveries of those events. All these deliveries
+/// must still be stored, because an event's deliveries are only deleted together.
 fn deliveries_of_events_of(world: &World, owed: &BTreeMap<DeliveryKey, DeliveryState>) -> usize {
     let events: BTreeSet<_> = owed
         .keys()

@@ -92,7 +92,7 @@ fn record(world: &mut World, key: DeliveryKey, outcome: Outcome, verdict: Verdic
     world.run(samples::record(vec![attempt]));
 }
 
-/// Collects all rows of a query that returns pages of two.
+/// Calls `ask` for one page after another, and collects all rows. Each page holds up to two rows.
 fn all_pages<T>(mut ask: impl FnMut(Option<&[u8]>) -> Page<T>) -> Vec<T> {
     let mut rows = Vec::new();
     let mut next: Option<Vec<u8>> = None;

@@ -21,7 +21,8 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::samples;
 use crate::world::World;
 
-/// A store that counts the tombstones of deleted rows that a scan would iterate over in RocksDB.
+/// A store that counts how many tombstones a scan would iterate over in RocksDB. A tombstone is the marker that a
+/// deleted row leaves behind.
 struct Tombstones<'a> {
     store: &'a MemoryStore,
     deleted: &'a BTreeSet<(Table, Vec<u8>)>,

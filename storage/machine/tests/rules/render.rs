@@ -330,7 +330,7 @@ fn rows(world: &World) -> String {
     counts(world, &tables)
 }
 
-/// Renders the row counts of replay results, jobs and remembered requests.
+/// Renders the row counts of replay results, jobs and stored request results.
 fn requests(world: &World) -> String {
     let tables = [
         (Table::Replays, "replays"),

@@ -354,7 +354,7 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
     assert_eq!(proposals(&world), [], "what is still owed is not proposed again");
 
     // The scheduled deliveries now succeed, so the next maintenance round deletes their events. When the dead letters
-    // expire, their payloads are deleted but their events' metadata is kept.
+    // expire, their events lose their payloads but keep their metadata.
     deliver(&mut world, &every(2));
     run_upkeep(&mut world);
     assert_eq!(rows(&world, Table::Events), 50);
@@ -371,8 +371,8 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
         .unwrap();
     assert!(matches!(delivery.state, DeliveryState::Expired { at, .. } if at == world.time));
 
-    // The metadata of events with expired dead letters is kept for the retention period of attempts, so advance the
-    // clock by one more day.
+    // After a dead letter expires, its event's metadata is kept for as long as the tenant keeps attempts. Advance the
+    // clock by one more day, so that this period ends.
     world.time = world.time.plus(days(1));
     run_upkeep(&mut world);
     assert_eq!(rows(&world, Table::Events), 0);

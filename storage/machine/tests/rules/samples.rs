@@ -81,7 +81,7 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
     command
 }
 
-/// Returns the identity of a settings request: its action, its object and its id.
+/// Returns a string that identifies a request to change settings. It combines the request's action, object and id.
 pub(crate) fn request(command: &Command) -> Option<String> {
     let none = String::new;
     let (act, tenant, object, id) = match command {

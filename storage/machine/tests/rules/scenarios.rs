@@ -1,5 +1,6 @@
-//! Runs every file in `scenarios/`. A file consists of blocks separated by blank lines, each with commands, a line of
-//! dashes and the expected output. `UPDATE=1` rewrites the expected output, and the diff must then be reviewed.
+//! Runs every file in `scenarios/`. A file consists of blocks separated by blank lines. Each block has commands, then a
+//! line of dashes, then the expected output. `UPDATE=1` rewrites the expected output, so review the diff after using
+//! it.
 
 use std::fs;
 use std::path::PathBuf;
@@ -39,7 +40,7 @@ fn every_scenario_comes_out_as_written() {
     );
 }
 
-/// Runs a scenario, and returns its text with the actual output.
+/// Runs a scenario, and returns the scenario's text with the actual output in place of the expected output.
 fn play(written: &str) -> String {
     let mut script = Script::new();
     let mut comes = String::new();

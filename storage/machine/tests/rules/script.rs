@@ -396,7 +396,8 @@ impl Script {
         })
     }
 
-    /// Builds a job for a destination or a tenant: `job retry acme/hook`, `job window acme since=2h until=1h failed`.
+    /// Builds the command that starts a job for a destination or a tenant, from a line such as `job retry acme/hook` or
+    /// `job window acme since=2h until=1h failed`.
     fn job(&self, words: &Words<'_>) -> Command {
         let (tenant, destination) = words.plain(2).split_once('/').unwrap_or((words.plain(2), ""));
         let tenant: TenantId = tenant.parse().unwrap();

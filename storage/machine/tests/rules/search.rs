@@ -1,5 +1,5 @@
-//! Tests that searches through an index read few rows and return the same rows as a full scan, including data that
-//! predates the index.
+//! Tests that searches through an index read few rows and return the same rows as a full scan, even if some of the data
+//! was stored before the index existed.
 
 use pushrail_machine::command::{Command, IndexAttempts, RaiseFormat};
 use pushrail_machine::query::page::Budget;

@@ -23,8 +23,9 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::units::show_duration;
 
-/// For each module that rejects commands, the string literals that end up in the replicated state, in source order.
-/// They are the fields of rejections, which are stored with a batch's responses, and the actor name `receiver`.
+/// For each module that rejects commands, the string literals that end up in the replicated state, in source order. All
+/// but one are fields of rejections, which are stored with a batch's responses. The exception is the actor name
+/// `receiver`.
 const STORED: &[(&str, &[&str])] = &[
     ("command/accept_events", &["events in a command"]),
     ("command/advance_job", &["dead letters in a step", "job"]),

@@ -7,7 +7,7 @@ use pushrail_model::response::Response;
 use crate::samples;
 use crate::world::World;
 
-/// Returns the commands that one round of maintenance queries finds for expired rows.
+/// Runs the leader's maintenance queries once, and returns the commands that they suggest for deleting expired rows.
 pub(crate) fn proposals(world: &World) -> Vec<Command> {
     let (read, now) = (&world.store, world.time.max(world.clock()));
     let keepers = upkeep::keepers(read).unwrap();

@@ -234,8 +234,8 @@ fn a_queue_that_is_consumed_and_refilled_shows_what_a_map_shows() {
         if dice.below(10) == 0 {
             store.flush().unwrap();
         }
-        // Scan the older view after the newer view, to check that the range tombstones that scans create do not hide
-        // rows from the older view.
+        // Scan the newer view first. A scan can create range tombstones, and this checks that they do not hide rows
+        // from the older view.
         for (read, expected) in [(store.view(), &map), (before, &earlier)] {
             for _ in 0..3 {
                 let start = dice.below(3400);

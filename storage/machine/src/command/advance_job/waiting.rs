@@ -69,7 +69,7 @@ pub(super) fn look(
     Ok(step)
 }
 
-/// Whether a delivery is waiting for a retry, and its last attempt began before `started`, the job's start time.
+/// Whether the delivery is waiting for a retry after an attempt that began before the job's start time, `started`.
 pub(crate) fn waits_since_before(delivery: &Delivery, started: Timestamp) -> bool {
     let last = delivery.marks.last();
     delivery.attempts_made > 0 && last.is_none_or(|last| last.start < started)

@@ -46,7 +46,9 @@ pub(crate) fn is_served(destination: &Destination) -> bool {
 }
 
 /// Whether a time-range replay selects this delivery. The caller must still check that the payload can be sent.
-/// Finished deliveries of a private event are not selected, because only a recipient's key can decrypt their payload.
+///
+/// A private event's delivery is selected only if it is a dead letter. Once the delivery has finished, decrypting the
+/// payload needs a recipient's key, which the cluster does not have.
 pub(crate) fn takes(window: &JobWindow, delivery: &Delivery) -> bool {
     let readable = delivery.content == Content::Plain;
     match delivery.state {

@@ -1,5 +1,5 @@
-//! Finds failed attempts through their index, which groups them by cause and status. A list merges the matching groups
-//! and reads only matching records, so rare failures are found as quickly as frequent ones.
+//! Finds failed attempts through the index that groups them by cause and status. A query merges the groups that match
+//! its filter and reads only matching records, so rare failures are found as quickly as frequent ones.
 
 use pushrail_model::attempt::AttemptRecord;
 
@@ -51,8 +51,8 @@ pub(super) fn of_day(
     }
 }
 
-/// Returns the index key prefix of each combination of cause and status that occurs on this day and matches the filter.
-/// This costs one seek per combination that occurs.
+/// Returns one index key prefix for each combination of cause and status that occurs on this day and matches the
+/// filter. Finding them costs one database seek for each combination that occurs on this day.
 fn groups(
     read: &dyn Read,
     of_day: &[u8],
@@ -92,7 +92,8 @@ fn holds_wanted(filter: &Filter, group: FailureGroup) -> bool {
 /// keys are encoded `AttemptByTenantKey`s.
 struct Round {
     keys: Vec<Vec<u8>>,
-    /// The key up to which `keys` is complete, or `None` if the range is exhausted.
+    /// The last key up to which all causes and statuses have been read, so that `keys` has no gaps before it. `None` if
+    /// the whole range has been read.
     horizon: Option<Vec<u8>>,
     looked_at: usize,
 }

@@ -72,9 +72,9 @@ fn from(range: KeyRange, key: Vec<u8>) -> KeyRange {
     }
 }
 
-/// Finds the first event in `range` for each hash, and returns the nearest and the farthest of those events. No event
-/// before the farthest can match all hashes. If the nearest and the farthest are the same event, that event matches.
-/// Returns `None` if no match is left.
+/// Finds the first event in `range` for each hash, and returns the earliest and the latest of those events in scan
+/// order. No event before the latest can match all hashes. If the earliest and the latest are the same event, that
+/// event matches. Returns `None` if no match is left.
 fn next<T>(
     read: &dyn Read,
     of: (Partition, TenantNo),

@@ -16,8 +16,8 @@ use crate::retention;
 use crate::store::{KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
-/// Returns up to `limit` commands that delete the expired days or hours of `rows` for the tenants in `keepers`, oldest
-/// first. There is one command per day or hour and partition, or several if the partition has many tenants.
+/// Returns up to `limit` commands that delete expired buckets (days or hours) of the kind `rows`, oldest first, for the
+/// tenants in `keepers`. Each bucket gets one command per partition, or several if the partition has many tenants.
 pub fn over(
     read: &dyn Read,
     rows: Bucketed,
@@ -122,8 +122,11 @@ fn first_of_all(
 
 type Holder = (Partition, TenantNo);
 
-/// Returns the tenants in `over` that have rows in `bucket`. `over` must be in key order. The search skips ahead
-/// alternately in `over` and in the table, so the number of seeks depends on whichever has fewer tenants.
+/// Returns the tenants in `over` that have rows in `bucket`. `over` must be in key order.
+///
+/// The search alternates between two moves: it seeks in the table to the next listed tenant, and it skips ahead in
+/// `over` to the tenant that the seek found. The number of seeks therefore depends on whichever of the two has fewer
+/// tenants.
 fn holders(read: &dyn Read, rows: Bucketed, bucket: u32, over: &[Holder]) -> Result<Vec<Holder>, StoreError> {
     let mut found = Vec::new();
     let mut rest = over;

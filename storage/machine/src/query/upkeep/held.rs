@@ -1,4 +1,4 @@
-//! Finds deliveries that have waited at a disabled destination for the whole retention period of dead letters.
+//! Finds deliveries that have waited at a disabled destination for as long as their tenant keeps dead letters.
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::destination::{Destination, DestinationState};
@@ -18,9 +18,11 @@ use crate::tables;
 
 const WHY: &str = "its destination stayed disabled for as long as dead letters are kept";
 
-/// Returns commands that turn deliveries into dead letters once they have waited at a disabled destination for the
-/// tenant's dead-letter retention. Each command covers one destination, and records failed attempts that are attributed
-/// to `node`. The commands cover at most [`limits::COMMAND_ATTEMPTS_MAX`] deliveries in total, so more may remain.
+/// Returns commands that turn deliveries at disabled destinations into dead letters. A delivery qualifies once it has
+/// waited there for as long as its tenant keeps dead letters.
+///
+/// Each command covers one destination, and records a failed attempt for each delivery as if `node` had made it. The
+/// commands cover at most [`limits::COMMAND_ATTEMPTS_MAX`] deliveries in total, so more may remain.
 pub fn over(
     read: &dyn Read,
     keepers: &[Keeper],

@@ -12,7 +12,7 @@ use crate::tables;
 /// The state of the backfill.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Indexing {
-    /// The current data format has no index yet.
+    /// The cluster still uses a data format that does not have this index.
     NotYet,
     /// The backfill is incomplete, and this is its next step.
     Step(IndexAttempts),

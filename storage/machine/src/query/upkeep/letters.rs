@@ -17,9 +17,9 @@ use crate::tables;
 /// Scans the expiry index and returns commands that expire dead letters, one per partition. The commands cover at most
 /// [`limits::UPKEEP_LETTERS_MAX`] dead letters in total, so more may remain.
 ///
-/// The index is keyed by the day on which the default retention would end. If a tenant has a longer retention, every
-/// call must therefore skip its rows, with one seek per day. A partly expired day costs one seek per destination that
-/// has unexpired dead letters.
+/// The index is keyed by the day on which the default retention would end. The scan therefore also reaches unexpired
+/// rows of tenants with a longer retention, and every call skips those rows with one seek per tenant and day. On a day
+/// on which only some dead letters have expired, the scan needs one seek for each destination that has unexpired ones.
 pub fn over(
     read: &dyn Read,
     keepers: &[Keeper],

@@ -13,7 +13,7 @@ use crate::retention;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::{self, Row};
 
-/// The position of the search. The default is its start.
+/// The position that the search has reached. The default value starts a new search.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Place {
     table: u8,

@@ -1,4 +1,4 @@
-//! Finds events that were kept past their retention and can now be deleted, entirely or only their payload.
+//! Finds events that were kept past their retention, and that are no longer needed or no longer need their payload.
 
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::format::SECOND;

@@ -24,7 +24,8 @@ pub(crate) fn asking_world() -> World {
     world_of(|command| command)
 }
 
-/// Builds the same state as `asking_world`, but passes each user command through `signed`, which may add an actor.
+/// Builds the same state as `asking_world`, but first passes each command that a user would issue through `signed`,
+/// which may add an actor to it.
 pub(super) fn world_of(signed: impl Fn(Command) -> Command) -> World {
     let mut world = World::new();
     world.run(samples::tenant("acme", "r1"));

@@ -13,8 +13,11 @@ use crate::samples;
 use crate::upkeep::run_upkeep_of;
 use crate::world::World;
 
-/// Returns a test state with three cases: an expired delivery whose payload was deleted, an event that was kept past
-/// its retention while its delivery was still scheduled, and a deleted event.
+/// Returns a test state with three cases:
+///
+/// - an expired delivery whose payload was deleted;
+/// - an event that was kept past its retention because its delivery was still scheduled;
+/// - a deleted event.
 pub(crate) fn kept_world() -> World {
     let mut world = World::new();
     let days = |number: u64| Some(Span(number * Span::DAY.0));

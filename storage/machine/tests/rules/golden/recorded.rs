@@ -1,5 +1,5 @@
-//! Builds a state for the golden tests in which operations on dead letters are in the change log, and replay results
-//! and jobs have expired.
+//! Builds a state for the golden tests. Its change log records operations on dead letters, and its replay results and
+//! jobs have expired.
 
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{Command, RemoveRoute, StartReplay};

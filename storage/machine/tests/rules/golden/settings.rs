@@ -1,5 +1,5 @@
-//! Golden tests for settings: the commands that update, remove and rotate, their responses, and the rows that they
-//! write.
+//! Golden tests for settings. They cover the commands that update or remove objects or rotate credentials, their
+//! responses, and the rows that they write.
 
 use std::ops::ControlFlow;
 

@@ -1,5 +1,5 @@
-//! Turns random numbers into commands that nodes, owners and leaders could send in the current state. Most commands are
-//! valid, and some are late or repeated.
+//! Turns random numbers into commands that a node, a shard's owner or the leader could send in the current state. Most
+//! commands are valid, and some are late or repeated.
 
 mod settings;
 
@@ -492,8 +492,8 @@ impl Game {
         self.signed(command, op);
     }
 
-    /// Applies some of the maintenance commands that a leader would propose now. It sometimes adds commands from the
-    /// previous round, or commands for rows that have not expired.
+    /// Applies some of the maintenance commands that a leader would propose now. Sometimes it also applies commands
+    /// that a leader would not propose: leftovers from the previous round, or commands for rows that have not expired.
     fn run_upkeep(&mut self, op: Op) {
         self.send();
         let found = upkeep::proposals(&self.world);

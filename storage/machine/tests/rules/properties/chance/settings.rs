@@ -1,5 +1,5 @@
-//! Generates random settings commands: updates, removals and rotations by users and by the leader, with valid and stale
-//! versions and request ids.
+//! Generates random commands that change settings: updates, removals and credential rotations, as users or the leader
+//! would issue them. Their versions and request ids are sometimes valid and sometimes stale.
 
 use bytes::Bytes;
 
