@@ -75,7 +75,8 @@ fn comments(files: &FileDescriptorSet) -> String {
     lines.collect()
 }
 
-/// Returns the name of the element at a source path, which consists of `descriptor.proto` field numbers and indexes.
+/// Returns the name of the `.proto` element, such as a message or a field, that `path` points to. `path` is a source
+/// location as defined in `descriptor.proto`: a list of field numbers and indexes.
 fn element(file: &FileDescriptorProto, path: &[i32]) -> Option<String> {
     let (&[kind, at], rest) = path.split_first_chunk::<2>()?;
     let at = usize::try_from(at).ok()?;

@@ -18,7 +18,8 @@ pub struct Method {
     pub input: MessageDescriptor,
     /// Whether the method's request can contain a sample event.
     pub has_sample: bool,
-    /// The path of field numbers to the request's tenant, or `None` if it has no tenant field.
+    /// The field numbers that lead from the request message to its tenant field, or `None` if the request has no tenant
+    /// field.
     tenant: Option<Vec<u32>>,
 }
 
@@ -31,8 +32,9 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
         let access = options.get_extension(&option).as_enum_number();
         let known = access.and_then(|number| Access::try_from(number).ok());
         let path = format!("/{}/{}", method.parent_service().full_name(), method.name());
-        // Applications generate their client from `publisher.proto` alone, so that file imports no other Pushrail file.
-        // Its methods therefore cannot declare their permission with `access.proto`, and it is set here.
+        // The `Publisher` service's permission is set here, because its methods cannot declare it with the option from
+        // `access.proto`. `publisher.proto` imports no other Pushrail file, so that applications can generate a client
+        // from that file alone.
         let access = match method.parent_service().name() {
             "Publisher" => Access::Publish,
             _ => known.unwrap_or_default(),
@@ -77,7 +79,8 @@ impl Method {
     /// Returns the distinct tenants that an encoded request names, or `None` if the request is malformed. A missing
     /// tenant is returned as an empty string.
     ///
-    /// Invariant: the result includes every tenant that a service could decode, even if a field occurs several times.
+    /// Invariant: the result includes every tenant that a service could find when it decodes the request, even if the
+    /// request repeats a field.
     pub fn tenants(&self, request: &[u8]) -> Option<Vec<String>> {
         let mut tenants = BTreeSet::new();
         if let Some(way) = &self.tenant {

@@ -1,4 +1,5 @@
-//! The size and checksum of the pieces in which `Maintenance.ReadBackup` returns a file.
+//! Defines the size and the checksum of a piece of a backup file. `Maintenance.ReadBackup` returns a file one piece at
+//! a time.
 
 use xxhash_rust::xxh3::xxh3_128;
 

@@ -22,7 +22,7 @@ pub use trust::{TlsProblem, Trust};
 
 /// Interval of keepalive pings during a call.
 const PING: Duration = Duration::from_secs(1);
-/// The timeout for a ping's response. It is long enough for a busy node.
+/// How long to wait for the response to a keepalive ping. The time is long enough for a busy node.
 const PONG: Duration = Duration::from_millis(1_500);
 
 /// The URL schemes that select a connection without TLS.
@@ -60,9 +60,9 @@ impl Default for ClientOptions {
 /// How long to keep trying if no node responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Patience {
-    /// Tries all nodes in up to three rounds, or in only one round if no node is listening. No new round starts once a
-    /// third of the deadline has passed. As a result, a node that has just waited almost 5 s for a majority is not
-    /// called a second time.
+    /// Tries each node up to three times, in rounds. Gives up after the first round if no node is listening. Also
+    /// starts no new round once a third of the deadline has passed, so that a node that has just waited almost 5 s for
+    /// a majority is not called again.
     Brief,
     /// Keeps trying until the deadline, for example while nodes are starting.
     Whole,
@@ -77,8 +77,9 @@ pub struct Client {
     options: ClientOptions,
     actor: Option<Actor>,
     authorization: Option<AsciiMetadataValue>,
-    // If true, a request to one node may use all the time until the deadline, leaving none for trying other nodes. This
-    // is for calls in which the node itself waits for other nodes. Keepalive pings still detect a node that has failed.
+    // If true, a request to one node may use all the time until the deadline, which leaves no time to try other nodes.
+    // This is meant for calls in which the called node has to wait for other nodes. If the called node fails, keepalive
+    // pings still detect that.
     full_answer_time: bool,
 }
 
@@ -94,8 +95,8 @@ enum Actor {
 struct Node {
     address: String,
     channel: Channel,
-    // Whether this address has ever responded to a call. If not, a closed connection suggests that the server is not a
-    // Pushrail node.
+    // Whether the server at this address has ever responded to a call. If it has not and it closes the connection, it
+    // is probably not a Pushrail node.
     spoke: AtomicBool,
 }
 
@@ -138,9 +139,9 @@ impl Client {
         })
     }
 
-    /// Returns a client for slow calls, in which the called node waits for other nodes. The time limit for each node's
-    /// response is at least `answer`. With [`Patience::Brief`], the deadline of the whole call is at least twice
-    /// `answer`.
+    /// Returns a client with longer timeouts, for calls in which the called node has to wait for other nodes. The
+    /// client waits at least `answer` for each node's response. With [`Patience::Brief`], it allows at least twice
+    /// `answer` for the whole call.
     #[must_use]
     pub fn waiting(&self, answer: Duration) -> Self {
         let mut options = self.options;
@@ -177,7 +178,8 @@ impl Client {
         Some(self)
     }
 
-    /// Returns one client for each node except the current one. Each of these clients tries its own node first.
+    /// Returns one client for each node other than the node that this client tries first. Each returned client tries
+    /// its own node first.
     pub fn others(&self) -> impl Iterator<Item = Self> + '_ {
         let first = self.current.load(Ordering::Relaxed);
         (1..self.nodes.len()).map(move |step| Self {

@@ -1,4 +1,5 @@
-//! Converts times, durations and outcomes between the model and the API's messages, for nodes and clients alike.
+//! Converts times, durations and outcomes between the storage model's types and the API's messages. Both nodes and
+//! clients use these conversions.
 
 use prost_types::{Duration, Timestamp};
 use pushrail_model::outcome::{Cause, FailureClass, Observed, Outcome};
@@ -20,7 +21,7 @@ pub fn rfc3339(at: time::Timestamp) -> String {
     jiff::Timestamp::from_microsecond(micros).map_or_else(|_| at.0.to_string(), |at| at.to_string())
 }
 
-/// Converts a time in a request; times before 1970 become 1970.
+/// Converts a time from a request to its stored form. A time before 1970 becomes the start of 1970.
 pub fn moment_of(moment: &Timestamp) -> time::Timestamp {
     let seconds = u64::try_from(moment.seconds).unwrap_or_default();
     let nanos = u64::try_from(moment.nanos).unwrap_or_default();
@@ -37,7 +38,7 @@ pub fn length(length: std::time::Duration) -> Option<Duration> {
     Duration::try_from(length).ok()
 }
 
-/// Converts a duration in a request; `None` if it is negative.
+/// Converts a duration from a request to its stored form. Returns `None` if the duration is negative.
 pub fn span_of(length: &Duration) -> Option<Span> {
     std::time::Duration::try_from(*length)
         .ok()

@@ -19,7 +19,8 @@ pub mod outcome;
 /// The events of a file.
 #[derive(Debug)]
 pub struct Batch {
-    /// The word that messages use for an event's position: "line", or "event" if any line contains several events.
+    /// The word that error messages put before an event's number. It is "line", unless some line contains several
+    /// events, in which case it is "event".
     pub unit: &'static str,
     /// The events in order.
     pub events: Vec<Numbered>,
@@ -30,8 +31,8 @@ pub struct Batch {
 pub struct Numbered {
     /// The line on which the event starts. Lines are counted from 1, and blank lines count too.
     pub line: usize,
-    /// The number that identifies the event in messages, starting at 1. This is its line number, or its position among
-    /// the events if any line contains several events.
+    /// The number that identifies the event in error messages, starting at 1. This is normally the event's line number.
+    /// If any line of the file contains several events, it is the event's position among all events instead.
     pub number: usize,
     /// The event.
     pub event: NewEvent,
@@ -44,7 +45,8 @@ pub struct Defaults<'a> {
     pub tenant: Option<&'a str>,
     /// The content type of the payload.
     pub content_type: &'a str,
-    /// The prefix of the idempotency keys for events that have no key. The event's number is appended, as in `KEY.17`.
+    /// If set, an event without an idempotency key gets one that consists of this prefix and the event's number, such
+    /// as `KEY.17`.
     pub key: Option<&'a str>,
 }
 
@@ -144,8 +146,8 @@ pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
     Ok(Batch { unit, events })
 }
 
-/// Rejects a payload that exceeds the highest configurable limit, so that the client does not send an event that no
-/// node would accept.
+/// Rejects a payload that is larger than any node can be configured to accept, so that the client does not send it in
+/// vain.
 pub fn fits(payload_bytes: usize) -> Result<(), String> {
     let (most, usual) = (limits::PAYLOAD_BYTES_HARD_MAX, limits::PAYLOAD_BYTES_DEFAULT);
     if payload_bytes <= most {

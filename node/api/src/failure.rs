@@ -1,5 +1,5 @@
 //! Reads the details of a failed call: the reason, whether a write was accepted, when to retry, and which field was
-//! invalid. Clients should use this instead of matching messages.
+//! invalid. Clients should use these functions instead of matching the text of error messages.
 
 use std::time::Duration;
 
@@ -43,13 +43,14 @@ pub struct Violation {
     pub description: String,
 }
 
-/// Returns the stable reason, such as `TENANT_NOT_FOUND`; `None` if the error does not come from Pushrail.
+/// Returns the error's reason code, such as `TENANT_NOT_FOUND`, which is stable across versions. Returns `None` if the
+/// error does not come from Pushrail.
 pub fn reason(status: &Status) -> Option<String> {
     let info = status.get_details_error_info()?;
     (info.domain == DOMAIN).then_some(info.reason)
 }
 
-/// Returns whether a failed write was accepted, if the node reported it.
+/// Returns whether a failed write may have taken effect, or `None` if the error does not say.
 pub fn accepted(status: &Status) -> Option<Accepted> {
     let info = status.get_details_error_info()?;
     match info.metadata.get(ACCEPTED)?.as_str() {
@@ -78,7 +79,8 @@ pub fn violations(status: &Status) -> Vec<Violation> {
         .collect()
 }
 
-/// Converts a gRPC status to the protobuf message that reports one event's error in a batch response.
+/// Converts a gRPC status to a `pb::Status` message. A batch response uses that message to report the error of one
+/// event.
 pub fn to_message(status: &Status) -> pb::Status {
     let details = pb::Status::decode(status.details())
         .map(|whole| whole.details)
@@ -90,7 +92,8 @@ pub fn to_message(status: &Status) -> pb::Status {
     }
 }
 
-/// Converts the protobuf message that reports one event's error in a batch response to a gRPC status.
+/// Converts a `pb::Status` message to a gRPC status. A batch response uses that message to report the error of one
+/// event.
 pub fn from_message(message: &pb::Status) -> Status {
     Status::with_details(
         Code::from_i32(message.code),
@@ -99,7 +102,7 @@ pub fn from_message(message: &pb::Status) -> Status {
     )
 }
 
-/// Returns the id of the node that rejected a call because it lacked TLS or an API key.
+/// If a call was rejected because it did not use TLS or had no API key, returns the id of the node that rejected it.
 pub fn refused_by(status: &Status) -> Option<u64> {
     let node = status.metadata().get(crate::NODE_HEADER)?.to_str().ok()?;
     let reason = reason(status)?;

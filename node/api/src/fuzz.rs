@@ -1,4 +1,5 @@
-//! Fuzzes the parsers of requests: paths, queries, JSON bodies, lines of events, and the tenants in protobuf.
+//! Fuzzes the code that parses requests: URL paths, query strings, JSON bodies, files with one event per line, and the
+//! tenant fields of encoded protobuf requests.
 
 use hyper::header::{HOST, HeaderValue, ORIGIN};
 use hyper::{HeaderMap, Uri};
@@ -164,7 +165,8 @@ fn any_stored_settings_are_shown_within_limits() {
         });
 }
 
-/// Converting JSON to a message recurses once for each nested message, so the nesting of requests must be bounded.
+/// Converting JSON to a message recurses once for each nested message. The request types must therefore have a bounded
+/// nesting depth, or a request could overflow the stack.
 #[test]
 fn requests_nest_less_deeply_than_a_query_may() {
     fn check(message: &MessageDescriptor, depth: usize) {

@@ -41,7 +41,7 @@ enum Segment {
 
 /// The result of looking up an HTTP method and path.
 pub enum Found<'a> {
-    /// The matching endpoint, and the request fields that the path contains, as names and values.
+    /// The matching endpoint, with the name and value of each request field that appears in the path.
     Method(&'static Binding, Vec<(&'static str, String)>),
     /// The path exists, but only for these HTTP methods.
     Others(Vec<&'a str>),
@@ -181,7 +181,7 @@ impl Binding {
     }
 }
 
-/// Checks the number of a query's parameters and the depth of their names.
+/// Checks that a query string does not have too many parameters, and that no parameter's name is nested too deeply.
 pub fn check_query(query: &[(String, String)]) -> Result<(), Unreadable> {
     if query.len() > QUERY_PARAMETERS_MAX {
         return Err(Unreadable {
@@ -200,8 +200,9 @@ fn name_parts(name: &str) -> Result<Vec<&str>, Unreadable> {
         Some(name) => name.split('[').map(|part| part.trim_end_matches(']')).collect(),
         None => name.split('.').collect(),
     };
-    // Invariant: the nesting depth of a name is bounded. Each part becomes one level of a JSON value, and dropping or
-    // printing that value recurses once for each level.
+    // Invariant: a name has a limited number of parts. Each part becomes one nesting level of a JSON value, and
+    // dropping or printing that value recurses once for each level. Without the limit, a long name could overflow the
+    // stack.
     if parts.len() > QUERY_NAME_PARTS_MAX {
         return Err(Unreadable {
             field: name.to_owned(),

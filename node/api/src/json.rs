@@ -60,7 +60,8 @@ fn of_choice(choice: &EnumDescriptor, number: i32) -> Json {
     json!(short_name(choice, value.name()))
 }
 
-/// Returns an enum value's name in lowercase, without the prefix that it shares with the `UNSPECIFIED` value.
+/// Returns an enum value's name in lowercase and without the enum's common prefix. For example, `DELIVERY_STATE_DEAD`
+/// becomes `dead`. The prefix is taken from the name of the `UNSPECIFIED` value.
 pub(crate) fn short_name(choice: &EnumDescriptor, name: &str) -> String {
     let none = choice.get_value(0);
     let prefix = none
@@ -108,7 +109,7 @@ pub(crate) fn of_message(message: &DynamicMessage) -> Json {
     Json::Object(object)
 }
 
-/// Converts the error of an event in a batch to the same form as an HTTP error.
+/// Converts the error of one event in a batch to JSON, in the same form as the error of a whole HTTP request.
 fn of_error(status: &Status) -> Json {
     let code = || format!("{:?}", status.code()).to_uppercase();
     let mut error = json!({
@@ -137,7 +138,7 @@ pub(crate) fn is_choice(message: &MessageDescriptor) -> Option<OneofDescriptor> 
     is_all.then_some(choice)
 }
 
-/// If the message is a `…Waits` wrapper around a single list, returns that list field. In JSON, such a message is
+/// If the message's name ends in `Waits` and its only field is a list, returns that field. In JSON, such a message is
 /// written as the list, without an enclosing object.
 pub(crate) fn is_list(message: &MessageDescriptor) -> Option<FieldDescriptor> {
     let mut fields = message.fields();

@@ -1,4 +1,5 @@
-//! The public API `pushrail.v1`: its types and services in Rust, and [`Client`], which tries several nodes.
+//! Rust types and services for the public API `pushrail.v1`. The crate also provides [`Client`], which tries another
+//! node if one fails.
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 

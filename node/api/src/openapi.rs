@@ -116,8 +116,8 @@ fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
     operation
 }
 
-/// Returns the query parameters for a request field. Most fields have one parameter. A `oneof` has one parameter that
-/// selects a variant without data by name, and one more parameter for each variant with data.
+/// Returns the query parameters for a request field. Most fields have one parameter. A `oneof` has one parameter for
+/// each variant that carries data. Its other variants share one parameter, whose value is the variant's name.
 fn query(schemas: &mut Schemas, field: &FieldDescriptor) -> Vec<Json> {
     let parameter = |field: &FieldDescriptor, name: String, schema: Json| {
         let what = comment(field.full_name());
@@ -152,8 +152,8 @@ fn tenant() -> Json {
     json!({ "name": "tenant", "in": "path", "required": true, "schema": limited("tenant") })
 }
 
-/// Describes the `Idempotency-Key` header. `bytes_max` depends on whether the header sets a request ID or an event's
-/// idempotency key.
+/// Describes the `Idempotency-Key` header, whose value can be at most `bytes_max` bytes long. The limit varies, because
+/// the header sets either a request ID or an event's idempotency key.
 fn idempotency_key(bytes_max: usize) -> Json {
     json!({
         "name": "Idempotency-Key",
@@ -183,7 +183,8 @@ fn problem() -> Json {
     problem
 }
 
-/// Returns the operation ID. A method's additional endpoints get a numeric suffix.
+/// Returns an endpoint's operation ID. If a method has several endpoints, the IDs of all but the first get a numeric
+/// suffix.
 fn operation_id(binding: &Binding) -> String {
     let (service, method) = (binding.descriptor.parent_service(), binding.descriptor.name());
     match binding.way {

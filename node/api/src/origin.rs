@@ -1,5 +1,5 @@
-//! Rejects cross-origin and DNS rebinding requests, because any web page can make a browser send requests to this
-//! machine. The functions are pure.
+//! Rejects cross-origin requests and DNS rebinding attacks. This is needed because any web page can make a browser send
+//! requests to this machine. The functions are pure.
 
 use hyper::header::{HOST, ORIGIN};
 use hyper::{HeaderMap, Uri};
@@ -9,8 +9,8 @@ use url::{Host, Url};
 /// internationalized name needs many times its size in memory.
 const ORIGIN_BYTES_MAX: usize = 512;
 
-/// Rejects requests from web pages of other origins. On a loopback port, it also rejects host names other than
-/// `localhost`, because they indicate DNS rebinding.
+/// Rejects requests from web pages of other origins. If the server listens on a loopback address (`is_local`), also
+/// rejects requests for any host name other than `localhost`, because they indicate DNS rebinding.
 pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'static str> {
     let text = |name| headers.get(name).and_then(|value| value.to_str().ok());
     let host = uri.authority().map(|authority| authority.as_str()).or(text(HOST));

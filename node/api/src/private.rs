@@ -1,6 +1,7 @@
-//! Encrypts private payloads in the age file format. The file key of the encrypted payload also serves as the event's
-//! key. The tenant can recover this key with its age identities (private keys), and the cluster holds the key while it
-//! delivers the event. The same key decrypts any data that is encrypted for the event later.
+//! Encrypts private payloads in the age file format. age encrypts each file with its own *file key*, and the payload's
+//! file key also serves as the *event's key*. The tenant can recover this key with its age identities (private keys).
+//! The cluster holds the key while it delivers the event. The same key decrypts any data that is encrypted for the
+//! event later.
 
 #![allow(deprecated, reason = "every implementation of age supports X25519")]
 
@@ -18,8 +19,8 @@ use pushrail_model::payload::{Encoding, Payload};
 
 /// The placeholder that is shown instead of an encrypted error message.
 pub const SEALED: &str = "sealed";
-/// The tag of the age header entry (stanza) that holds a file's key, encrypted with the event's key. Other
-/// implementations of age ignore this entry.
+/// The tag of Pushrail's own entry (stanza) in an age header. The entry holds the file's key, encrypted with the
+/// event's key. Other implementations of age ignore this entry.
 const STANZA: &str = "pushrail-event";
 const SALT_BYTES: usize = 16;
 
@@ -50,8 +51,8 @@ pub fn recipients(given: &[String]) -> Result<Vec<String>, String> {
             .parse::<x25519::Recipient>()
             .map_err(|_| invalid())?
             .to_string();
-        // Encrypt an empty payload to test the public key. If the key is a low-order curve point, the key exchange has
-        // no result and age panics.
+        // Test the public key by encrypting an empty payload with it. Catch panics, because age panics if the key is a
+        // low-order curve point, for which the key exchange has no result.
         let usable =
             std::panic::catch_unwind(|| seal_payload(std::slice::from_ref(&recipient), b"").is_some());
         if !usable.unwrap_or_default() {

@@ -1,5 +1,5 @@
-//! Defines all API error reasons. `node/docs/errors.md` is generated from this list, and the CLI prints the remedies as
-//! advice. Callers depend on the names, so a reason is never renamed.
+//! Defines all API error reasons. `node/docs/errors.md` is generated from this list. When a call fails, the CLI prints
+//! the reason's remedy as advice. Callers depend on the names, so a reason is never renamed.
 
 use tonic::Code;
 
@@ -98,7 +98,7 @@ reasons! {
         "A limit on the number of objects or concurrent backups was reached. The error's metadata names the limit.",
         "Delete objects that you no longer need, or spread them over several tenants. To remove previous \
          credentials, rotate with an overlap of zero. An unused backup ends after a minute.";
-    /// The object has changed since the expected version.
+    /// The object has changed since the version that the request specified.
     VERSION_MOVED, Aborted,
         "The object has changed since the version that the request specified.",
         "Read the object again, and retry with its current version if the change still applies.";
@@ -106,7 +106,7 @@ reasons! {
     NOT_EMPTY, FailedPrecondition,
         "The tenant still has destinations or routes.",
         "Delete them first.";
-    /// The request succeeded earlier, but its object has since been deleted.
+    /// The same request already succeeded earlier, but the object that it applied to has since been deleted.
     REMOVED_SINCE, NotFound,
         "This request already succeeded earlier, but its object has since been deleted.",
         "No action is needed. To create the object again, use a new request ID.";

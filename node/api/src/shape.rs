@@ -1,16 +1,16 @@
 //! Counts the fields and list entries of a gRPC request before it is decoded. A decoded request can be a hundred times
-//! larger than its encoding, so a limit on bytes alone does not limit memory. The functions are pure and take linear
-//! time.
+//! larger than its encoding, so a limit on the encoded size is not enough to limit memory use. The functions are pure
+//! and take linear time.
 
 use prost::encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field};
 use prost_reflect::{Kind, MessageDescriptor};
 use pushrail_model::limits::{PUBLISH_BATCH_EVENTS_MAX, TEXTS_MAX};
 
-/// The maximum number of entries in one list or map. Each such field also has its own, lower limit, which the service
-/// checks after decoding.
+/// The maximum number of entries in one list or map. Every list and map also has its own, lower limit, which the
+/// service checks after decoding.
 pub const ENTRIES_MAX: usize = 1000;
-/// The maximum number of fields in a protobuf request, including nested fields. A full batch of events with all
-/// attributes has 57,000 fields.
+/// The maximum number of fields in a protobuf request, including nested fields. For comparison, a full batch of events
+/// has 57,000 fields if every event has the maximum number of attributes.
 pub const FIELDS_MAX: usize = 100_000;
 
 /// The error for a request that has too many fields or list entries.
@@ -22,8 +22,8 @@ pub struct TooMany {
     pub why: String,
 }
 
-/// Checks that an encoded message does not have too many fields or list entries. Counting stops without an error at
-/// malformed bytes, because the decoder will fail at the same position.
+/// Checks that an encoded message does not have too many fields or list entries. If the message is malformed, counting
+/// stops at the malformed bytes without an error, because the decoder will fail at the same position.
 pub fn check_message(descriptor: &MessageDescriptor, message: &[u8]) -> Result<(), TooMany> {
     // Each entry occupies at least two bytes, so a message this short cannot exceed the limits.
     if message.len() <= 2 * ENTRIES_MAX {
@@ -80,8 +80,8 @@ fn count_fields(
 }
 
 fn next_key(message: &mut &[u8]) -> Result<(u32, WireType), ()> {
-    // Check for the end of the message first. `decode_key` would build an error there, which costs more than counting
-    // the message's fields.
+    // Check for the end of the message before calling `decode_key`. At the end, `decode_key` would build an error
+    // value, which takes longer than counting all of the message's fields.
     match message.is_empty() {
         true => Err(()),
         false => decode_key(message).map_err(drop),

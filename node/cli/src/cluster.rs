@@ -140,8 +140,8 @@ pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
     }
 }
 
-/// Returns the cluster's status. If the first node reports that it belongs to no cluster, tries the other nodes. This
-/// happens when a node has lost its disk and the leader has not yet sent it the data.
+/// Returns the cluster's status. If the first node reports that it belongs to no cluster, tries the other nodes. A
+/// member reports that if it has lost its disk and the leader has not yet sent it the data.
 pub(crate) async fn status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
     let first = client.cluster_status(ClusterStatusRequest {}).await?;
     if !is_blank(&first) {
@@ -228,8 +228,8 @@ fn details(status: &ClusterStatusResponse) -> String {
             Member { leader: true, .. } => "leader",
             Member { .. } => "follower",
         };
-        // A member's log position is known only if the member has reported to the leader, or is the node that
-        // responded. Otherwise show "-".
+        // A member's log position is known only if the member has reported to the leader, or if it is the node that
+        // answered this status request. Otherwise show "-".
         let heard = member.last_seen.is_some() || addresses.node == status.answering_node;
         let known = |figure: u64| if heard { figure.to_string() } else { "-".to_owned() };
         let live = match (member.copying, member.live) {
@@ -298,8 +298,8 @@ fn copied(copying: Copying) -> String {
     format!("copying {}%", percent.min(100))
 }
 
-/// Describes the cluster's data format. If some nodes support a newer format, the text also names the nodes that still
-/// need an upgrade, or the command that raises the format once none does.
+/// Describes the cluster's data format. If only some nodes support a newer format, the text names the nodes that still
+/// need an upgrade. If all nodes support it, the text gives the command that switches to it.
 fn data_format(status: &ClusterStatusResponse) -> String {
     let present = status.format;
     let newest = status.members.iter().map(|member| member.format).max();

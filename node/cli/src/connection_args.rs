@@ -145,8 +145,8 @@ pub(crate) struct Fresh {
 }
 
 impl Fresh {
-    /// Adjusts the advice of a *not found* error. If the read was already linearizable, the suggestion to retry with
-    /// `--consistency linearizable` is useless, so it is replaced.
+    /// Adjusts the advice in a *not found* error. The usual advice is to retry with `--consistency linearizable`. That
+    /// is useless if the read was already linearizable, so it is replaced in that case.
     pub(crate) fn found(&self, error: CliError) -> CliError {
         let linearizable = matches!(self.consistency.level, Some(consistency::Level::Linearizable(_)));
         match error.help() {
@@ -200,8 +200,8 @@ pub(crate) fn text(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// Parses an id or an address, and trims whitespace. Rejects a value with quotes, because some tools that load
-/// environment files leave the quotes in the value.
+/// Parses an id or an address, and trims whitespace. Rejects a value with quotes. These usually come from an
+/// environment file, because some tools that load such files do not strip the quotes.
 pub(crate) fn bare(given: &str) -> Result<String, String> {
     let given = text(given.trim())?;
     match stray::reason(&given) {

@@ -1,5 +1,5 @@
 //! Counts the deliveries that a replay would send, and prints one histogram per delivery state. The time axis shows
-//! when the events were accepted. In a count of dead letters, it shows when the deliveries failed.
+//! when the events were accepted. When dead letters are counted, it shows when the deliveries failed instead.
 
 use std::time::Duration;
 
@@ -59,8 +59,8 @@ pub(crate) async fn dead_letters(
     }
 }
 
-/// Converts a count of dead letters to the response type of a replay count, so that both can be printed by the same
-/// code. Every dead letter counts as a delivery to replay.
+/// Converts a `CountDeadLettersResponse` to a `CountReplayResponse`, so that the same code can print both. Every dead
+/// letter counts as a delivery to replay.
 fn all_dead(answer: CountDeadLettersResponse) -> CountReplayResponse {
     let parts = answer.parts.into_iter().map(|part| ReplayPart {
         start: part.start,

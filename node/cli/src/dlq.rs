@@ -1,5 +1,5 @@
-//! `pushrail dlq`: lists, replays and discards dead letters. Dead letters given by id are handled immediately. `--all`
-//! starts a job for all dead letters of a destination.
+//! `pushrail dlq`: lists, replays and discards dead letters. If the user names dead letters by id, the command handles
+//! them immediately. With `--all`, it starts a background job for all dead letters of a destination.
 
 pub(crate) mod chosen;
 pub(crate) mod jobs;

@@ -75,8 +75,8 @@ impl CliError {
         Self::failed(tried, wrong).exiting(Exit::Usage)
     }
 
-    /// Creates a usage error from a message with several lines, such as a parse error in a local file. The lines are
-    /// printed separately, whereas other errors escape line breaks.
+    /// Creates a usage error from a message with several lines, such as a parse error in a local file. The message
+    /// keeps its line breaks when it is printed, whereas other errors print line breaks in escaped form.
     pub fn usage_in_lines(tried: impl Into<String>, message: &str) -> Self {
         let mut lines = message.lines();
         let this = Self::usage(tried, lines.next().unwrap_or_default());
@@ -156,8 +156,8 @@ impl CliError {
         this
     }
 
-    /// Adds a note on whether the failed write was accepted, unless the error already makes that clear. One node's "not
-    /// accepted" is not conclusive, because an earlier try on another node may have been accepted.
+    /// Adds a note that says whether the failed write was accepted, unless the error already makes that clear. Even if
+    /// a node's message says "not accepted", an earlier try on another node may have been accepted.
     fn accepted(&mut self, accepted: Option<Accepted>) {
         self.open |= accepted == Some(Accepted::Unknown);
         // If the node reported that the write was applied, its message says so, and no note is needed.
@@ -179,7 +179,8 @@ impl CliError {
         }
     }
 
-    /// Suggests the flag that makes a retry safe, if the write may have been accepted.
+    /// If the write may have been accepted, advises the user to retry with `flag` set to `value`, which makes the retry
+    /// safe.
     #[must_use]
     pub(crate) fn repeating(self, flag: &str, value: &str) -> Self {
         if self.open {

@@ -14,14 +14,14 @@ use crate::{destinations, format, identity};
 /// Which routing decisions are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Routes {
-    /// Only the routes whose pattern matched. The others are counted.
+    /// Shows only the routes whose pattern matched, and the number of other routes.
     Matched,
     /// All routes.
     All,
 }
 
-/// Formats the explanation of an event as text. The current time in `times` should be the cluster's clock, so that
-/// relative times are correct.
+/// Formats the explanation of an event as text. The current time in `times` should come from the cluster's clock, so
+/// that relative times are correct.
 pub(crate) fn render(story: &ExplainEventResponse, routes: Routes, times: &Times) -> String {
     let nothing = Event::default();
     let event = story.event.as_ref().unwrap_or(&nothing);
@@ -54,7 +54,7 @@ pub(crate) fn render(story: &ExplainEventResponse, routes: Routes, times: &Times
     text
 }
 
-/// Returns the names and values of those optional fields that the event has.
+/// Returns the name and value of each optional field that is set on the event.
 pub(crate) fn details(event: &Event, times: &Times) -> Vec<(&'static str, String)> {
     let attributes = event.attributes.iter();
     let attributes: Vec<String> = attributes
@@ -268,8 +268,8 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
     }
 }
 
-/// Returns a remark for a next attempt that is blocked or may already be running. Attempts are recorded only when they
-/// finish, so the command cannot tell whether a due attempt has started.
+/// Returns a remark to print if the delivery's next attempt is blocked or may already be running. Attempts are recorded
+/// only when they finish, so the command cannot tell whether a due attempt has started.
 fn under_way(attempt: &next_step::Attempt, owner: &Owner, times: &Times) -> String {
     if !attempt.locked.is_empty() {
         format!(

@@ -1,8 +1,9 @@
 //! Exports a list as NDJSON or CSV, page by page, to stdout or a file. An export to a file can be interrupted and
-//! resumed. A position file next to the output records the number of complete bytes and the token of the next page.
+//! resumed. For that, a position file next to the output records how many bytes are completely written, and the token
+//! of the next page.
 //!
-//! Invariant: a position is written only after the rows before it are on disk. On resuming, the output is truncated to
-//! that position and the remaining rows are fetched again.
+//! Invariant: a position is written only after the rows before it are on disk. A resumed export truncates the output to
+//! that position, and fetches the remaining rows again.
 
 use std::io;
 use std::path::PathBuf;

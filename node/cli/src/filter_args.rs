@@ -1,4 +1,4 @@
-//! The filter flags of lists, and their parsers.
+//! Defines and parses the flags that filter the output of the `list` commands.
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};

@@ -55,7 +55,7 @@ pub(crate) struct Nodes<'a> {
 }
 
 impl<'a> Nodes<'a> {
-    /// Creates a poller. `tried` describes the operation in error messages.
+    /// Creates a `Nodes` that calls the session's cluster. `tried` describes the operation in error messages.
     pub(crate) fn new(session: &'a Session, tried: &'static str) -> Self {
         Self {
             session,

@@ -50,7 +50,7 @@ pub(crate) fn death_in_words(number: i32) -> &'static str {
     }
 }
 
-/// Formats a disk size in bytes, with a unit up to GiB.
+/// Formats a number of bytes on disk. The largest unit used is GiB.
 pub fn disk_bytes(count: u64) -> String {
     match usize::try_from(count) {
         Ok(small) if small < 1 << 30 => bytes(small),
@@ -58,7 +58,7 @@ pub fn disk_bytes(count: u64) -> String {
     }
 }
 
-/// Formats a size in bytes, with a unit up to MiB.
+/// Formats a number of bytes. The largest unit used is MiB.
 pub(crate) fn bytes(count: usize) -> String {
     let tenths = |unit: usize| {
         let tenths = (count * 10 + unit / 2) / unit;

@@ -29,7 +29,8 @@ pub(crate) struct Opener {
 }
 
 impl IdentityFlag {
-    /// Fetches an event and decrypts its key. Returns `None` if `--identity` is not set or the event is not encrypted.
+    /// Fetches an event, and uses the identities to recover the key that decrypts the event's data. Returns `None` if
+    /// `--identity` is not set or the event is not encrypted.
     pub(crate) async fn fetch(
         &self,
         session: &Session,
@@ -92,8 +93,9 @@ impl Opener {
         }
     }
 
-    /// Decrypts `sealed` in place, and returns whether it succeeded. If the event's key fails, the identities are tried
-    /// too, because the response to a batch may be encrypted with the key of another event in the batch.
+    /// Decrypts `sealed` in place, and returns whether it succeeded. If the event's key cannot decrypt the data, the
+    /// identities are tried too. That is needed because the response to a batch may be encrypted with the key of
+    /// another event in the batch.
     pub(crate) fn open(&self, sealed: &mut Bytes) -> bool {
         let by_identity = || {
             self.identities

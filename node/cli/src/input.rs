@@ -1,5 +1,5 @@
-//! Reads settings, secrets and payloads from files and stdin. Secrets never come from the command line, which every
-//! process on the machine can read.
+//! Reads settings, secrets and payloads from files and stdin. Secrets are never taken from command-line arguments,
+//! because every process on the machine can read those.
 
 use std::fs;
 use std::io::{self, Read as _};
@@ -9,7 +9,7 @@ use pushrail_model::text;
 
 use crate::error::CliError;
 
-/// Reads a file, or stdin for `-`, unchanged.
+/// Returns the exact bytes of a file, or of stdin if `path` is `-`.
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
     let tried = || format!("read {}", path.display());
     if path == Path::new("-") {

@@ -104,8 +104,8 @@ pub(crate) fn cluster(status: &v1::ClusterStatusResponse) -> Value {
 
 fn member(member: &v1::Member, answering_node: u64) -> Value {
     let addresses = member.addresses.clone().unwrap_or_default();
-    // A member's log position is known only if the member has reported to the leader, or is the node that responded.
-    // Otherwise output null.
+    // A member's log position is known only if the member has reported to the leader, or if it is the node that
+    // answered this status request. Otherwise output null.
     let heard = member.last_seen.is_some() || addresses.node == answering_node;
     json!({
         "node": addresses.node,

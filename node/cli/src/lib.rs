@@ -1,5 +1,5 @@
-//! The commands that are clients of the public API. Data goes to stdout and everything else to stderr; scripts read
-//! the exit code ([`error::Exit`]).
+//! Implements the commands that are clients of the public API. They print data to stdout and everything else to stderr.
+//! Scripts can detect failures by the exit code ([`error::Exit`]).
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
@@ -164,9 +164,9 @@ async fn or_interrupted(
     work: impl for<'a> FnOnce(&'a mut Session) -> Work<'a>,
 ) -> Result<(), CliError> {
     let outcome = tokio::select! {
-        // Order: `work` is polled before `interrupted`, whose first poll installs the Ctrl-C handler. Ctrl-C therefore
-        // still kills the process while a command blocks on stdin at its start. The order also ensures that a finished
-        // command is not reported as interrupted.
+        // Order: poll `work` before `interrupted`, because the first poll of `interrupted` installs the Ctrl-C handler.
+        // If a command starts by blocking on stdin, the handler is then not yet installed, so Ctrl-C can still kill the
+        // process. This order also ensures that a finished command is not reported as interrupted.
         biased;
         outcome = work(session) => Some(outcome),
         _ = interrupted => None,

@@ -113,7 +113,8 @@ pub(crate) async fn run(session: &Session, what: What) -> Result<(), CliError> {
     }
 }
 
-/// Returns the ID of the newest acknowledged event. If there is none, returns an ID that precedes all future events.
+/// Returns the ID of the newest acknowledged event. If there is no such event, returns an ID that sorts before the ID
+/// of every future event.
 async fn newest(session: &Session, tenant: &str) -> Result<String, CliError> {
     let request = ListEventsRequest {
         tenant: tenant.to_owned(),
@@ -203,7 +204,7 @@ impl Listener<'_> {
             }
         }
         self.request.page_token = answer.next_page_token;
-        // The next request may go to a node whose state is older. Require a state that is at least as recent as the
+        // The next request may go to a node that lags behind. Require that node's state to be at least as recent as the
         // state that produced this response.
         self.request.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(answer.applied)),

@@ -123,9 +123,9 @@ impl Which {
         }
     }
 
-    /// Sends a call to the node that the user selected. With a node ID, tries each address in `--server` until one
-    /// accepts the call, because nodes with another ID reject it. Without an ID, `--server` must have exactly one
-    /// address.
+    /// Sends a call to the node that the user selected. If the user gave a node ID, this tries each address in
+    /// `--server` until one accepts the call. Only the node with that ID accepts it. If the user gave no ID, `--server`
+    /// must have exactly one address.
     async fn ask<T>(
         self,
         session: &Session,
@@ -154,7 +154,7 @@ impl Which {
     }
 }
 
-/// Whether the call was rejected because it reached a different node.
+/// Whether the call was rejected because it reached a node other than the one that it names.
 fn is_another(error: &ClientError) -> bool {
     match error {
         ClientError::Refused { status, .. } => {

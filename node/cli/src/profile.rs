@@ -1,6 +1,7 @@
-//! Profiles: named sets of client settings, such as the server and the API key, stored in one file. The program
-//! re-executes itself with the profile's values in the environment variables that are not already set, so each setting
-//! behaves exactly like its variable.
+//! Profiles: named sets of client settings, such as the server and the API key, stored in one file.
+//!
+//! To apply a profile, the program re-executes itself with each setting in the matching environment variable, so a
+//! setting behaves exactly like its variable. Variables that are already set keep their values.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

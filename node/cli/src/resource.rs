@@ -27,7 +27,7 @@ pub(crate) trait Resource {
     const HEADS: &'static [&'static str];
     /// The headings of the extra columns that `--wide` adds.
     const WIDE: &'static [&'static str] = &[];
-    /// The columns to omit on a narrow terminal, in this order.
+    /// The columns that may be omitted on a narrow terminal, in the order in which they are dropped.
     const OPTIONAL: &'static [&'static str] = &[];
 
     /// Returns the resource's id, which `-o name` prints.
@@ -92,9 +92,10 @@ pub(crate) fn index(token: &str) -> Value {
 pub(crate) trait ListResponse {
     /// The listed resource.
     type Row: Resource;
-    /// Returns the page's rows, the token of the next page, and how recent the node's state was.
+    /// Returns the page's rows, the token of the next page, and a `StateInfo` that says how up to date the responding
+    /// node was.
     fn open(self) -> (Vec<Self::Row>, String, StateInfo);
-    /// For a search that is not finished, returns the point in time up to which the records have been searched.
+    /// If the page comes from a search that has not finished, returns the timestamp that the search has reached.
     fn searched_to(&self) -> Option<Timestamp> {
         None
     }
@@ -104,11 +105,11 @@ pub(crate) trait ListResponse {
 pub(crate) trait GetResponse {
     /// The resource.
     type One: Detailed;
-    /// Returns the resource, and how recent the node's state was.
+    /// Returns the resource, and a `StateInfo` that says how up to date the responding node was.
     fn open(self) -> (Self::One, StateInfo);
 }
 
-/// The response to a change, with the updated resource.
+/// The response to an API call that changes a resource. It contains the updated resource.
 pub(crate) trait ChangeResponse {
     /// The changed resource.
     type One: Detailed;
@@ -259,8 +260,8 @@ impl Session {
         Ok(())
     }
 
-    /// Sends a change with a request ID, which makes the client's retries safe. Errors include the ID, so that the user
-    /// can retry safely too.
+    /// Makes an API call that changes a resource. The call carries a request ID, so the client can retry it safely.
+    /// Errors include the ID, so that the user can retry safely too.
     pub(crate) async fn change<A, F>(
         &self,
         tried: impl FnOnce() -> String,

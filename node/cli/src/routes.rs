@@ -1,4 +1,4 @@
-//! `pushrail routes`: manages the routes from event types to destinations.
+//! `pushrail routes`: manages routes, which send the events of matching types to a destination.
 
 use clap::{Args, Subcommand};
 use pushrail_api::json::of;

@@ -16,7 +16,7 @@ pub(crate) struct Search<'a> {
     times: &'a Times,
     deadline: Option<Instant>,
     searched_to: Option<Timestamp>,
-    // Whether to show a progress line, which is only done if stderr is a terminal.
+    // Whether to show a progress line. True only if stderr is a terminal.
     prints: bool,
     has_printed: bool,
     is_out_of_time: bool,
@@ -35,7 +35,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Records the point in time up to which the records have been searched, as reported by the latest page.
+    /// Records the timestamp that the search has reached, as reported by the latest page.
     pub(crate) fn has_come(&mut self, searched_to: Option<Timestamp>) {
         self.searched_to = searched_to.or(self.searched_to);
     }

@@ -78,7 +78,8 @@ impl Session {
         })
     }
 
-    /// Sets the request that may still take effect if the command ends early.
+    /// Records which request may still take effect if the command ends early. `None` means that there is no such
+    /// request.
     pub(crate) fn set_pending(&self, pending: Option<Pending>) {
         self.pending.replace(pending);
     }
@@ -90,8 +91,8 @@ impl Session {
         self.set_pending(Some(Pending::Write { flag, value }));
     }
 
-    /// With `-o name`, which prints only IDs, returns a command that shows the full result of the pending write.
-    /// Returns `None` for the other output formats.
+    /// Returns a command line that the user can run to see the full result of the pending write, because `-o name`
+    /// prints only IDs. Returns `None` for the other output formats.
     pub(crate) fn unseen(&self) -> Option<String> {
         match &*self.pending.borrow() {
             Some(Pending::Write { flag, value }) if self.format == Format::Name => {
@@ -101,7 +102,7 @@ impl Session {
         }
     }
 
-    /// Adds the pending request to the error of a command that ends early.
+    /// Adds a note about the pending request, if there is one, to the error of a command that ends early.
     pub(crate) fn with_pending(&self, error: CliError) -> CliError {
         match &*self.pending.borrow() {
             Some(pending) => pending.tell(error),

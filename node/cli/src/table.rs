@@ -1,11 +1,11 @@
-//! Prints tables of aligned columns, readable for people and `awk`.
+//! Prints tables with aligned columns that both people and `awk` can read.
 
 use comfy_table::{ColumnConstraint, ContentArrangement, Table, Width};
 
 use crate::format;
 
-/// The minimum width of a wrapped column. If less room is left, the column is not wrapped, because a long line is then
-/// easier to read.
+/// The minimum width of a wrapped column. If the terminal leaves less room than this, the column is not wrapped,
+/// because one long line is easier to read than many very short ones.
 const WRAPPED_WIDTH_MIN: u16 = 20;
 
 /// Formats a table. If the terminal is too narrow, the `optional` columns are omitted in order until the table fits.

@@ -87,7 +87,8 @@ impl Times {
     }
 
     /// Parses a time that the user typed or copied from a table. It can be a date, a time of day or both, with an
-    /// optional UTC offset, or a relative time. Without an offset, the time zone of the output applies.
+    /// optional UTC offset. It can also be a relative time. A time without an offset is read in the time zone in which
+    /// times are printed.
     pub(crate) fn read(&self, text: &str) -> Result<prost_types::Timestamp, String> {
         let text = text.trim();
         // A time that was copied from the output may end with a relative time, such as ", 2 h ago". Ignore that part.

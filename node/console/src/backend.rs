@@ -1,5 +1,5 @@
-//! The interface through which the console uses a node: it manages sessions, and calls the public API on behalf of a
-//! session.
+//! The interface between the console and the node that serves it. The node manages sessions, and calls the public API
+//! on behalf of a session.
 
 use async_trait::async_trait;
 use axum::body::Body;
@@ -31,8 +31,8 @@ pub enum Visitor<'a> {
     Admitted(Option<&'a Session>),
 }
 
-/// The node that serves the console. In each method, `from` is the head of the browser's HTTP request, from which the
-/// node records the visitor's address.
+/// The node that serves the console. In each method, `from` is the head of the browser's HTTP request. The node uses it
+/// to record the visitor's address.
 #[async_trait]
 pub trait Backend: Send + Sync {
     /// Whether callers need an API key.
@@ -58,9 +58,9 @@ pub trait Backend: Send + Sync {
 
     /// Calls the gRPC method at `path` with the session's permissions, and returns the encoded response.
     ///
-    /// `credential` is a JSON object that only destination updates use. If an update changes where a stored secret is
-    /// sent, the node rejects it unless `credential` contains that secret. The node saves the update and the credential
-    /// atomically.
+    /// `credential` is a JSON object that is only used when a destination is updated. If the update would send a stored
+    /// secret to a different place, the node rejects the update unless `credential` contains that secret. The node
+    /// saves the update and the credential atomically.
     async fn call(
         &self,
         path: &str,

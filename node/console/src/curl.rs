@@ -26,7 +26,8 @@ pub(super) fn command(method: &str, url: &str, headers: &[(String, String)], bod
     )
 }
 
-/// Returns whether a terminal would interpret this character when it is pasted.
+/// Returns whether a terminal would treat this character as a control code when it is pasted. A line feed counts as
+/// safe.
 fn is_unsafe(letter: char) -> bool {
     letter.is_control() && letter != '\n'
 }

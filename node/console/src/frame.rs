@@ -50,7 +50,7 @@ pub(super) fn redirect(to: &str) -> Outcome {
 }
 
 /// Redirects to `to` after a change. `what` selects the success message. The URL also carries the change's consistency
-/// token, so that the next page shows the change on any node.
+/// token, so that the next page includes the change, whichever node serves that page.
 pub(super) fn done(to: &str, what: &str, token: &str) -> Outcome {
     redirect(&address(to, &[("done", what), ("applied", token)]))
 }

@@ -17,7 +17,7 @@ pub(super) fn object(json: &str) -> Object {
     pushrail_model::json::parse_object(json).unwrap_or_default()
 }
 
-/// Formats a value as a user would type it, which means that strings have no quotes.
+/// Formats a JSON value as a user would type it into a form: a string has no quotes.
 pub(super) fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
@@ -32,7 +32,7 @@ pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
                 drawn.extend(draw(&path, &field.fields));
                 continue;
             }
-            // A single-line input would drop the line breaks of a key or a certificate.
+            // Use a multi-line input, because a single-line input would drop the line breaks of a key or a certificate.
             _ if field.example.contains("-----") || field.form.contains("PEM") => Control::Lines,
             FieldType::Map => Control::Lines,
             FieldType::Secret => Control::Secret,

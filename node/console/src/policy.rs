@@ -11,7 +11,8 @@ use pushrail_api::origin;
 const SOURCES: &str = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; \
                        connect-src 'self'; form-action 'self'; base-uri 'none'";
 
-/// Applies the API's origin check, and also rejects a form unless its headers prove that a console page sent it.
+/// Applies the API's origin check to a request. Also rejects a submitted form unless the request's headers prove that a
+/// console page sent it.
 pub(super) fn check(request: &Parts, is_local: bool) -> Result<(), &'static str> {
     let headers = &request.headers;
     origin::check(headers, &request.uri, is_local).map_err(

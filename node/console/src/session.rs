@@ -16,8 +16,8 @@ use crate::visit::{Visit, base_of};
 
 const CONSOLE: &str = "pushrail-console";
 const PORTAL: &str = "pushrail-portal";
-/// The maximum number of cookies with the same name that are checked, because each check looks up an API key. A browser
-/// sends at most two such cookies.
+/// The maximum number of cookies with the same name that are checked. The limit exists because each check costs a
+/// lookup of an API key. A browser sends at most two such cookies.
 const COOKIES_MAX: usize = 8;
 /// The cookie attributes for an embedded portal. They let a browser store the cookie inside an iframe on another site,
 /// and keep it separate for each embedding site.

@@ -1,4 +1,5 @@
-//! Prevents pages from showing a secret that a visitor entered, even if it was entered in a field that is not secret.
+//! Keeps pages from showing a secret that a visitor typed, even if the visitor typed it into a field that is not meant
+//! for secrets.
 
 use pushrail_api::v1::{FieldType, Kind};
 use tonic::Status;
@@ -8,8 +9,8 @@ use crate::params::{Params, invalid};
 use crate::view::form::Form;
 
 const PRIVATE_KEY: &str = "private key-----";
-/// Lowercase substrings that suggest that a value contains a secret. They occur in connection strings, headers and key
-/// files.
+/// Lowercase substrings that are typical of connection strings, headers and key files. A value that contains one of
+/// them may hold a secret.
 const MARKS: [&str; 10] = [
     "password=",
     "pwd=",

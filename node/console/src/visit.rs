@@ -31,7 +31,8 @@ pub(super) struct Visit {
 
 impl Visit {
     pub(super) fn new(console: Console, mut parts: Parts, params: Params) -> Self {
-        // Remove the headers that identify an API caller, because only the session may identify a console visitor.
+        // Remove the headers that identify an API caller, because a console visitor must be identified by the session
+        // alone.
         for name in [AUTHORIZATION.as_str(), ACTOR, ACTOR_BIN] {
             parts.headers.remove(name);
         }
@@ -100,7 +101,7 @@ impl Visit {
         base_of(&self.tenant)
     }
 
-    /// Returns the URL of one of the tenant's lists.
+    /// Returns the URL of a page that lists some of the tenant's objects, with `filters` as its query parameters.
     pub(super) fn list(&self, page: &str, filters: &[(&str, &str)]) -> String {
         address(&format!("{}/{page}", self.base()), filters)
     }

@@ -1,5 +1,5 @@
-//! Admits API requests from every port: checks the API key and its role, reserves memory, reads the body within its
-//! limits, and then checks the tenant and the number of fields.
+//! Decides whether to accept an API request, whichever port it arrives on. The steps are: check the API key and its
+//! role, reserve memory, read the body within its limits, and check the tenant and the number of fields.
 //!
 //! Order: the body is read only after the caller is authorized, and is decoded only after its fields are counted.
 
@@ -25,20 +25,22 @@ use crate::auth::{Caller, Guard, address_of};
 use crate::operations::error::ApiError;
 use crate::operations::status;
 
-/// The maximum total size of the requests in flight on a node. One tenant may use at most half of it, and so may one
-/// API key that is valid for all tenants.
+/// The maximum total size of the requests in flight on a node. One tenant may use at most half of this amount. The same
+/// limit of one half applies to each API key that is valid for all tenants.
 const IN_FLIGHT_BYTES_MAX: usize = 256 * 1024 * 1024;
 /// The bytes that each request reserves in addition to its body, so that the memory limit also limits the number of
 /// requests.
 const REQUEST_OVERHEAD_BYTES: usize = 32 * 1024;
-/// The largest request that carries no event: settings, a credential and a transform, with every byte escaped.
+/// The size limit for a request that carries no event. It leaves room for settings, a credential and a transform, even
+/// if every byte is escaped.
 const SMALL_REQUEST_BYTES_MAX: usize = 512 * 1024;
 /// The largest request with a sample event.
 const SAMPLE_REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The largest request that needs no key: a health check, reflection, or the console's sign-in.
+/// The size limit for a request that needs no API key: a health check, gRPC reflection, or the console's sign-in.
 pub(crate) const OPEN_REQUEST_BYTES_MAX: usize = 4 * 1024;
-/// A request's API key is checked again if this much time has passed since the last check. Revoking a key takes longer
-/// than this, so no revocation can start and finish within a shorter time.
+/// A request's API key is checked again if this much time has passed since the last check. An earlier check is
+/// unnecessary, because revoking a key takes longer than this. A revocation that began after the last check cannot have
+/// finished yet.
 const RECHECK: Duration = Duration::from_millis(10);
 
 /// Admits requests. Cheap to clone.
@@ -48,8 +50,8 @@ pub(crate) struct Admission {
     in_flight: Shares,
 }
 
-/// An authorized caller. The HTTP API attaches this value to the gRPC call that it makes in the same process, to show
-/// that the request is already authorized and its memory is reserved.
+/// An authorized caller. The HTTP API serves a request by making a gRPC call within the same process. It attaches this
+/// value to that call to show that the request is already authorized and that its memory is reserved.
 #[derive(Clone)]
 pub(crate) struct Admitted {
     /// The caller, or `None` if this node requires no API keys.
@@ -146,7 +148,7 @@ pub(crate) fn bytes_max(method: &Method) -> usize {
     }
 }
 
-/// Passes a gRPC call to its service if it is admitted.
+/// Runs the admission checks on a gRPC call, and passes the call to its service if they succeed.
 pub(crate) async fn grpc(State(admission): State<Admission>, request: Request, next: Next) -> Response<Body> {
     let path = request.uri().path();
     let called = if path.starts_with("/pushrail.") {
@@ -159,8 +161,8 @@ pub(crate) async fn grpc(State(admission): State<Admission>, request: Request, n
         Ok(next.run(request).await)
     };
     called.unwrap_or_else(|status| {
-        // Errors include this node's id, because another node that checks a new member's address calls without an API
-        // key and must still learn which node responded.
+        // Include this node's id in errors. When another node checks a new member's address, it calls without an API
+        // key. Even if that call is rejected, the caller must learn which node responded.
         let mut response = status.into_http();
         response
             .headers_mut()

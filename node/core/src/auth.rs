@@ -43,7 +43,7 @@ pub(crate) struct Caller {
     /// The caller's name in the change log.
     pub(crate) name: String,
     key: Option<ApiKeyId>,
-    /// The key's hash. It signs console sessions and portal links, so it is never shown.
+    /// The hash of the caller's API key. It is used to sign console sessions and portal links, so it is never shown.
     key_hash: u128,
     role: Role,
     /// The only tenant that the caller may work with; `None` means all.
@@ -97,12 +97,12 @@ impl Guard {
         self.0.is_on
     }
 
-    /// Records denied requests periodically, until the future is dropped.
+    /// Periodically writes the counts of denied requests to the replicated state, until the future is dropped.
     pub(crate) async fn record(self) {
         self.0.denied.record(&self.0.replica).await;
     }
 
-    /// Records the denied requests that are not recorded yet.
+    /// Writes the counts of denied requests that are so far only in memory to the replicated state.
     pub(crate) async fn flush(&self) {
         self.0.denied.flush(&self.0.replica).await;
     }
@@ -119,7 +119,7 @@ impl Guard {
             .may(Access::Operate)
     }
 
-    /// Counts a denied call, and returns its response.
+    /// Counts a denied call, and returns the error response for it.
     pub(crate) fn deny(
         &self,
         key: Option<ApiKeyId>,
@@ -136,7 +136,7 @@ impl Guard {
         status
     }
 
-    /// Counts a denied call of a known caller, and returns its response.
+    /// Counts a denied call from a known caller, and returns the error response for it.
     pub(crate) fn deny_caller(
         &self,
         caller: &Caller,
@@ -258,8 +258,8 @@ impl Caller {
         }
     }
 
-    /// Returns the name that the caller's use of this node's resources is counted under. This is the caller's tenant,
-    /// or its API key if the key is valid for all tenants.
+    /// Returns the name under which this node tracks the resources that the caller uses. The name identifies the
+    /// caller's tenant, or the caller's API key if that key is valid for all tenants.
     pub(crate) fn holder(&self) -> String {
         match &self.tenant {
             Some(tenant) => tenant.to_string(),

@@ -189,8 +189,8 @@ impl Certificates {
     fn look(&mut self, host: Option<&str>) {
         let trusted = |new: &PeerSide, _: &[Vec<u8>]| new.verify(host).map_err(|why| why.to_string());
         let peer = self.peer.as_mut().map(|files| files.look(trusted));
-        // If the new peer certificate was not accepted, do not serve the same certificate to clients either. Clients
-        // most likely trust the same authority as the peers, and would reject the certificate too.
+        // If the new peer certificate was rejected, do not serve that certificate to clients either. Clients most
+        // likely trust the same certificate authority as the peers do, so they would reject it too.
         let rejected = self.peer.as_ref().and_then(Watched::unused_certificate);
         let not_rejected = |_: &ClientSide, contents: &[Vec<u8>]| match contents.first() == rejected {
             true => Err("it is the same as the new peer certificate, which is not in use".to_owned()),

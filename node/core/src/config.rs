@@ -1,7 +1,7 @@
 //! A node's configuration: a validated `Config` with one section for each part of the process.
 //!
-//! A setting belongs here if it can differ between nodes without making their states diverge. All other settings are
-//! changed through commands in the replicated log.
+//! A setting belongs here only if nodes can have different values for it and still keep identical replicated state. All
+//! other settings are changed through commands in the replicated log.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ mod file;
 pub struct Config {
     /// The node's id; never reused.
     pub node_id: NodeId,
-    /// The directory of the log and the state.
+    /// The directory that holds the Raft log and the replicated state.
     pub data_dir: PathBuf,
     /// The address for gRPC clients.
     pub listen: SocketAddr,
@@ -121,7 +121,7 @@ pub struct PublishConfig {
 /// Notices: events that Pushrail publishes itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NoticesConfig {
-    /// The operator's tenant, which receives the notices of all tenants.
+    /// The tenant that the operator has chosen to receive the notices about all tenants.
     pub tenant: Option<TenantId>,
 }
 
@@ -146,7 +146,8 @@ pub struct DeliveryConfig {
 /// The keys that encrypt destinations' credentials. They are read from a file or given directly.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct CredentialsConfig {
-    /// A file with one `id:base64` per line. The first key encrypts, and all keys decrypt.
+    /// A file with one key per line, in the form `id:base64`. The first key is used to encrypt. Any of the keys can be
+    /// used to decrypt.
     pub keys_file: Option<PathBuf>,
     /// The keys as a comma-separated list of `id:base64`. This form is meant for an environment variable.
     pub keys: Hidden,
@@ -189,7 +190,7 @@ pub struct RaftConfig {
     pub log_bytes_max: usize,
     /// The number of entries in the log at which its oldest entries are purged.
     pub log_entries_max: u64,
-    /// The total bytes per second at which the node sends snapshots.
+    /// The maximum rate at which the node sends snapshots, in bytes per second, across all transfers.
     pub snapshot_bytes_per_second: usize,
     /// The time within which erased data is removed from the node's disk.
     pub erase_within: Duration,
@@ -405,8 +406,7 @@ impl Config {
                 "no value, because egress.proxy is not set",
             );
         }
-        // An invalid `delivery.attempt_timeout` has been replaced by a placeholder, so skip the comparison in that
-        // case.
+        // Skip the comparison if `delivery.attempt_timeout` is invalid, because its value is then only a placeholder.
         if self.delivery.connect_timeout > self.delivery.attempt_timeout
             && !keys.refused("delivery.attempt_timeout")
         {

@@ -40,7 +40,7 @@ pub(crate) fn ahead(micros: i64) -> Duration {
     }
 }
 
-/// Converts a tenant's retention periods, and fills in the defaults for those that are not set.
+/// Converts a tenant's retention periods to their API message. A period that is not set gets its default.
 pub(crate) fn retention(retention: &Retention) -> v1::Retention {
     v1::Retention {
         attempts: span(retention.attempts()),

@@ -53,14 +53,15 @@ mod unknown_code;
 mod unrecorded;
 mod verdict;
 
-/// The shutdown time is divided by this number to get the time that is reserved for recording the last attempts.
+/// The shutdown time limit divided by this number is the time reserved for recording the last attempts.
 const RECORDING_SHARE: u32 = 5;
-/// How long a stopping node keeps delivering while other nodes take over its shards. This allows a few rounds of the
-/// balancer and of replication. It is capped at a quarter of the shutdown time.
+/// How long a stopping node keeps delivering while other nodes take over its shards. This is enough for a few rounds of
+/// shard balancing and replication. The actual wait is at most a quarter of the shutdown time limit.
 const HANDOVER: Duration = Duration::from_secs(2);
 const HANDOVER_SHARE: u32 = 4;
-/// During shutdown, no new attempt starts once less than this time remains until unfinished attempts are abandoned.
-/// Most attempts finish within this time. It is capped at a quarter of the time available for attempts.
+/// During shutdown, unfinished attempts are abandoned at a deadline. No new attempt starts within this period before
+/// that deadline. Most attempts take less time than this. The period is capped at a quarter of the time available for
+/// attempts.
 const QUIET: Duration = Duration::from_secs(2);
 const QUIET_SHARE: u32 = 4;
 
@@ -73,7 +74,8 @@ pub(crate) enum OtherMembers {
     None,
 }
 
-/// The delivery loop, its attempts and its recorder.
+/// A handle to the running delivery system: the delivery loop, the attempts in flight, and the recorder that writes
+/// their results to the log.
 pub(crate) struct Delivery {
     messages: UnboundedSender<Message>,
     cancel: CancellationToken,
@@ -100,7 +102,7 @@ impl Delivery {
         let (messages, inbound) = unbounded_channel();
         let tell = messages.clone();
         let (recorder_handle, recording) = recorder::new(replica.clone(), move |recorded| {
-            // Sending fails only if the loop has exited.
+            // Ignore a send error. It only means that the delivery loop has exited.
             tell.send(Message::Recorded(recorded)).ok();
         });
         let recorder = attempts
@@ -133,7 +135,8 @@ impl Delivery {
         let delivering = async move {
             let outcome = delivery_loop.run().await.map_err(|error| chain(&error));
             let why = outcome.clone().err();
-            // Sending fails only if `stop` was never called, or no longer waits for the delivery loop's result.
+            // Ignore a send error. It only means that `stop` was never called, or is no longer waiting for the delivery
+            // loop's result.
             tell_ended.send(outcome).ok();
             why.unwrap_or_else(|| "the replica has stopped".to_owned())
         };
@@ -172,7 +175,7 @@ impl Delivery {
         };
         let for_attempts = limit - limit / RECORDING_SHARE;
         let no_starts_at = now + for_attempts - QUIET.min(for_attempts / QUIET_SHARE);
-        // Sending fails only if the loop has already exited.
+        // Ignore a send error. It only means that the delivery loop has already exited.
         self.messages
             .send(Message::Stop(Shutdown {
                 drop_shards_at,

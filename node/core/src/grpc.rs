@@ -60,7 +60,7 @@ use crate::grpc::health::Health;
 use crate::operations::Operations;
 use crate::operations::status;
 
-/// Validates a member's id and addresses as the API does. Errors name `field`.
+/// Validates a member's id and addresses in the same way as the API. Errors report `field` as the invalid field.
 pub fn parse_member(field: &str, member: MemberAddresses) -> Result<(NodeId, NodeAddresses), Status> {
     cluster::member_fields::member(field, Some(member)).map_err(status::read)
 }

@@ -67,7 +67,8 @@ fn update_store_metrics(replica: &Replica) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Totals over all destinations. They are read once, and then updated for the destinations that change.
+/// Totals over all destinations. All destinations are read once. After that, only the destinations that change are read
+/// again.
 struct Totals {
     changes: Changes,
     dead_letters: HashMap<DestinationRef, u64>,
@@ -164,9 +165,9 @@ fn credentials(keyring: &Keyring, destination: &Destination) -> (SealState, bool
     )
 }
 
-/// Counts the keys of private events that are still encrypted with a retiring key, which is any key in the keyring but
-/// the first. Counting stops at the first page that has any, so the result is a lower bound. Zero means that no private
-/// event needs a retiring key.
+/// Counts the private events whose keys are still encrypted with a retiring key. A retiring key is any key in the
+/// keyring except the first. Counting stops after the first page that has such an event, so the result is a lower
+/// bound. Zero means that no private event needs a retiring key.
 fn retiring_event_keys(view: &dyn Read, keyring: &Keyring) -> Result<u64, StoreError> {
     if !keyring.is_rotating() {
         return Ok(0);

@@ -32,7 +32,7 @@ pub(crate) mod grpc;
 pub(crate) mod problem;
 mod publish;
 
-/// The largest body that publishes events: a full batch with its payloads in base64.
+/// The size limit for the body of a publish request. It fits a full batch with its payloads in base64.
 const PUBLISH_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// A compressed body is decompressed in steps of this size, and is checked against its limits after each step.
 const INFLATE_STEP_BYTES: u64 = 64 * 1024;

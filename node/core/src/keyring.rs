@@ -81,13 +81,13 @@ pub enum Locked {
         /// The key's id.
         key: String,
     },
-    /// This node has no encryption key, but other nodes do.
+    /// This node has no encryption key, although the cluster has encrypted credentials.
     #[error(
         "this node has no encryption key, but the cluster has encrypted credentials; copy the other nodes' keys to \
          credentials.keys_file, or if the keys are lost, give all nodes a new key with a new id"
     )]
     Keyless,
-    /// This node has a different key with the same id as the key that encrypted the data.
+    /// This node's key has the same id as the key that encrypted the data, but is a different key.
     #[error(
         "it is encrypted with a key `{key}` that differs from this node's key `{key}`; all nodes need the same keys in \
          credentials.keys_file, and each key needs a unique id"
@@ -136,8 +136,8 @@ impl SealState {
 #[derive(Default)]
 pub struct Keyring {
     keys: Vec<Key>,
-    // Set if this node's first key has the same id as the key that encrypted some stored credentials, but is a
-    // different key. Other nodes would then be unable to decrypt the data that this node encrypts.
+    // Set if some stored credentials were encrypted with a key that differs from this node's first key but has the same
+    // id. Other nodes would then be unable to decrypt what this node encrypts.
     conflict: AtomicBool,
     locked_destinations: AtomicU64,
 }
@@ -201,8 +201,8 @@ impl Keyring {
         self.keys.iter().map(|key| key.session_secret).collect()
     }
 
-    /// Whether a stored credential is encrypted with a key that has the same id as this node's first key but differs
-    /// from it. If this node has no keys, every encrypted credential conflicts.
+    /// Whether a stored credential conflicts with this node's keys. It conflicts if the key that encrypted it differs
+    /// from this node's first key but has the same id. If this node has no keys, every encrypted credential conflicts.
     pub(crate) fn conflicts(&self, stored: &Bytes) -> bool {
         name_of(stored).is_some_and(|name| {
             let first = self.keys.first();
@@ -301,8 +301,8 @@ impl Keyring {
         }
     }
 
-    /// Returns a destination's spec with its credential decrypted, and the previous credentials that are valid at
-    /// `now`, newest first.
+    /// Returns a destination's spec with its credential decrypted. Also returns the destination's previous credentials
+    /// that are still valid at `now`, newest first.
     pub(crate) fn unlock(
         &self,
         tenant: &TenantId,

@@ -37,7 +37,7 @@ pub const PUBLISH_TO_RECEIVER_SECONDS: &str = "pushrail_publish_to_receiver_seco
 pub const DENIED_TOTAL: &str = "pushrail_denied_total";
 /// Deliveries scheduled in the shards that this node owns.
 pub const PENDING: &str = "pushrail_pending";
-/// How long the oldest due delivery of this node's shards has been due.
+/// How long the most overdue delivery in this node's shards has been due.
 pub const OLDEST_PENDING_AGE_SECONDS: &str = "pushrail_oldest_pending_age_seconds";
 /// Dead letters in the cluster, according to this node's state.
 pub const DEAD_LETTERS: &str = "pushrail_dead_letters";
@@ -66,7 +66,7 @@ pub const ROCKSDB_TABLE_BYTES: &str = "pushrail_rocksdb_table_bytes";
 pub const ROCKSDB_BLOB_BYTES: &str = "pushrail_rocksdb_blob_bytes";
 /// Bytes that compaction still has to rewrite.
 pub const ROCKSDB_COMPACTION_PENDING_BYTES: &str = "pushrail_rocksdb_compaction_pending_bytes";
-/// Level 0 files in the column family that has the most.
+/// The number of level 0 files in the column family that has the most such files.
 pub const ROCKSDB_LEVEL0_FILES: &str = "pushrail_rocksdb_level0_files";
 /// Files of each level, by `level`.
 pub const ROCKSDB_LEVEL_FILES: &str = "pushrail_rocksdb_level_files";
@@ -79,8 +79,8 @@ pub const ROCKSDB_WRITES_STALLED: &str = "pushrail_rocksdb_writes_stalled";
 /// Always 1, with the label `version`.
 pub const BUILD_INFO: &str = "pushrail_build_info";
 
-/// Histogram buckets in seconds. They range from a request over an idle loopback connection to the default timeout of
-/// an attempt.
+/// Histogram buckets in seconds. They range from the duration of a request over an idle loopback connection to the
+/// default timeout of an attempt.
 const SECONDS: &[f64] = &[
     0.000_25, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 5.0, 10.0, 20.0,
 ];
@@ -131,7 +131,7 @@ fn describe() {
     }
 }
 
-/// Counters with one label, and the label's usual values.
+/// The counters that have one label. Each entry has the counter's name, the label's name and the label's usual values.
 const KNOWN_LABELS: &[(&str, &str, &[&str])] = &[
     (
         raft::PROPOSE_FAILED_TOTAL,
@@ -182,7 +182,8 @@ fn begin_at_zero() {
         }
     }
     metrics::gauge!(BACKUP_TIMESTAMP_SECONDS).set(0);
-    // Logging starts before the metrics do, so include the lines that have already been dropped.
+    // Logging starts before the metrics do, so initialize this counter with the number of log lines that have already
+    // been dropped.
     metrics::counter!(telemetry::LOG_LINES_DROPPED_TOTAL).absolute(telemetry::dropped_lines());
     for (name, label, values) in KNOWN_LABELS {
         for value in *values {

@@ -41,14 +41,14 @@ struct Watch {
     term: u64,
     since: Timestamp,
     candidates: Candidates,
-    /// Whether `candidates` includes every destination that changed since `since`. This is false for a new leader, and
-    /// after hints were missed.
+    /// Whether `candidates` includes every destination that has changed after the time `since`. This is false for a new
+    /// leader, and after hints were missed.
     has_all_candidates: bool,
     told: HashSet<(TenantId, String)>,
 }
 
 /// Publishes notices while this node is the leader, until the future is dropped. Returns only on a fatal error, with
-/// the reason. The tenant `operator` also receives the notices of all other tenants.
+/// the reason. If `operator` names a tenant, that tenant also receives the notices of all other tenants.
 pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> String {
     let mut watch: Option<Watch> = None;
     let mut changes = operations.replica().changes();
@@ -132,7 +132,8 @@ async fn look(
             .await;
         for (event, result) in together.iter().zip(results) {
             match result {
-                // A key conflict means that the notice was already published, with different counts in its payload.
+                // `KeyConflict` means that the notice's idempotency key is in use: the notice was already published,
+                // with different counts in its payload.
                 Ok(_) | Err(ApiError::KeyConflict { .. } | ApiError::NotFound { .. }) => {}
                 Err(ApiError::Invalid(why)) => {
                     warn!(

@@ -179,7 +179,8 @@ impl Operations {
     }
 
     /// Returns the error to report if the cluster is rejecting all events. A restored cluster must not acknowledge
-    /// events before it is resumed, because the restore may only be a test, after which the cluster is deleted.
+    /// events before it is resumed. The restore may be only a test, and the events would be lost when that cluster is
+    /// deleted.
     fn publish_refusal(&self) -> Option<error::ApiError> {
         if self.replica().awaits_resume() {
             return Some(error::ApiError::Restored);

@@ -46,7 +46,7 @@ async fn ready(State(health): State<Health>) -> impl IntoResponse {
     (code, [(NODE_HEADER, health.readiness.node().to_string())], text)
 }
 
-/// Serves the metrics. They require an API key if the API does.
+/// Serves the metrics. If the API requires an API key, so does this endpoint.
 async fn metrics_handle(State(health): State<Health>, headers: HeaderMap) -> Response {
     if let Err(error) = health.guard.allows_metrics(&headers) {
         return Problem::of(&status::read(error)).into_response();

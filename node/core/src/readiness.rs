@@ -43,7 +43,7 @@ impl Readiness {
         self.replica.status().failed
     }
 
-    /// Returns why clients should use other nodes, if they should.
+    /// Returns the reason why clients should use other nodes, or `None` if they can use this one.
     pub(crate) fn why_unavailable(&self) -> Option<String> {
         let stopping = self.stopping.load(Ordering::Acquire);
         why_unavailable(stopping, &self.replica.status()).or_else(|| self.why_drained())
@@ -61,9 +61,9 @@ impl Readiness {
         !self.replica.status().initialised
     }
 
-    /// Returns why this node cannot serve calls that need a quorum, or `None` if it can. An unresponsive leader is
-    /// ignored while this node holds a lease, because an election is shorter than a lease and calls wait for the new
-    /// leader.
+    /// Returns why this node cannot serve calls that need a quorum, or `None` if it can. While this node holds a lease,
+    /// an unresponsive leader is not such a reason: an election takes less time than a lease lasts, and calls wait for
+    /// the new leader.
     pub(crate) fn why_no_quorum(&self) -> Option<String> {
         let stopping = self.stopping.load(Ordering::Acquire);
         why_no_quorum(stopping, &self.replica.status(), &self.replica.lease())

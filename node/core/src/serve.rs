@@ -52,7 +52,8 @@ pub mod open_files;
 mod shutdown;
 mod systemd;
 
-/// After a component other than the replica fails, how long to wait for the replica to report the underlying cause.
+/// How long to wait for the replica to report a failure after another component has failed. The replica's failure may
+/// be the underlying cause.
 const SHARED_FAILURE_TIME: Duration = Duration::from_millis(500);
 
 /// A node could not start.
@@ -140,7 +141,7 @@ pub fn start(config: Config, environment: Environment) -> BoxFuture<'static, Res
 
 async fn start_parts(config: Config, environment: Environment) -> Result<Running, ServeError> {
     let metrics_handle = metrics::start();
-    // Order: the node binds its addresses first, so that it does not open its store if they are taken.
+    // Order: bind the listen addresses first, so that the node does not open its store if an address is already in use.
     let api_listener = listen("listen", config.listen).await?;
     let http_listener = listen("http_listen", config.http_listen).await?;
     let certificates = Certificates::load(&config.tls)?;
@@ -347,13 +348,14 @@ impl Running {
         let supervisor = self.supervisor.clone();
         async move {
             let failure = tokio::select! {
-                // If several components fail at once, prefer the replica's failure, which has the cause.
+                // If several components fail at once, report the replica's failure, because it describes the underlying
+                // cause.
                 biased;
                 failure = replica => return failure,
                 failure = supervisor.failed() => failure,
             };
             // Wait briefly for the replica to report a failure too. A store failure can stop another component just
-            // before it stops the replica, and the replica's error has the cause.
+            // before it stops the replica, and only the replica's error describes the underlying cause.
             timeout(SHARED_FAILURE_TIME, a_moment_later)
                 .await
                 .unwrap_or(failure)
@@ -428,8 +430,8 @@ async fn run(config: Config, build: Build) -> u8 {
             return code;
         }
     };
-    // Report readiness to systemd without waiting for a leader. Otherwise the first of three nodes would never become
-    // ready.
+    // Report readiness to systemd without waiting for a leader. The first of three nodes to start cannot elect a leader
+    // alone, so it would otherwise never become ready.
     systemd::notify("READY=1");
     let code = tokio::select! {
         failure = running.failed() => {
@@ -446,7 +448,8 @@ async fn run(config: Config, build: Build) -> u8 {
     };
     systemd::notify("STOPPING=1");
     let failed = running.failed();
-    // The Raft core exiting is expected during shutdown. A failed write to disk or a panic is still a failure.
+    // The Raft core is expected to exit during shutdown, so that is not a failure. A failed write to disk or a panic
+    // still is.
     let broken = async {
         let failure = failed.await;
         if matches!(failure.cause, Cause::Other | Cause::Removed) {

@@ -54,7 +54,8 @@ pub fn start(config: &LogConfig) {
     } else {
         lines.finish().try_init()
     };
-    // Ignore the error that a subscriber is already installed. Several nodes in one process share one log.
+    // The only possible error is that a subscriber is already installed. Ignore it, because several nodes in one
+    // process share one log.
     started.ok();
 }
 

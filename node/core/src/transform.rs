@@ -15,7 +15,8 @@ use crate::convert;
 /// The only destination type for which a transform can change the URL, method and headers.
 pub(crate) const WEBHOOK: &str = "webhook";
 
-/// The parts of a transform's result other than the body, stored as JSON. Empty fields keep the destination's values.
+/// The parts of a transform's result other than the body, stored as JSON. If a field is empty, the destination's own
+/// setting is used.
 #[derive(Debug, Default, Deserialize, Serialize)]
 #[serde(default)]
 pub(crate) struct Request {

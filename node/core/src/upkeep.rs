@@ -1,7 +1,9 @@
 //! Runs the leader's background work: it deletes expired data (retention) and completes changes to settings
-//! (`settings`). Retention runs once per hour on the state's clock, whenever a node becomes leader, and repeatedly
-//! while the cluster is low on disk space. Each step queries the state for expired rows and proposes small commands one
-//! at a time, so that other entries can be applied in between. Retention writes nothing if no rows have expired.
+//! (`settings`).
+//!
+//! Retention runs once per hour on the state's clock. It also runs when a node becomes the leader, and repeatedly while
+//! the cluster is low on disk space. Each step queries the state for expired rows and proposes small commands one at a
+//! time, so that other entries can be applied in between. Retention writes nothing if no rows have expired.
 
 mod buckets;
 mod credentials;
@@ -152,7 +154,8 @@ async fn apply_retention(
     let dead_letters = dead_letters::expire(&retention).await?;
     let buckets = buckets::drop_all(&retention).await?;
     let events = events::drop_all(&retention).await?;
-    // An expired dead letter may have been the last reason to retain its event.
+    // If dead letters have just expired, check the retained events too. An event may have been kept only for one of
+    // those dead letters.
     let retained = if daily_too || dead_letters > 0 {
         retained::drop_all(&retention).await?
     } else {

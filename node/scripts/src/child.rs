@@ -98,8 +98,8 @@ impl Child {
         Reply::decode(bytes.as_slice()).map_err(io::Error::other)
     }
 
-    /// Returns whether the child was killed by an external signal, for example from a service manager, and did not
-    /// crash.
+    /// Returns `true` if an external signal killed the child, for example one from a service manager. Returns `false`
+    /// if the child crashed.
     async fn was_killed(&mut self) -> bool {
         let Ok(Ok(status)) = timeout(REPLY_TIMEOUT, self.process.wait()).await else {
             return false;

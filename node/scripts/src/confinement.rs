@@ -1,4 +1,4 @@
-//! Confines the child process, in case a script takes control of the engine.
+//! Confines the child process, to limit the damage if a script takes control of the JavaScript engine.
 //!
 //! Invariant: once confined, the process can only compute, read requests and write replies.
 
@@ -37,8 +37,8 @@ const ALLOWED: &[libc::c_long] = &[
 
 /// Permanently confines all threads of this process. They can read only standard input and write only to `replies`.
 pub(crate) fn confine(replies: RawFd) -> Result<(), Box<dyn Error>> {
-    // When memory runs out, the kernel should kill the child and not the node. Some containers do not allow this
-    // setting.
+    // Ask the kernel to kill this child, and not the node, when memory runs out. Ignore a failure, because some
+    // containers do not allow this setting.
     drop(fs::write("/proc/self/oom_score_adj", "1000"));
     set_dumpable_behavior(DumpableBehavior::NotDumpable)?;
     for (resource, limit) in [
@@ -70,8 +70,8 @@ fn allow_list(replies: RawFd) -> Result<BpfProgram, seccompiler::BackendError> {
         SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, bits(value))
     };
     let not_executable = argument(2, MaskedEq(bits(libc::PROT_EXEC)), 0)?;
-    // Allow only private, anonymous mappings. Mapping a file could read an inherited file descriptor, and shared or
-    // stack-like mappings would not count towards the memory limit.
+    // Allow only private, anonymous mappings. A file mapping would let the process read a file through an inherited
+    // descriptor. Shared or stack-like mappings would not count towards the memory limit.
     let kinds = libc::MAP_ANONYMOUS | libc::MAP_SHARED | libc::MAP_GROWSDOWN;
     let private_memory = argument(3, MaskedEq(bits(kinds)), libc::MAP_ANONYMOUS)?;
     let mut rules: BTreeMap<_, _> = ALLOWED.iter().map(|&call| (call, Vec::new())).collect();

@@ -1,7 +1,7 @@
 //! Queues script jobs by tenant and sends them to one child process in batches. Tenants take turns.
 //!
-//! A job that hits a limit or whose child dies is retried once, alone and in a fresh runtime. The queues need no size
-//! limit, because each caller waits for its jobs, and the jobs of a cancelled call are dropped.
+//! If a job hits a limit or the child dies while running it, the job is retried once, alone and in a fresh runtime. The
+//! queues need no size limit, because each caller waits for its jobs, and the jobs of a cancelled call are dropped.
 
 use std::collections::{HashMap, VecDeque};
 use std::path::PathBuf;
@@ -88,8 +88,8 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
     loop {
         if turns.is_empty() {
             let Some(call) = calls.recv().await else { return };
-            // Do not wait for more calls to fill the batch. Waiting would cost publishers more time than a larger batch
-            // would save.
+            // Do not wait for more calls to fill the batch. Waiting would delay publish calls by more than a larger
+            // batch would speed them up.
             turns.push_back(call);
         }
         while let Ok(mut call) = calls.try_recv() {
@@ -98,8 +98,8 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
                 None => turns.push_back(call),
             }
         }
-        // Order: the tenant whose batch has just run moves to the back of the queue only after new calls have been
-        // queued. Tenants whose calls arrived during that batch therefore run before this tenant's next batch.
+        // Order: queue the new calls first, and only then move the tenant whose batch has just run to the back of the
+        // queue. Tenants whose calls arrived during that batch therefore run before this tenant's next batch.
         let mut queue = turns.pop_front().expect("at least one tenant has a queued call");
         if std::mem::take(&mut queue.had_turn) {
             turns.push_back(queue);
@@ -225,8 +225,8 @@ impl Queue {
     }
 
     /// Handles a job that hit a time, memory or stack limit. The job is retried once, and all waiting jobs of the same
-    /// script move to the back of the tenant's queue. If the script is a filter that keeps hitting limits, those jobs
-    /// fail instead.
+    /// script move to the back of the tenant's queue. If the script is a filter that keeps hitting limits, the waiting
+    /// jobs fail without being run.
     fn settle_limit(&mut self, pending: Pending, failure: Failure) {
         let source = Arc::clone(&pending.job.source);
         let count = self.limits_in_a_row.entry(Arc::clone(&source)).or_default();

@@ -1,4 +1,5 @@
-//! Runs one tenant's scripts. Expressions are compiled once and share a long-lived context.
+//! Runs one tenant's scripts. A script that is a single expression is compiled once, and all such scripts share a
+//! long-lived JavaScript context.
 //!
 //! Invariant: everything that an expression can reach is either frozen (`freeze.js`) or created for that run only.
 
@@ -104,8 +105,8 @@ impl Engine {
         Ok(compiled)
     }
 
-    /// Returns the shared JavaScript context, and creates it if necessary. Sets its memory limit for a payload of this
-    /// size.
+    /// Returns the shared JavaScript context, and creates it if necessary. Sets the context's memory limit according to
+    /// `payload_bytes`.
     fn realm(&mut self, payload_bytes: usize) -> Result<&mut Realm, Failure> {
         let realm = self.realm.take().map_or_else(Realm::new, Ok)?;
         if realm.shared_input.is_none() {
@@ -183,8 +184,8 @@ impl Realm {
                         .restore(&ctx)
                         .expect("the shared input was saved by this runtime"),
                 ) {
-                    // The filter may have failed because it tried to modify the frozen event, as `sort` does. Run it
-                    // again below on its own, mutable copy.
+                    // The filter may have failed because it tried to modify the frozen event, as `sort` does. The code
+                    // below runs the filter again on a mutable copy of the event.
                     Err(failure) if !failure.is_limit => {}
                     result => return result,
                 }

@@ -1,5 +1,7 @@
-//! Runs a transform that is a program and defines `handler(webhook)`. This is the form that the webhook service Svix
-//! uses. Invariant: each event gets a new runtime, so a program may change its globals and prototypes freely.
+//! Runs a transform that is written as a full program, which defines `handler(webhook)`. This is the form that the
+//! webhook service Svix uses.
+//!
+//! Invariant: each event gets a new runtime, so a program may change its globals and prototypes freely.
 
 use rquickjs::{Coerced, Ctx, Function, Object, Value};
 
@@ -86,7 +88,8 @@ fn read_body(returned: &Object<'_>, event: &ScriptEvent, is_json: bool) -> Resul
         return json_output(payload);
     }
     let mut output = text_output(payload, &event.content_type)?;
-    // An unchanged binary payload keeps its original bytes, because the conversion to a string is lossy.
+    // If the script did not change the payload, send the original bytes. The script saw the payload as a string, and
+    // that conversion loses data if the payload is binary.
     if output.body == String::from_utf8_lossy(&event.payload).as_bytes() {
         output.body = event.payload.clone();
     }
@@ -107,8 +110,9 @@ fn read_head(returned: &Object<'_>, target: &Target, mut output: Output) -> Resu
             output
                 .headers
                 .insert(name.to_string()?.to_ascii_lowercase(), to_text(value)?);
-            // Stop copying once the headers exceed their size limit, which `validate` then reports. Many headers can
-            // share one large JavaScript string, and the engine's memory limit does not cover the copies made here.
+            // Stop copying once the headers exceed their size limit. `validate` then reports the error. Without this
+            // check, a script could exhaust the memory: many headers can share one large JavaScript string, and the
+            // engine's memory limit does not cover the copies made here.
             if output.headers.values().map(String::len).sum::<usize>() > HEAD_BYTES_MAX {
                 break;
             }

@@ -46,7 +46,8 @@ impl Default for Scripts {
 }
 
 impl Scripts {
-    /// Starts children from `program`, which must call [`work`] when it gets [`WORKER_ARGUMENT`].
+    /// Creates a handle that runs the executable `program` as its child processes. That program must call [`work`] when
+    /// it is started with [`WORKER_ARGUMENT`].
     pub fn with_program(program: impl Into<PathBuf>) -> Self {
         let program = program.into();
         Self {
@@ -55,7 +56,7 @@ impl Scripts {
         }
     }
 
-    /// Checks a script's length and syntax, and that a program defines `handler`.
+    /// Checks a script's length and syntax. If the script is a full program, also checks that it defines `handler`.
     pub async fn check(&self, tenant: &str, kind: ScriptKind, source: &str) -> Result<(), ScriptError> {
         let job = Job {
             kind,

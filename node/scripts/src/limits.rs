@@ -41,7 +41,7 @@ pub(crate) const REPLY_BYTES_MAX: usize = 2 * MIB;
 /// The child ends a tenant's batch once it has used this much CPU time, so that other tenants get their turn.
 pub(crate) const TURN_TIME: Duration = Duration::from_millis(20);
 /// A child that does not reply within this time is replaced. The timeout is short enough that the script can be retried
-/// while the publisher is still waiting.
+/// before the publish call times out.
 pub(crate) const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// If a filter hits a limit on this many consecutive events, it fails for all waiting events without being run. This
 /// lets the publish call return in time.

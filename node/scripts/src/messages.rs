@@ -21,7 +21,7 @@ pub enum ScriptKind {
 /// The fields of an event that a script can read.
 #[derive(Clone, Message)]
 pub struct ScriptEvent {
-    /// The event's ID. It is empty in filters.
+    /// The event's ID. It is empty for a filter, because filters run before the event has an ID.
     #[prost(string, tag = "1")]
     pub id: String,
     /// The event's type, which scripts see as `type`.
@@ -146,9 +146,10 @@ pub(crate) struct Run {
     pub target: Target,
 }
 
-/// The child's reply to a request. It has the results of the runs that the child completed, in order, and at least one
-/// result. The node sends any remaining runs again. A new child also sends an empty reply, to signal that it has
-/// confined itself.
+/// The child's reply to a request. It has the results of the runs that the child completed, in order. The child always
+/// completes at least one run, and the node sends any remaining runs again.
+///
+/// A new child also sends one empty reply at startup, to signal that it has confined itself.
 #[derive(Message)]
 pub(crate) struct Reply {
     #[prost(message, repeated, tag = "1")]

@@ -1,5 +1,5 @@
-//! The code that expressions and handlers share: a QuickJS runtime with limits, and conversions of its values and
-//! exceptions.
+//! The code that both forms of script (expressions and `handler` programs) use: a QuickJS runtime with limits, and
+//! conversions of its values and exceptions.
 
 use rquickjs::context::EvalOptions;
 use rquickjs::{Coerced, Context, Ctx, FromJs, Function, Runtime, Value};
@@ -49,8 +49,9 @@ pub(crate) fn new_context(payload_bytes: usize) -> Result<Context, Failure> {
     Ok(context)
 }
 
-/// Evaluates the customer's code `text`, wrapped between `before` and `after`. Invariant: `text` begins on line 2 of
-/// the evaluated source, which [`position`] relies on.
+/// Evaluates the customer's code `text`, wrapped between `before` and `after`.
+///
+/// Invariant: `text` begins on line 2 of the evaluated source. [`position`] relies on this to compute line numbers.
 pub(crate) fn evaluate<'js>(
     ctx: &Ctx<'js>,
     before: &str,
@@ -83,7 +84,7 @@ pub(crate) fn attempt<T>(
     result
 }
 
-/// Returns a promise's value, or any other value as it is.
+/// If `value` is a promise, returns the promise's result. Returns any other value unchanged.
 pub(crate) fn resolve(value: Value<'_>) -> Result<Value<'_>, Stop> {
     let Some(promise) = value.as_promise() else {
         return Ok(value);
@@ -163,7 +164,7 @@ pub(crate) fn parse<'js>(
 }
 
 /// Returns whether the JSON may contain an integer that a JavaScript number would round. It looks for 16 consecutive
-/// digits, the length of 2^53, and ignores digits that follow a quote or a decimal point.
+/// digits, because 2^53 has that many. It ignores digits that follow a quote or a decimal point.
 fn may_have_large_integer(json: &[u8]) -> bool {
     let (mut digits, mut before) = (0, b' ');
     json.iter().any(|&byte| {

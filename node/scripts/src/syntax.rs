@@ -17,7 +17,7 @@ pub(crate) enum Form<'a> {
     Program,
 }
 
-/// Classifies a source, or returns its syntax error.
+/// Determines whether `source` is an expression or a program. If it is neither, returns its syntax error.
 pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failure> {
     let code = skip_filler(source);
     if code.is_empty() {
@@ -51,24 +51,27 @@ pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failu
 }
 
 fn find_expression<'a, 'js>(ctx: &Ctx<'js>, source: &'a str) -> Result<&'a str, Value<'js>> {
-    // Parse the text both in parentheses and in square brackets. Text such as `1), (2` can escape from one kind of
-    // bracket, but no text can escape from both.
+    // Parse the text twice: once in parentheses and once in square brackets. Text such as `1), (2` is not one
+    // expression, but parses inside parentheses because it closes and reopens them. No such text parses inside both
+    // kinds of bracket.
     let check = |text| {
         parse(ctx, "'use strict'; throw 0; (", text, ")")?;
         parse(ctx, "'use strict'; throw 0; [", text, "]").map(|()| text)
     };
-    // If the whole source is not an expression, try cutting it at each semicolon that may be the trailing one. Each cut
-    // must be parsed, because a semicolon may be inside a string or a comment.
+    // If the whole source is not an expression, it may be an expression followed by a semicolon. Try cutting the source
+    // at each semicolon that may be the trailing one. Each candidate must be parsed, because a semicolon may be inside
+    // a string or a comment.
     let splits = source.match_indices(';').map(|(index, _)| source.split_at(index));
-    // Check the time limit before trying each semicolon. Each try parses the source again, during which the engine does
-    // not check the limit.
+    // Check the time limit before trying each semicolon. Each try parses the source again, and the engine does not
+    // check the limit while it parses.
     let splits = splits.take_while(|_| !watchdog::is_expired());
     let mut candidates = splits.filter(|(_, rest)| skip_filler(rest).is_empty());
     check(source).or_else(|error| candidates.find_map(|(text, _)| check(text).ok()).ok_or(error))
 }
 
-/// Checks the syntax of `text` without running it. `before` must contain `throw 0`, which executes first and only if
-/// the whole source parses. Any other exception is the syntax error, and is returned.
+/// Checks the syntax of `text` without running it. `before` must contain `throw 0`. If the whole source parses, that
+/// statement runs first and keeps `text` from running. Any other exception is therefore a syntax error, and is
+/// returned.
 fn parse<'js>(ctx: &Ctx<'js>, before: &str, text: &str, after: &str) -> Result<(), Value<'js>> {
     drop(evaluate(ctx, before, text, after));
     let thrown = ctx.catch();

@@ -1,5 +1,6 @@
-//! Limits the CPU time of the script that is running in this child. Time spent waiting for a CPU is not counted. The
-//! engine polls the deadline between instructions, and a separate thread catches native loops that never poll.
+//! Limits the CPU time of the script that is running in this child process. Time spent waiting for a CPU is not
+//! counted. The JavaScript engine checks the deadline between instructions. A separate thread handles loops in the
+//! engine's native code, which never check it.
 
 use std::cell::Cell;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -9,8 +10,8 @@ use rustix::time::{ClockId, clock_gettime};
 
 use super::failure::Failure;
 
-/// How often the watchdog thread checks the running script. It is also the grace period after a deadline, in which the
-/// engine can still stop the script itself.
+/// How often the watchdog thread checks the running script. The thread also waits this long after a deadline, so that
+/// the JavaScript engine has a chance to stop the script itself.
 const INTERVAL: Duration = Duration::from_millis(40);
 /// How long a reading of the CPU time is cached. Each reading needs a system call, which costs more than running most
 /// filters.

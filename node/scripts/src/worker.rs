@@ -1,5 +1,5 @@
-//! The main loop of the child process. It exits when its standard input closes, which the kernel guarantees regardless
-//! of how the node exits.
+//! The main loop of the child process. The child exits when its standard input closes. The kernel closes that pipe
+//! whenever the node exits, even after a crash.
 //!
 //! Order: the child confines itself before it reads the first request.
 
@@ -105,8 +105,8 @@ fn run_batch(mut engine: Engine, request: &Request, outbox: &Outbox) -> Option<E
     engine.end_turn(watchdog::cpu_time().saturating_sub(started))
 }
 
-/// Collects the results of a batch and sends them to the node. The watchdog thread shares it, so that it can send the
-/// completed results before it exits the process.
+/// Collects the results of a batch and sends them to the node. The watchdog thread also has access to the outbox, so
+/// that it can send the completed results before it ends the process.
 struct Outbox {
     pipe: File,
     answers: Mutex<Vec<Answer>>,

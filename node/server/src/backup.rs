@@ -1,5 +1,5 @@
-//! A backup on disk. `backup.json` describes it, and `files/` contains the state's files, each stored under its name
-//! and checksum.
+//! A backup on disk. `backup.json` describes it, and `files/` contains the state's files. Each file is stored under a
+//! name that combines its original name and its checksum.
 //!
 //! Invariant: the files that `backup.json` lists are kept until a new `backup.json` replaces it, so an interrupted run
 //! leaves the previous backup intact.

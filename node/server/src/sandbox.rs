@@ -1,5 +1,5 @@
-//! `pushrail sandbox`: runs three nodes and a receiver that shows deliveries, in one process on loopback. It is for
-//! experiments, not for deployment. The nodes run the same code as `serve`.
+//! `pushrail sandbox`: runs three nodes and a receiver that shows deliveries. They all run in one process and listen on
+//! the loopback interface. The sandbox is for experiments, not for deployment. The nodes run the same code as `serve`.
 
 mod directory;
 mod messages;

@@ -242,8 +242,8 @@ async fn a_limit_fails_its_event_and_no_neighbour() {
         ),
         ("throw { toString() { for (;;); } }", "longer than 50 ms"),
         ("new ArrayBuffer(17 << 20)", "memory"),
-        // This script hits either the time limit or the memory limit first, depending on the machine's speed. The
-        // pattern " m" matches both messages.
+        // Depending on the machine's speed, this script hits the time limit or the memory limit first. The pattern " m"
+        // matches both error messages.
         (
             "for (const all = []; ; ) all.push({ text: 'x'.repeat(999) })",
             " m",

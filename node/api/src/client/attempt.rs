@@ -1,5 +1,5 @@
-//! Retries one call across the nodes: chooses the next node, its timeout, and when to stop. The deadline covers the
-//! whole call.
+//! Retries a call on one node after another. This module chooses the next node and the timeout for it, and decides when
+//! to give up. One deadline applies to all tries together.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -181,9 +181,9 @@ impl FailedTries {
         failure::retry_after(&self.answer.as_ref()?.1)
     }
 
-    /// Returns the error for the whole call. An error from a node is preferred over a later timeout, because it is more
-    /// informative. The error still reports that a write may have been accepted if any try could have delivered the
-    /// write to a node.
+    /// Returns the error for the whole call. An error that a node returned is preferred over a later timeout, because
+    /// it is more informative. Whichever error is chosen, it reports that a write may have been accepted if any of the
+    /// tries may have delivered the write to a node.
     fn over(mut self) -> ClientError {
         let accepted = match (self.repeat, self.perhaps) {
             (Repeat::Read, _) => None,

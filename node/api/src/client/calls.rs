@@ -43,8 +43,8 @@ macro_rules! calls {
 }
 
 calls! {
-    /// Publishes one event. The client repeats the call only with an idempotency key, or if the event was certainly
-    /// not accepted.
+    /// Publishes one event. The client retries the call only if the event has an idempotency key, or was certainly not
+    /// accepted.
     publish = PublisherClient.publish(PublishRequest) -> PublishResponse, |request| keyed(request.event.iter());
     /// Creates a tenant.
     create_tenant = TenantsClient.create(CreateTenantRequest) -> CreateTenantResponse,
@@ -114,7 +114,8 @@ calls! {
 
     /// Returns an event.
     get_event = EventsClient.get(GetEventRequest) -> GetEventResponse, |_| Repeat::Read;
-    /// Lists a tenant's events. For a request with `wait`, use [`Client::waiting`].
+    /// Lists a tenant's events. If the request sets `wait`, call this on a client from [`Client::waiting`], which has
+    /// longer timeouts.
     list_events = EventsClient.list(ListEventsRequest) -> ListEventsResponse, |_| Repeat::Read;
     /// Returns how an event was routed and what happened to its deliveries.
     explain_event = EventsClient.explain(ExplainEventRequest) -> ExplainEventResponse, |_| Repeat::Read;
@@ -241,8 +242,8 @@ calls! {
 
 impl Client {
     /// Publishes a batch of events. The client retries the call only if all events have an idempotency key, or if it is
-    /// certain that no event was accepted. If every event fails with an error that another node might not return, the
-    /// whole call is treated as failed.
+    /// certain that no event was accepted. If every event fails and another node might succeed, the client treats that
+    /// as a failure of the whole call.
     pub async fn publish_batch(
         &self,
         request: PublishBatchRequest,

@@ -7,7 +7,7 @@ use tonic::Status;
 use super::TlsProblem;
 use crate::failure::Accepted;
 
-/// A failed try to send a call to one node.
+/// One unsuccessful try at sending a call to a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Try {
     /// The node's address.
@@ -70,7 +70,7 @@ pub enum ClientError {
     /// The call was sent, but no node responded.
     #[error("no node responded ({})", trail(tried))]
     Unanswered {
-        /// Why the last try that was sent got no response.
+        /// Why no response arrived, for the last try in which the call was actually sent.
         lost: Lost,
         /// Whether a write may have taken effect; `None` for a read.
         accepted: Option<Accepted>,
@@ -105,7 +105,8 @@ impl ClientError {
         }
     }
 
-    /// Returns the call's failed tries. If this error is a node's response, the try that received it is not included.
+    /// Returns the call's failed tries. If this error was returned by a node, the list omits the try that got this
+    /// error.
     pub fn tried(&self) -> &[Try] {
         match self {
             Self::Refused { tried, .. } | Self::Unanswered { tried, .. } | Self::Unreachable { tried } => {

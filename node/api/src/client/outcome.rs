@@ -24,8 +24,8 @@ pub(super) enum Repeat {
 /// The result of a failed try.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// No node read the call: there was no connection, the node stopped first, or the server does not implement the
-    /// method.
+    /// No node read the call. Either there was no connection, or the node stopped before it read the call, or the
+    /// server does not implement the method.
     NotTaken,
     /// The call was sent, but no response arrived.
     Lost(Lost),
@@ -83,16 +83,17 @@ pub(super) fn accepted(status: &Status) -> Accepted {
         Outcome::Lost(_) => Accepted::Unknown,
         Outcome::Answered => match failure::accepted(status) {
             Some(accepted) => accepted,
-            // An error with a Pushrail reason comes from a node and not from a proxy. If its gRPC code is not
-            // retryable, the node has rejected the write.
+            // If the error has a Pushrail `reason` code, it comes from a node and not from a proxy. If its gRPC code is
+            // also not retryable, the node has rejected the write.
             None if failure::reason(status).is_some() && !open(status.code()) => Accepted::No,
             None => Accepted::Unknown,
         },
     }
 }
 
-/// Returns an error for the whole batch if every event failed and another node might succeed. If any event may have
-/// been accepted despite its error, that event's error is returned.
+/// Returns an error for the whole batch if every event failed and another node might succeed. If one of the events may
+/// have been accepted despite its error, its error is the one returned, so that the caller does not assume that nothing
+/// was accepted.
 pub(super) fn stuck(results: &[PublishResult]) -> Option<Status> {
     let mut stuck = None;
     for result in results {
@@ -110,7 +111,8 @@ pub(super) fn stuck(results: &[PublishResult]) -> Option<Status> {
     stuck
 }
 
-/// Describes an error. The innermost cause is the most useful: `Connection refused` instead of `transport error`.
+/// Describes an error by its innermost cause, which is the most useful one. For example, the result is `Connection
+/// refused` instead of `transport error`.
 pub(super) fn describe(status: &Status) -> String {
     if let Some(words) = TlsProblem::of(status).and_then(TlsProblem::describe) {
         return words.to_owned();
@@ -154,9 +156,9 @@ fn cause<E: Error + 'static>(status: &Status) -> Option<&E> {
     None
 }
 
-/// Returns whether the connection was closed before the node read the call. HTTP/2 guarantees this for a stream that
-/// the server refused, and for a stream that a graceful GOAWAY excluded. It also holds for a request that `hyper`
-/// canceled, because `hyper` only cancels requests that it has not begun to send.
+/// Returns whether the connection was closed before the node read the call. HTTP/2 guarantees that the call was not
+/// read if the server refused its stream, or if a graceful GOAWAY frame marked the stream as unprocessed. A request
+/// that `hyper` canceled was not read either, because `hyper` only cancels requests that it has not begun to send.
 fn was_left_unread(status: &Status) -> bool {
     let unsent = cause::<hyper::Error>(status).is_some_and(hyper::Error::is_canceled);
     let left_out = cause::<h2::Error>(status).is_some_and(|error| {

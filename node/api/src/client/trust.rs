@@ -24,7 +24,7 @@ impl Trust {
         Self::default()
     }
 
-    /// Trusts only these authorities: one or more certificates in PEM.
+    /// Trusts only the certificate authorities in `pem`, which must contain one or more certificates in PEM format.
     pub fn only(pem: &[u8]) -> Result<Self, ClientError> {
         let refused = |why: String| ClientError::BadAuthorities { why };
         let mut store = RootCertStore::empty();

@@ -44,7 +44,8 @@ pub(crate) fn objects(text: &str) -> Result<Vec<Object<'_>>, Fault> {
     Ok(objects)
 }
 
-/// Returns the parser's message without the position, which may be relative to a part of the file.
+/// Returns the parser's error message without its line and column. These could be misleading, because the parser may
+/// have seen only a part of the file.
 pub(crate) fn without_place(error: &Error) -> String {
     let text = error.to_string();
     text.rsplit_once(" at line ")

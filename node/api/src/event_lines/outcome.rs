@@ -18,7 +18,8 @@ pub struct Refusal {
 }
 
 impl Refusal {
-    /// Converts the error of the event at index `at` of a batch, and removes the prefix `events[at].` from field names.
+    /// Converts the error of the event at index `at` of a batch, and removes the prefix `events[at].` from the field
+    /// names in the error.
     pub fn of(status: &Status, at: usize) -> Self {
         let path = format!("events[{at}].");
         let mut wrong = status.message().replace(&path, "");

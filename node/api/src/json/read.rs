@@ -64,7 +64,8 @@ fn of_message(descriptor: &MessageDescriptor, json: &Json, path: &str) -> Read<D
         _ => {}
     }
     let mut message = DynamicMessage::new(descriptor.clone());
-    // A message that contains only a list, a map or a `oneof` can be written as that value.
+    // If a message's only content is one list, map or `oneof`, the JSON may give that value directly, without an
+    // enclosing object.
     if let Some(choice) = super::is_choice(descriptor) {
         let fields = choice.fields().collect::<Vec<_>>();
         set_choice(&mut message, &fields, json, path)?;

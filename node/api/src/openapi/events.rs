@@ -1,4 +1,5 @@
-//! Describes the two publishing endpoints whose bodies are not API messages: a raw payload, and lines of JSON.
+//! Describes the two publishing endpoints whose request bodies are not API messages. One takes an event's raw payload,
+//! and the other takes one JSON object per line.
 
 use pushrail_model::limits::IDEMPOTENCY_KEY_BYTES_MAX;
 use serde_json::{Value as Json, json};

@@ -21,7 +21,7 @@ pub(super) enum Side {
 #[derive(Default)]
 pub(super) struct Schemas(BTreeMap<String, Json>);
 
-/// Returns the schema of the request string field with this name, including its limits. Fields with the same name have
+/// Returns the schema, including the limits, for a request's string field called `name`. Fields with the same name have
 /// the same limits in all requests. The schema only documents the limits; nodes have their own validation.
 pub(super) fn limited(name: &str) -> Json {
     let (pattern, example) = match name {

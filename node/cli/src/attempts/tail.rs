@@ -1,6 +1,6 @@
 //! `pushrail attempts tail`: prints a tenant's attempts as they are recorded. Each request continues from the page
-//! token of the previous response. The token follows log order, so every attempt is printed once even if the command
-//! switches nodes.
+//! token of the previous response. The token marks a position in the Raft log's order, which is the same on all nodes.
+//! Every attempt is therefore printed exactly once, even if the command switches nodes.
 
 use clap::Args;
 use pushrail_api::v1::{Attempt, Consistency, ListAttemptsRequest, consistency};
@@ -40,8 +40,8 @@ pub(super) async fn run(session: &Session, tail: Tail) -> Result<(), CliError> {
         event_type: tail.event_type.unwrap_or_default(),
         since: since.map(|text| moment(session, "--since", text)).transpose()?,
         by_record: true,
-        // Make the first request return immediately. Its page token lets the command continue from the same position on
-        // another node if this node fails.
+        // Make the first request return immediately, to get a page token early. If this node fails later, the command
+        // uses that token to continue from the same position on another node.
         wait: Some(times::duration(std::time::Duration::from_millis(1))),
         page_size: PAGE,
         consistency: linearizable(),

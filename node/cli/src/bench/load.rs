@@ -15,8 +15,8 @@ use crate::session::Trying as _;
 
 /// The minimum payload size, which leaves room for the JSON fields that every generated event has.
 pub(super) const PAYLOAD_BYTES_MIN: usize = 128;
-/// The size of the generated text from which payloads are cut at random offsets. It is large so that consecutive
-/// payloads rarely overlap, which would make them compress unrealistically well.
+/// The size of a generated text. Each payload is a slice of that text, taken at a random offset. The text is large so
+/// that consecutive payloads rarely overlap, because overlapping payloads would compress unrealistically well.
 const TEXT_BYTES: usize = 4 * 1024 * 1024;
 
 /// Generates the load for one measurement. Calls are distributed round-robin over all nodes that the client knows.
@@ -59,7 +59,7 @@ impl<'a> Load<'a> {
         self.made.get()
     }
 
-    /// Returns and clears the latencies from call to acknowledgement.
+    /// Returns the measured times from each publish call to its acknowledgement, and clears them.
     pub(super) fn take_latencies(&self) -> Vec<Duration> {
         self.latencies.take()
     }

@@ -24,9 +24,10 @@ const CONNECTIONS: usize = 64;
 #[derive(Serialize)]
 pub(super) struct Machine {
     pub(super) cores: usize,
-    /// The rate of payloads appended to a file, each followed by `fdatasync`.
+    /// How many times per second a payload can be appended to a file and synced with `fdatasync`.
     pub(super) fdatasync_per_second: f64,
-    /// The rate of payloads posted over loopback, with the sender and the receiver on one thread.
+    /// How many payloads per second can be sent in HTTP POST requests over loopback, if the sender and the receiver
+    /// share one thread.
     pub(super) http_requests_per_second: f64,
 }
 

@@ -87,15 +87,16 @@ impl Run<'_> {
             node_memory_bytes: self.nodes.and_then(Nodes::peak_memory_bytes),
         };
         if self.nodes.is_none() {
-            // The next benchmark mode uses the same cluster. Deliver this mode's backlog now, so that the backlog does
-            // not slow down the next mode.
+            // The next benchmark mode uses the same cluster. Wait until this mode's backlog has been delivered, so that
+            // it does not slow down the next mode.
             self.drain().await?;
         }
         Ok(measured)
     }
 
     async fn prepare(&self, mode: Mode, load: &Load<'_>) -> Result<(), CliError> {
-        // Sending one event to each destination confirms that its shard has an owner, and opens the connections.
+        // Warm up by sending one event to each destination. This confirms that the destination's shard has an owner,
+        // and opens the connections.
         load.saturate(CALLERS, iter::repeat_n(1, self.tenants.webhooks.len()))
             .await?;
         self.receiver.await_all().await?;

@@ -152,7 +152,7 @@ impl Nodes {
         Some(time)
     }
 
-    /// Returns the highest peak of resident memory among the nodes.
+    /// Returns the peak resident memory of the node that used the most.
     pub(super) fn peak_memory_bytes(&self) -> Option<u64> {
         let peak = |process: &Child| {
             let status = fs::read_to_string(format!("/proc/{}/status", process.id())).ok()?;
@@ -173,8 +173,8 @@ impl Nodes {
 fn process(dir: &Path) -> Option<(u32, u32, Duration)> {
     let pid = dir.file_name()?.to_str()?.parse().ok()?;
     let stat = fs::read_to_string(dir.join("stat")).ok()?;
-    // `field` takes the field numbers of proc_pid_stat(5). Split after the process name (field 2), because the name may
-    // contain spaces.
+    // Skip past the process name (field 2) before splitting, because the name may contain spaces. The `field` closure
+    // takes a field number as listed in proc_pid_stat(5).
     let fields = stat.rsplit_once(") ")?.1.split(' ');
     let field = |number: usize| fields.clone().nth(number - 3)?.parse::<u32>().ok();
     Some((pid, field(4)?, TICK * (field(14)? + field(15)?)))

@@ -31,8 +31,8 @@ const SILENCE_MAX: Duration = Duration::from_secs(30);
 
 /// The response time of a slow webhook.
 const SLOW: Duration = Duration::from_millis(100);
-/// The listen backlog is large because thousands of tenants connect at once, and a dropped connection is retried only
-/// after a second.
+/// The size of the listening socket's accept queue. It is large because thousands of tenants connect at once, and a
+/// connection that does not fit is retried only after a second.
 const LISTEN_BACKLOG: u32 = 4096;
 
 /// How a webhook responds.
@@ -183,7 +183,7 @@ fn tls(address: SocketAddr) -> Result<(TlsAcceptor, String), Box<dyn std::error:
             vec![pair.cert.der().clone()],
             pair.signing_key.serialize_der().try_into()?,
         )?;
-    // Like nginx and Go by default, the receiver lets clients resume their sessions with tickets.
+    // Let clients resume their TLS sessions with tickets, as nginx and Go servers do by default.
     config.ticketer = Ticketer::new()?;
     Ok((Arc::new(config).into(), pair.cert.pem()))
 }

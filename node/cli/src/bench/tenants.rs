@@ -17,7 +17,7 @@ const FILTER: &str = "data.total > 100 && ['CH', 'DE'].includes(data.country)";
 /// The number of concurrent calls that create, change or delete the webhooks.
 const CALLS: usize = 64;
 
-/// One webhook. It receives those events of its tenant whose type equals the webhook's name.
+/// A webhook of the benchmark. It receives an event of its tenant if the event's type equals the webhook's name.
 pub(super) struct Webhook {
     pub(super) tenant: String,
     pub(super) name: String,
@@ -144,8 +144,8 @@ impl Tenants {
                 destination: webhook.name.clone(),
                 ..Default::default()
             };
-            // The error is ignored because the webhook may never have been created. If it still exists, deleting the
-            // tenant fails and reports that.
+            // Ignore an error, because the webhook may never have been created. If the webhook exists and could not be
+            // deleted, the deletion of its tenant fails and reports the problem.
             Ok(client.delete_destination(request).await.ok())
         })
         .await?;

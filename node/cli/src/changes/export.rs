@@ -1,5 +1,5 @@
-//! `pushrail changes export`: exports the change log. Each JSON line is the record from which the change's hash was
-//! computed, with the hash added as the last field.
+//! `pushrail changes export`: exports the change log as one JSON line per change. A line has exactly the text from
+//! which the change's hash was computed, plus the hash itself as the last field.
 
 use clap::Args;
 use pushrail_api::v1::{Change, ListChangesRequest, Order};

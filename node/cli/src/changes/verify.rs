@@ -96,7 +96,7 @@ fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
         chain.unchecked += 1;
         return Ok(());
     }
-    // The hash is the last field, and covers the line without that field.
+    // The hash is the line's last field. It was computed from the line without that field.
     let end = format!(",\"hash\":\"{}\"}}", line.hash);
     let Some(record) = text.strip_suffix(end.as_bytes()) else {
         return Err("was altered: its hash is not the last field".to_owned());

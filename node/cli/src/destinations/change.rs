@@ -67,7 +67,8 @@ pub(crate) struct Rotate {
     request: RequestId,
 }
 
-/// Updates a destination. It reads the destination first, and the update fails if the version has changed since then.
+/// Updates a destination. The command reads the destination first, and the update fails if the destination's version
+/// has changed since that read.
 pub(super) async fn update(session: &Session, update: Update) -> Result<(), CliError> {
     let tried = format!("update destination {}", update.destination);
     // Order: read the settings, which may come from stdin, before the first API call. After that call, the command

@@ -74,8 +74,8 @@ impl Create {
     }
 }
 
-/// Sets one setting. A dot in the name selects a field of an object. The object's other fields keep their values, or
-/// get the destination type's defaults if the object is not set yet.
+/// Sets one setting. A name with a dot, such as `headers.x`, selects one field of a setting that is an object. The
+/// object's other fields keep their values. If the object is not set yet, they get the destination type's defaults.
 pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, value: &str) {
     let Some((object, member)) = name.split_once('.') else {
         settings.insert(name.to_owned(), json!(value));
@@ -91,8 +91,8 @@ pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, val
     settings.insert(object.to_owned(), Value::Object(members));
 }
 
-/// Reads a credential from `whole`, a file with the full JSON object, or from `secret`, a file with only the secret.
-/// Returns an empty string if neither path is given.
+/// Reads a credential from one of two files. The file at `whole` has the credential's full JSON object, and the file at
+/// `secret` has only the secret. Returns an empty string if neither path is given.
 pub(super) fn credential(whole: Option<&Path>, secret: Option<&Path>) -> Result<String, CliError> {
     match (whole, secret) {
         (Some(path), _) => match input::read_text(path)? {

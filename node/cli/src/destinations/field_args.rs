@@ -1,4 +1,5 @@
-//! The flags that `create` and `update` share for a destination's general fields, and `pushrail destinations list`.
+//! Implements `pushrail destinations list`. Also defines the flags for a destination's general fields, which `create`
+//! and `update` share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -155,7 +156,7 @@ pub(super) async fn list(session: &Session, list: List) -> Result<(), CliError> 
     session.list(&list.pages, tried, page).await
 }
 
-/// Returns the output rows, as names and values, for the destination fields that the flags in `FieldArgs` set.
+/// Returns a name and a value to print for each destination field that `FieldArgs` has a flag for.
 pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
     let labels = destination.labels.iter();
     let labels = labels.map(|(name, text)| format!("{name}={text}"));
@@ -184,7 +185,7 @@ pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
     ]
 }
 
-/// Describes whether the destination is disabled, and when that happens automatically.
+/// Describes whether the destination is disabled, and under which condition Pushrail disables it automatically.
 fn disabled(destination: &Destination) -> String {
     let after = destination
         .disable_after

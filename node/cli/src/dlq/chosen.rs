@@ -1,4 +1,5 @@
-//! Replays or discards dead letters, or retries waiting deliveries, by id. Prints a result for each id.
+//! Replays, discards or retries the deliveries whose ids the user gives, and prints a result for each id. Replay and
+//! discard apply to dead letters, and retry applies to deliveries that are waiting for their next attempt.
 
 use std::path::Path;
 
@@ -103,8 +104,8 @@ struct ChosenLetters {
 enum Ids {
     /// All calls use the same request id, so that the change log shows them as one operation.
     OneForAll,
-    /// Each call gets its own request id, such as `ID`, `ID.1` and `ID.2`. Repeating the command with the same `ID`
-    /// therefore repeats each call safely.
+    /// Each call gets its own request id, such as `ID`, `ID.1` and `ID.2`. If the user repeats the command with the
+    /// same `ID`, each call gets the same id as before, and so does not take effect twice.
     OneEach,
 }
 
@@ -116,8 +117,8 @@ struct Results {
 }
 
 impl ChosenLetters {
-    /// Creates the operation. Fails if the request id of any of its calls would be too long, so that this error cannot
-    /// stop the command after some calls have taken effect.
+    /// Creates the operation. Fails if the request id of any of its calls would be too long. This is checked in
+    /// advance, so that the command does not fail for that reason after some calls have already taken effect.
     fn new(
         verb: &'static str,
         ids: Ids,
@@ -268,7 +269,7 @@ impl From<DeliveryResult> for LetterResult {
     }
 }
 
-/// Returns the plural noun for the objects that a verb applies to.
+/// Returns the plural noun for the things that the operation `verb` acts on, for use in messages.
 fn objects(verb: &str) -> &'static str {
     match verb {
         RETRY => "deliveries",

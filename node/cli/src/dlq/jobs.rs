@@ -1,5 +1,5 @@
-//! `pushrail jobs`, also `pushrail dlq jobs`: starts, shows, pauses and cancels jobs, which replay, retry or discard
-//! many deliveries in the background.
+//! `pushrail jobs` (also available as `pushrail dlq jobs`): starts, shows, pauses and cancels jobs. A job replays,
+//! retries or discards many deliveries in the background.
 
 use clap::Subcommand;
 use pushrail_api::json::of;

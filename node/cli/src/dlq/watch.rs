@@ -21,7 +21,7 @@ const LOOKS_STILL: u32 = 4;
 /// leader election.
 const LOOKS_FAILED_MAX: u32 = 20;
 
-/// Waits for a job to finish. Errors explain how to check the job later.
+/// Waits for a job to finish. If waiting fails, the error tells the user how to check on the job later.
 pub(super) async fn watch(
     session: &Session,
     job: DeadLetterJob,

@@ -17,12 +17,13 @@ use crate::format::disk_bytes;
 use crate::session::Trying as _;
 use crate::times;
 
-/// `pushrail doctor` warns if a node is more than this many log entries behind. Even at full load, fewer entries than
-/// this are in flight.
+/// `pushrail doctor` warns if a node is more than this many log entries behind. A healthy node stays below this limit
+/// even at full load, because fewer entries than this are in flight.
 const LAG_ENTRIES_MAX: u64 = 5000;
 /// A delivery that is overdue for longer than this indicates a backlog.
 const DUE_AGE_MAX: Duration = Duration::from_secs(300);
-/// The clock offset that causes a warning. A synchronised clock is never this far off.
+/// `pushrail doctor` warns if a node's clock is off by at least this many seconds. A synchronised clock is never that
+/// far off.
 const CLOCK_OFFSET_SECONDS_MAX: i64 = 2;
 const MORE_SPACE: &str =
     "enlarge the disk or remove other files, or shorten the retention periods with `pushrail tenants update`";

@@ -40,7 +40,7 @@ impl Report {
         self.findings.insert(self.errors(), finding);
     }
 
-    /// Adds a problem that may be intended, or may resolve itself.
+    /// Adds a warning, which is for a problem that may be intentional or may resolve itself.
     pub fn warning(&mut self, problem: impl Into<String>, remedy: impl Into<String>) {
         self.findings.push(Finding {
             severity: WARNING,

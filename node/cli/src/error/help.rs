@@ -74,8 +74,9 @@ impl Help {
         Self::Command(format!("pushrail kinds show {kind}"))
     }
 
-    /// Returns advice for invalid fields. Suggests looking up the destination type if its fields are invalid and the
-    /// message does not say what is allowed.
+    /// Returns advice for an error about invalid fields. If the destination type, a setting or a credential field is
+    /// invalid, suggests a `pushrail kinds` command that shows the allowed values. Returns no advice if the message
+    /// already says what is allowed.
     pub(super) fn against_fields(wrong: &[Violation]) -> Option<Self> {
         let said = |one: &Violation| ALLOWANCES.iter().any(|words| one.description.contains(words));
         let of_kind = |one: &Violation| {
@@ -89,8 +90,8 @@ impl Help {
         unsaid.then(|| Self::kind(USUAL_KIND))
     }
 
-    /// Returns the advice for an API error reason. The default is the remedy from `pushrail_api::reasons`. Those
-    /// remedies are written for API callers, so many reasons get a command to run instead.
+    /// Returns the advice for an API error reason. By default this is the reason's remedy from `pushrail_api::reasons`.
+    /// Those remedies are written for API callers, so for many reasons this function suggests a command to run instead.
     pub(super) fn against(reason: &str) -> Option<Self> {
         let command = match reason {
             // These errors need no advice, because their message has all the details.

@@ -1,4 +1,4 @@
-//! Prints one attempt of an event's explanation: what was sent, the response, and what happened next.
+//! Prints one attempt as part of an event's explanation: what was sent, the response, and what happened next.
 
 use pushrail_api::private;
 use pushrail_api::v1::{Attempt, Refusal, verdict};
@@ -80,8 +80,8 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
         .as_ref()
         .and_then(|verdict| verdict.verdict.as_ref())
     {
-        // Print the retry only if it was really scheduled, which `next_due` shows. A failure can be retryable and still
-        // produce a dead letter, if the retry would have been due after the end of the retry window.
+        // Print the retry only if it was really scheduled, in which case `next_due` is set. Even a retryable failure
+        // produces a dead letter if the retry would have been due after the end of the retry window.
         if attempt.next_due.is_some() {
             let after = times::length_of(retry.after)
                 .map(times::length)

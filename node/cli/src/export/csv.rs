@@ -12,8 +12,8 @@ pub(super) fn line<'a>(into: &mut String, cells: impl Iterator<Item = &'a str>) 
 }
 
 fn cell(into: &mut String, text: &str) {
-    // Spreadsheets run a cell that starts with one of these characters as a formula. The text comes from customers, so
-    // prefix such a cell with an apostrophe.
+    // A spreadsheet treats a cell that starts with one of these characters as a formula, and runs it. The text comes
+    // from customers and cannot be trusted, so prefix such a cell with an apostrophe.
     let guard = if text.starts_with(['=', '+', '-', '@', '\t', '\r']) {
         "'"
     } else {

@@ -39,7 +39,8 @@ pub(super) enum Target {
 }
 
 impl Target {
-    /// Opens the file at its saved position. A new export starts at the position that `begin` returns.
+    /// Opens the export's output. A resumed export continues at the position saved in its position file. A new export
+    /// starts at the position that `begin` returns.
     pub(super) fn open(
         path: Option<&Path>,
         begin: impl FnOnce() -> Result<Position, CliError>,
@@ -124,7 +125,8 @@ impl Target {
             return Ok(());
         };
         let new = beside(position, ".new");
-        // Order: the rows are synced before the position is written, and the position is synced before it is renamed.
+        // Order: sync the rows before writing the new position file, and sync that file before renaming it into place.
+        // Otherwise a crash could leave a position that counts rows that were lost, or an incomplete position file.
         let saved = file.sync_data().and_then(|()| {
             let mut out = File::create(&new)?;
             out.write_all(&serde_json::to_vec(present)?)?;

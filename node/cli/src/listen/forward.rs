@@ -39,7 +39,7 @@ const OWN_NETWORKS: [&str; 6] = [
 pub(super) struct Forwarder {
     /// The URL that receives the events.
     pub(super) url: String,
-    /// The generated secret, if the user did not supply one.
+    /// The signing secret that this command generated, if the user did not supply one.
     pub(super) made_secret: Option<String>,
     link: std::sync::Arc<dyn Link>,
     time_limit: Duration,

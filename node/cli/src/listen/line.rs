@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::times::{self, Times};
 use crate::{format, json as to_json};
 
-/// The maximum number of characters of a response body in a line. `-o json` prints the whole excerpt.
+/// The maximum number of characters of a response body that a line shows. `-o json` does not apply this limit.
 const BODY_LETTERS_MAX: usize = 200;
 /// The width of the type column. Most event types fit, so that the lines align.
 const TYPE_WIDTH: usize = 16;
@@ -28,7 +28,7 @@ pub(super) fn text(times: &Times, event: &Event, came: Option<&TestDestinationRe
     format::one_line(&line)
 }
 
-/// Formats the status and the latency, and the reason for a failure.
+/// Formats the status and the latency of the local program's response. If forwarding failed, adds the reason.
 fn answer(came: &TestDestinationResponse) -> String {
     let status = came
         .answer

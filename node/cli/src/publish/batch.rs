@@ -66,7 +66,7 @@ pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Resul
     tally.end(key)
 }
 
-/// Prints one warning for all events that have a JSON content type but whose payload is not valid JSON.
+/// Prints a single warning that covers every event that has a JSON content type but a payload that is not valid JSON.
 fn warn(session: &Session, batch: &Batch) {
     let faults = batch.events.iter().filter_map(|one| {
         let fault = content::fault(&one.event)?;

@@ -34,7 +34,7 @@ impl Refused {
         }
     }
 
-    /// Converts the error of a whole call into the error that each event of that call is reported with.
+    /// Converts the error of a call that failed as a whole into the error that is reported for each event in that call.
     pub(super) fn by(error: &CliError, cause: &ClientError) -> Self {
         Self {
             why: Refusal {
@@ -77,14 +77,14 @@ impl Tally {
         }
     }
 
-    /// Keeps the notes of a call that failed as a whole, for the final error. Notes about whether the call was accepted
-    /// are dropped, because each event's error reports that.
+    /// Keeps the notes of a call that failed as a whole, so that the command's final error can show them. Drops any
+    /// note about whether the call was accepted, because each event's error already says so.
     pub(super) fn stop(&mut self, whole: &CliError) {
         let notes = whole.notes().iter().filter(|note| !note.contains("accepted"));
         self.notes.extend(notes.cloned());
     }
 
-    /// Records the numbers of the events that were never sent, because an earlier call failed.
+    /// Records the positions in the file of the events that were never sent because an earlier call failed.
     pub(super) fn leave(&mut self, numbers: impl Iterator<Item = usize>) {
         self.unsent.extend(numbers);
     }

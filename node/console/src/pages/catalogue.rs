@@ -150,8 +150,8 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
     };
     let made = visit.call(request).await?;
     let id = made.destination.unwrap_or_default().destination;
-    // The next page is the only one that shows the generated secret. If the route cannot be created, report that on the
-    // page instead of returning an error.
+    // The generated secret is shown only on the next page. If the route cannot be created, report the failure on that
+    // page. An error response would leave the user without the secret.
     let routed = if pattern.is_empty() {
         "Add a route so that this destination receives events.".to_owned()
     } else {

@@ -33,8 +33,8 @@ struct DeadLetters<'a> {
     filters: Filters,
     causes: Table,
     letters: Table,
-    /// The label of the dead letters that a replay or discard would process, such as "2 dead letters". If it is `None`,
-    /// the buttons for those actions are hidden.
+    /// Describes the dead letters that a replay or discard would process, such as "2 dead letters". If it is `None`,
+    /// the replay and discard buttons are hidden.
     chosen: Option<String>,
     total: u64,
     request_id: String,
@@ -156,8 +156,9 @@ pub(super) async fn start(visit: &Visit) -> Outcome {
     )
 }
 
-/// Returns whether the number of dead letters is still the number that the visitor saw on the button. A job processes
-/// all dead letters that exist when it starts, so it could otherwise discard more than the visitor intended.
+/// Returns whether the number of dead letters still matches the number that the visitor saw on the button. A job
+/// processes all dead letters that exist when it starts, so without this check it could discard more than the visitor
+/// intended.
 async fn is_as_shown(visit: &Visit) -> Result<bool, Status> {
     let cause = visit.params.cause()?;
     let counted = causes(visit, visit.params.get("destination")).await?;

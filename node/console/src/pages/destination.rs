@@ -1,5 +1,5 @@
-//! The page of one destination: its health, statistics over time, routes and settings. It can also test and pause the
-//! destination.
+//! The page of one destination: its health, statistics over time, routes and settings. From this page, a visitor can
+//! also test and pause the destination.
 
 use askama::Template;
 use pushrail_api::v1::{

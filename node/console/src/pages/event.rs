@@ -44,7 +44,8 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
     frame::page(&event.event_type, &page)
 }
 
-/// Returns a curl command that repeats an attempt's request. If no attempt is given, the command publishes the payload.
+/// Returns a curl command that repeats an attempt's request. If no attempt is given, returns a curl command that
+/// publishes the event's payload.
 pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
     let (event, explained) = load(visit, id).await?;
     let command = if visit.params.has("attempt") {
@@ -128,7 +129,7 @@ pub(super) async fn try_now(visit: &Visit, id: &str) -> Outcome {
     frame::done(&visit.object("events", id), "retried", &answer.token)
 }
 
-/// Returns an error that lists the reasons if no delivery was started.
+/// Checks that at least one delivery was started. If none was, returns an error that lists the reasons.
 fn started(visit: &Visit, id: &str, results: &[DeliveryResult]) -> Result<(), Status> {
     use pushrail_api::v1::delivery_result::Outcome as Delivery;
     let private = format!(

@@ -127,7 +127,8 @@ pub(super) fn named(id: &str) -> Option<EventId> {
         .or_else(|| Some(id.parse::<DeliveryId>().ok()?.event))
 }
 
-/// Returns a command that publishes an example event. It is empty in a portal, whose visitors have no API key.
+/// Returns a command that publishes an example event. Returns an empty string in a portal, because portal visitors have
+/// no API key.
 pub(super) fn example(visit: &Visit) -> String {
     let key = match &visit.session {
         Some(session) if session.is_portal => return String::new(),

@@ -73,7 +73,8 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     frame::page("Live deliveries", &page)
 }
 
-/// Returns only the list of attempts, or status 204 if the browser already has the current version.
+/// Returns just the list of attempts, without the rest of the page. Responds with status 204 if the browser already has
+/// the current list.
 pub(super) async fn rows(visit: &Visit) -> Outcome {
     let found = attempts(visit).await?;
     Ok(Reply::Bare(match version(&found) == visit.params.get("unless") {
@@ -196,8 +197,8 @@ async fn table(visit: &Visit, found: &ListAttemptsResponse) -> Result<Rows, Stat
     })
 }
 
-/// Returns the event type for each attempt's event ID, because attempts do not include the type. Listing the newest
-/// events finds most types in one call. The remaining events are fetched individually.
+/// Returns the event type for each attempt's event ID, because attempts do not include the type. One call lists the
+/// newest events, which provides most of the types. The remaining events are fetched individually.
 async fn event_types(visit: &Visit, attempts: &[Attempt]) -> Result<BTreeMap<String, String>, Status> {
     let newest = visit.call(ListEventsRequest::default()).await?.events;
     let mut types: BTreeMap<_, _> = newest

@@ -26,7 +26,7 @@ struct Replay<'a> {
     since_micros: i64,
     until_micros: i64,
     earlier: String,
-    /// The URL of the page for the following time range. It is empty if the current range ends now.
+    /// The URL of the page for the next time range after this one. It is empty if the range that is shown ends now.
     later: String,
     bars: u32,
     jobs: Table,

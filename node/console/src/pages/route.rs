@@ -152,7 +152,7 @@ async fn save(visit: &Visit, present: &Route) -> Result<(&'static str, String), 
     }
 }
 
-/// Summarizes the results of a test on the most recent events.
+/// Summarizes the results of testing a route against the most recent events.
 pub(super) fn recent(recent: &RecentEvents) -> String {
     let mut lines = vec![format!(
         "Checked {}: {} would be sent.",

@@ -90,7 +90,7 @@ impl<'a> Sent<'a> {
     }
 }
 
-/// Returns the event's payload, or why it cannot be shown.
+/// Returns the event's payload, or the reason why it cannot be shown.
 pub(super) fn payload(event: &Event) -> Result<&[u8], String> {
     match event.payload_dropped {
         Some(_) => Err("The payload was erased, or its retention period has ended.".to_owned()),
@@ -108,7 +108,8 @@ pub(super) fn sealed(verb: &str, event: &Event) -> String {
     )
 }
 
-/// Returns the `pushrail events` command for a private event, which needs the tenant's identity file.
+/// Returns the `pushrail events` command line for a private event. It includes `--identity`, because decrypting the
+/// event needs the file with the tenant's private key.
 pub(super) fn with_identity(verb: &str, tenant: &str, event: &str) -> String {
     format!("pushrail events {verb} {event} --tenant {tenant} --identity FILE")
 }

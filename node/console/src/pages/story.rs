@@ -1,5 +1,5 @@
-//! Converts an event's explanation into a timeline, which lists the past steps in order and then the upcoming steps.
-//! The functions are pure.
+//! Converts the API's explanation of what happened to an event into a timeline. The timeline lists the past steps in
+//! order, and then the upcoming steps. The functions are pure.
 
 use prost_types::Timestamp;
 use pushrail_api::v1::next_step::Step;

@@ -8,7 +8,8 @@ use crate::frame::{self, Outcome};
 use crate::view::table::{Cell, Filters, ListPage, Row, Table};
 use crate::visit::{Visit, base_of};
 
-/// Redirects to the visitor's tenant or to the cluster's only tenant, and otherwise to the list of tenants.
+/// Redirects to the visitor's tenant, or to the cluster's only tenant. If neither exists, redirects to the list of
+/// tenants.
 pub(super) async fn home(visit: &Visit) -> Outcome {
     let mut tenant = visit.own_tenant().unwrap_or(&visit.tenant).to_owned();
     if tenant.is_empty() {

@@ -22,7 +22,7 @@ pub(crate) fn range_minutes(params: &Params) -> i64 {
     chosen.map_or(60, |(.., minutes)| *minutes)
 }
 
-/// Returns the filter that selects a time range.
+/// Returns the drop-down menu with which a user selects a time range.
 pub(crate) fn range_filter(params: &Params) -> Filters {
     Filters::new(params, "").select(
         "range",
@@ -63,8 +63,8 @@ impl Window {
         }
     }
 
-    /// Draws a bar for each row of statistics. `values` returns the two stacked parts of a row's bar: the normal value,
-    /// and the value that is drawn as failed.
+    /// Draws a bar for each row of statistics. Each bar has two stacked parts, whose sizes `values` returns. The first
+    /// part is drawn normally, and the second is marked as failed.
     pub(crate) fn bars(self, label: String, rows: &[StatsRow], values: fn(&StatsRow) -> (u64, u64)) -> Bars {
         let peak = rows
             .iter()

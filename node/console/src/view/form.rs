@@ -25,11 +25,12 @@ pub(crate) struct Form {
     pub(crate) notice: &'static str,
     /// The URL of the "Cancel" link.
     pub(crate) back: String,
-    /// The label of a button that tests the values without saving them. It sends the field `try`.
+    /// The label of a button that tests the values without saving them. The button submits the form field `try`.
     pub(crate) trial: &'static str,
     /// The result of testing the values with the `trial` button.
     pub(crate) tried: String,
-    /// The label of a button that deletes the object, and a warning about the effects. It sends the field `remove`.
+    /// The label of a button that deletes the object, and a warning about the effects. The button submits the form
+    /// field `remove`.
     pub(crate) removal: Option<(String, &'static str)>,
     /// The response rules of a destination type.
     pub(crate) rules: Option<Table>,
@@ -82,7 +83,7 @@ impl Form {
         self
     }
 
-    /// Shows the form with these values, and the error if they were rejected.
+    /// Shows the form filled in with `values`. If the values were rejected, also shows the error in `refusal`.
     pub(crate) fn page(mut self, values: &Params, refusal: Option<Status>) -> Outcome {
         let violations = refusal.as_ref().map(failure::violations).unwrap_or_default();
         self.sections.retain(|section| !section.fields.is_empty());
@@ -128,7 +129,7 @@ impl Form {
     }
 }
 
-/// A control with its label, hint and error.
+/// A form field: an input control with its label, hint and error message.
 #[derive(Default, Template)]
 #[template(path = "console/parts/field.html")]
 pub(crate) struct Field {

@@ -1,5 +1,5 @@
-//! Small components: a timestamp, a status badge, a row of attempts, headline statistics, and a request next to its
-//! response.
+//! Small components: a timestamp, a status badge, a row of dots that stand for attempts, headline statistics, and a
+//! request next to its response.
 
 use askama::Template;
 use askama::filters::HtmlSafe;

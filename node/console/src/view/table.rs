@@ -123,8 +123,8 @@ impl Filters {
         }
     }
 
-    /// Adds a drop-down list, whose `options` are values and their labels. If the URL selects a value that is not among
-    /// them, that value is added as an option.
+    /// Adds a drop-down list. Each of the `options` is a value and its label. If the URL selects a value that is not
+    /// among the options, that value is added as an extra option.
     pub(crate) fn select<'a>(
         mut self,
         name: &'static str,

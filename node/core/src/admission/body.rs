@@ -15,8 +15,8 @@ pub(crate) const GRPC_PREFIX_BYTES: usize = 5;
 pub(crate) const BUSY: ApiError = ApiError::Busy {
     with: "requests in flight (at most 128 MiB for one tenant or key)",
 };
-/// The longest allowed pause while a body arrives. The time limit for the whole body is this duration plus the time
-/// that the body would take at `BYTES_PER_SECOND_MIN`.
+/// The longest time for which a client may send nothing in the middle of a body. The time limit for the whole body is
+/// this duration plus the time that the body would take at `BYTES_PER_SECOND_MIN`.
 const PAUSE_MAX: Duration = Duration::from_secs(10);
 const BYTES_PER_SECOND_MIN: usize = 32 * 1024;
 
@@ -29,8 +29,8 @@ pub(crate) enum Framing {
     Grpc,
 }
 
-/// Reads a body and reserves its memory in `share`. If the body declares its length, that length is checked before the
-/// rest of the body arrives.
+/// Reads a body, and reserves memory for it in `share`. If the request declares the body's length, that length is
+/// checked against the limits before the rest of the body arrives.
 pub(crate) async fn read(
     mut body: Body,
     framing: Framing,
@@ -101,7 +101,8 @@ mod tests {
 
     use super::*;
 
-    /// Returns a body of these chunks, which ends only if `ends` is true.
+    /// Returns a body that yields `pieces`. After the last piece, the body ends if `ends` is true, and otherwise stalls
+    /// forever.
     fn body(pieces: &[&'static [u8]], ends: bool) -> Body {
         let pieces = stream::iter(pieces.to_vec()).map(Ok::<_, std::io::Error>);
         Body::from_stream(pieces.chain(stream::pending().take(usize::from(!ends))))

@@ -1,5 +1,5 @@
 //! Counts denied requests by API key and minute, and records the counts every few seconds. A flood of denied requests
-//! therefore creates no more log entries than a few do.
+//! therefore adds no more entries to the Raft log than a handful would.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};

@@ -1,8 +1,8 @@
-//! Signs and verifies grants, which state what the bearer of a portal link or console session may do. The functions are
-//! pure.
+//! Signs and verifies grants. A grant states what the holder of a portal link or console session may do. The functions
+//! are pure.
 //!
-//! Invariant: the signature depends on the stored hash of the API key that created the grant. Every node can therefore
-//! verify a grant, and the grant is valid only as long as the key is.
+//! Invariant: the signature depends on the stored hash of the API key that created the grant. Every node has that hash,
+//! so every node can verify the grant. The grant stops being valid when the key does.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -21,8 +21,8 @@ pub(crate) struct Grant {
     pub(super) signer: Signer,
     /// The tenant, or `None` for all tenants.
     pub(crate) tenant: Option<String>,
-    /// When the link's tenant was created. This distinguishes the tenant from a deleted or later tenant with the same
-    /// name. Grants from earlier versions lack this field.
+    /// When the link's tenant was created. This distinguishes the tenant from an earlier or later tenant with the same
+    /// name. Grants that older versions of Pushrail created lack this field.
     #[serde(default)]
     pub(super) tenant_created_micros: Option<u64>,
     pub(crate) writes: bool,

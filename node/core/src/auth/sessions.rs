@@ -15,8 +15,8 @@ use crate::operations::error::ApiError;
 
 /// How long a sign-in lasts: a working day.
 const SESSION: Span = Span::from_secs(12 * 3600);
-/// How long a portal link can be opened. The link may appear in a proxy's log, so it expires sooner than the session
-/// that it starts.
+/// How long a portal link stays valid. The link may appear in a proxy's log, so it expires sooner than the session that
+/// it starts.
 const LINK: Span = Span::from_secs(10 * 60);
 
 /// The session token of a call from the console. It is a request extension, so no external caller can set it.
@@ -51,8 +51,8 @@ impl Guard {
         Ok(self.sign(&grant, caller.key_hash))
     }
 
-    /// Creates the token of a portal link, and returns it with the expiry time of the link's sessions. `caller` is
-    /// `None` if no API key is required.
+    /// Creates the token of a portal link. Returns the token, and the time at which sessions started with the link
+    /// expire. `caller` is `None` if no API key is required.
     pub(crate) fn link(
         &self,
         caller: Option<&Caller>,
@@ -135,7 +135,8 @@ impl Guard {
         }))
     }
 
-    /// Returns a grant that is correctly signed and has not expired, and the caller who created it.
+    /// Checks that the grant in `token` is correctly signed and has not expired. Returns the grant and the caller who
+    /// created it.
     fn verify(&self, token: &str) -> Result<(Grant, Caller), ApiError> {
         let grant = Grant::claimed(token).ok_or(ApiError::KeyInvalid)?;
         let maker = match &grant.signer {

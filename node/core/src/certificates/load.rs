@@ -37,8 +37,8 @@ pub(super) struct PeerSide {
 }
 
 impl PeerSide {
-    /// Checks that a peer that trusts the same certificate authorities as this node would accept this node's
-    /// certificate when it connects to `host`.
+    /// Checks that a peer would accept this node's certificate when the peer connects to `host`. Assumes that the peer
+    /// trusts the same certificate authorities as this node.
     pub(super) fn verify(&self, host: Option<&str>) -> Result<(), Distrust> {
         trust::verify(&self.chain, &self.roots, host)
     }

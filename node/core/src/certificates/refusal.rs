@@ -32,8 +32,9 @@ impl Port {
     }
 }
 
-/// Returns the error response to a plaintext request. If the request uses the port's protocol, the response includes
-/// this node's id. Other nodes use the id to check a new member's addresses without having to trust its certificate.
+/// Returns the error response to a plaintext request. If the request uses the protocol that the port serves (gRPC or
+/// HTTP), the response includes this node's id. Other nodes can then check that a new member's addresses lead to that
+/// member, without having to trust its certificate.
 pub(super) fn refuse(request: &Parts, node: NodeId, port: Port) -> Response<String> {
     let host = request.headers.get(HOST).and_then(|host| host.to_str().ok());
     let host = request.uri.authority().map(|host| host.as_str()).or(host);

@@ -13,7 +13,7 @@ const DAYS_BEFORE: u64 = 14;
 /// The earliest expiry among the certificates in a file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct End {
-    /// The `kind` label of the certificate expiry metric.
+    /// The value of the `kind` label in the certificate expiry metric.
     pub(super) kind: &'static str,
     /// The configuration key that names the file.
     pub(super) key: &'static str,
@@ -37,8 +37,8 @@ pub(super) enum Notice {
 pub(super) struct Reminder(BTreeMap<&'static str, (Timestamp, Notice)>);
 
 impl Reminder {
-    /// Returns the reminder to log now, unless the same reminder was already logged. A reminder includes a number of
-    /// days, so a new one is returned once a day.
+    /// Returns the reminder to log now, or `None` if no reminder is due or the same one was already logged. A reminder
+    /// includes the number of days until or since the expiry, so it changes once a day.
     pub(super) fn notice(&mut self, end: &End, now: Timestamp) -> Option<Notice> {
         let Some(notice) = of(end.at, now) else {
             self.0.remove(end.key);

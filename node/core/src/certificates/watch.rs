@@ -24,7 +24,7 @@ pub(super) enum Change {
     None,
     /// The new contents are in use. The string lists the configuration keys of the files.
     Applied(String),
-    /// The new contents cannot be used. This is reported only once.
+    /// The new contents cannot be used. The same contents are reported only once.
     Refused(CertificateError),
 }
 
@@ -64,9 +64,9 @@ impl<T: Side> Watched<T> {
         seen.filter(|_| seen != self.in_use.first())
     }
 
-    /// Reads the files and applies any change. The files may be replaced one at a time, so a change applies only once
-    /// two consecutive calls have found the same contents and `check` accepts them. Rejected contents are checked again
-    /// on each call, because a certificate may become valid later.
+    /// Reads the files and applies any change. The files may be replaced one at a time, so new contents are applied
+    /// only after two consecutive calls have read the same contents. `check` must also accept them. Rejected contents
+    /// are checked again on each call, because a certificate may become valid later.
     pub(super) fn look(&mut self, check: impl FnOnce(&T, &[Vec<u8>]) -> Result<(), String>) -> Change {
         let files: Vec<NamedFile<'_>> = self
             .files

@@ -23,7 +23,7 @@ pub struct EgressConfig {
     pub ca_file: Option<PathBuf>,
 }
 
-/// A file for outgoing connections cannot be used.
+/// A file that the `egress` settings name cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum EgressError {
     /// The proxy's credentials cannot be read.
@@ -62,8 +62,8 @@ impl EgressConfig {
             why,
         };
         let bytes = std::fs::read(path).map_err(|error| refused(error.to_string()))?;
-        // If the file cannot be decoded as text, parse its raw bytes. It may have comments in any encoding between the
-        // certificates.
+        // If the file cannot be decoded as text, parse its raw bytes. The comments between its certificates may be in
+        // any encoding.
         let pem = decode(bytes.clone()).map_or(bytes, String::into_bytes);
         let roots = CertificateDer::pem_slice_iter(&pem)
             .map(|one| one.map(|one| one.to_vec()))

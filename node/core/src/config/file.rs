@@ -19,7 +19,7 @@ pub(crate) struct Entry {
 pub(crate) struct Fault {
     /// The line number, starting at 1.
     pub(crate) line: usize,
-    /// What the parser expected. The message never quotes the file.
+    /// A message that says what the parser expected. It never quotes the file's contents.
     pub(crate) why: String,
 }
 
@@ -33,7 +33,7 @@ pub(crate) fn read(text: &str) -> (Vec<Entry>, Vec<Fault>) {
             why: error.message().to_owned(),
         })
         .collect();
-    // Keep only the first error on each line, because it causes the later ones.
+    // Keep only the first error on each line, because the later errors on that line are caused by the first.
     faults.dedup_by_key(|fault| fault.line);
     let mut entries = Vec::new();
     // Drop the entries on lines with a syntax error, because the parser could only guess them.

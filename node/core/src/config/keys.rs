@@ -1,5 +1,6 @@
-//! Collects the supplied configuration keys and their sources. `Config::read` reads each known key once, and any
-//! remaining key is reported as unknown. An error for an invalid value names the key, the value and what is allowed.
+//! Collects the configuration keys that the user supplied, and where each one came from. `Config::read` reads each
+//! known key once, and any key that is left over is reported as unknown. The error for an invalid value names the key,
+//! the value and the allowed values.
 
 use std::collections::BTreeMap;
 use std::fmt;

@@ -3,8 +3,8 @@
 
 /// The string that is printed in place of a secret.
 pub const MASK: &str = "***";
-/// A configuration key or section holds a secret if its name ends in one of these words or its plural. A `…_file` key
-/// is the exception, because it holds only a path.
+/// A configuration key or section holds a secret if its name ends in one of these words, in the singular or the plural.
+/// A `…_file` key is the exception, because it holds only a path.
 const SECRETS: [&str; 5] = ["secret", "token", "password", "credential", "key"];
 /// A sequence of letters and digits of at least this length is treated as a random secret. That many characters encode
 /// 18 bytes in base64, or 12 bytes in hex.
@@ -18,7 +18,7 @@ pub(super) fn redacted(key: &str, value: &str) -> String {
     }
 }
 
-/// Returns a rejected configuration value for an error message. The value is masked if it may be a secret that was
+/// Formats a rejected configuration value for an error message. The value is masked if it may be a secret that was
 /// entered in the wrong place.
 pub(super) fn refused(key: &str, value: &str) -> String {
     let misplaced = names_file(key) && !value.is_empty() && !is_path(value);
@@ -29,8 +29,8 @@ pub(super) fn refused(key: &str, value: &str) -> String {
     }
 }
 
-/// Whether a string looks like the name of a configuration key. Any other text before an `=` may be a base64 secret
-/// with its padding, and must not be shown.
+/// Whether a string looks like the name of a configuration key. If the text before an `=` does not look like one, it
+/// must not be shown. It may be a base64 secret, and the `=` may be its padding.
 pub(super) fn is_key(text: &str) -> bool {
     let written = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || matches!(c, '_' | '-' | '.');
     !text.is_empty() && text.chars().all(written)
@@ -45,13 +45,14 @@ pub(super) fn is_secret(key: &str) -> bool {
     !names_file(key) && key.split('.').any(secret)
 }
 
-/// Whether a string is clearly a path, and not the content of the file.
+/// Whether a string is clearly a file's path, rather than file contents that were given by mistake.
 pub(super) fn is_path(value: &str) -> bool {
-    // A base64-encoded secret may also begin with a slash. It is recognized by its trailing `=`.
+    // A base64-encoded secret may also begin with a slash, so a value that ends with the base64 padding `=` does not
+    // count as a path.
     !value.ends_with('=') && ["/", "./", "../"].iter().any(|start| value.starts_with(start))
 }
 
-/// Whether a string ends like `user:password` without a host.
+/// Whether the end of a string has the form `user:password`, with no host after it.
 fn ends_in_password(value: &str) -> bool {
     let last = value.rsplit_once(':').map(|(_, last)| last);
     last.is_some_and(|last| !last.starts_with("//") && !last.bytes().all(|byte| byte.is_ascii_digit()))

@@ -145,7 +145,8 @@ fn variable(key: &str) -> String {
     format!("PUSHRAIL_{}", key.to_uppercase().replace('.', "__"))
 }
 
-/// Suggests a known key that differs in a few characters, or has the same last part.
+/// Suggests a known key that differs from `given` by only a few characters, or that has the same name after the last
+/// dot.
 fn similar<'a>(given: &str, names: &[&'a str]) -> Option<&'a str> {
     let last = |key: &str| key.rsplit('.').next().unwrap_or_default().to_owned();
     let close = |name: &&&str| {

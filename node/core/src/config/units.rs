@@ -95,8 +95,8 @@ pub fn log_level() -> Rule<String> {
     )
 }
 
-/// Whether each part is a log level or has the form `target=level`. `EnvFilter` would treat any other word as a target,
-/// and silence all other targets.
+/// Whether each part is a log level or has the form `target=level`. `EnvFilter` would treat any other word, such as a
+/// misspelled level, as a target name, and would turn off logging for all other targets.
 fn levels(parts: &[&str]) -> bool {
     parts.iter().all(|part| {
         let level = part.rsplit_once('=').map_or(*part, |(_, level)| level);

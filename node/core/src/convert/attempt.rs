@@ -23,7 +23,7 @@ pub(crate) fn attempt(
     let observed = &attempt.observed;
     let excerpt = match observed.excerpt.len() {
         bytes if !observed.excerpt_sealed => observed.excerpt.slice(..bytes.min(excerpt_bytes_max)),
-        // Omit an encrypted excerpt that is too long, because it could not be decrypted after truncation.
+        // Omit an encrypted excerpt that is too long. Truncating it would make it impossible to decrypt.
         bytes if bytes > excerpt_bytes_max + SEAL_BYTES => bytes::Bytes::new(),
         _ => observed.excerpt.clone(),
     };

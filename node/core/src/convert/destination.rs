@@ -45,7 +45,8 @@ pub(crate) fn fields(spec: &DestinationSpec, state: &DestinationState) -> Vec<(&
     ]
 }
 
-/// Returns a destination's limit on events per second, or else its type's default. 0 means no limit.
+/// Returns a destination's limit on events per second. If it has no limit of its own, returns the default of its
+/// destination type. 0 means no limit.
 pub(crate) fn rate_limit(spec: &DestinationSpec) -> u32 {
     match spec.rate_limit {
         0 => registry::adapter(&spec.kind).map_or(0, |adapter| adapter.spec().rate),
@@ -53,8 +54,9 @@ pub(crate) fn rate_limit(spec: &DestinationSpec) -> u32 {
     }
 }
 
-/// Returns a destination's limit on concurrent requests. If the stored limit equals the general default, the default of
-/// the destination type is used instead, because the state does not record whether a user chose the stored limit.
+/// Returns a destination's limit on concurrent requests. The state does not record whether a user chose the stored
+/// limit. A stored limit that equals the general default is therefore treated as unset, and the destination type's
+/// default is returned instead.
 pub(crate) fn concurrency(spec: &DestinationSpec) -> u32 {
     match registry::adapter(&spec.kind) {
         Some(adapter) if spec.concurrency == limits::DESTINATION_CONCURRENCY_DEFAULT => {

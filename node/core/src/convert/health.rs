@@ -7,7 +7,7 @@ use pushrail_model::outcome::Cause;
 
 use crate::convert::{moment, span};
 
-/// Converts the health signals and the status that they imply.
+/// Converts a destination's health signals, and the status that they imply, to an API message.
 pub(crate) fn message(signs: &Signs, state: &DestinationState) -> v1::Health {
     let (health, reason) = signs.judge();
     v1::Health {

@@ -1,5 +1,5 @@
-//! Runs one exchange, which sends a batch of deliveries in a single request and returns the outcome and verdict of
-//! each. The delivery loop spawns the exchanges.
+//! Runs one exchange: sends a batch of deliveries in a single request, and returns each delivery's outcome and verdict
+//! (what happens to it next). The delivery loop spawns the exchanges.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -53,7 +53,8 @@ pub(crate) struct Job {
     pub(crate) queue: QueueKey,
     /// The deliveries to send. The list is never empty.
     pub(crate) due: Vec<DueDelivery>,
-    /// The adapter's open connection handle (link) for the destination, or the errors in the destination's settings.
+    /// The destination's `OpenLink` (the handle through which its adapter sends requests), or the errors in the
+    /// destination's settings.
     pub(crate) link: Result<OpenLink, Vec<Invalid>>,
     /// For each delivery, the rejections of earlier batches that contained it.
     pub(crate) refusals: HashMap<EventSeq, Vec<Refusal>>,
@@ -91,8 +92,11 @@ fn requeued(due: &DueDelivery) -> ReturnedDelivery {
 
 /// Makes one attempt for each delivery. Returns the attempts, and the deliveries to requeue without an attempt.
 ///
-/// A delivery is requeued if the lease expired or the destination changed before it was sent, its driver process was
-/// replaced, its batch was rejected because of another event, or an earlier event with its ordering key failed.
+/// A delivery is requeued in these cases:
+/// - Before it was sent, the lease expired or the destination changed.
+/// - Its driver process was replaced.
+/// - Its batch was rejected because of another event.
+/// - An earlier event with the same ordering key failed.
 pub(crate) async fn make(
     context: &AttemptContext,
     job: Job,
@@ -113,8 +117,8 @@ pub(crate) async fn make(
         return (Vec::new(), job.due.iter().map(requeued).collect());
     }
     let start = lease.state_now().max(job.decided);
-    // Order: drop the guard only now that the attempt counts as started. The fence may then advance beyond the state
-    // that the attempt is based on.
+    // Order: drop the fence guard only after the attempt counts as started. Once the guard is gone, this node may
+    // report a newer fence, which promises that no attempt will start from the older state that this attempt uses.
     drop(fence_guard);
     let (mut sent, mut unsent, mut behind) = (Vec::new(), Vec::new(), Vec::new());
     let mut stopped = HashSet::new();
@@ -228,8 +232,9 @@ async fn exchange(
             failure.disables = false;
         }
     }
-    // Responses and errors for private events are encrypted, because they may contain the payload. A connection error
-    // is left unencrypted, because it cannot contain the payload, unless a transform changed the URL.
+    // Encrypt the responses and errors of private events, because they may contain the payload. A connection error
+    // normally cannot contain the payload, so it stays unencrypted. If a transform changed the URL, connection errors
+    // are encrypted too.
     let unreached = !elsewhere
         && matches!(
             reply.fault,
@@ -282,7 +287,7 @@ async fn splits_on_unknown_code(
     failed.len() > 1 && (is_final || unknown_code::repeats(context, job, &failed).await)
 }
 
-/// Creates the attempt for a delivery that is not sent.
+/// Creates the attempt record for a delivery that is not being sent to the destination.
 fn withheld(
     context: &AttemptContext,
     job: &Job,
@@ -422,8 +427,9 @@ fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Ve
     verdict
 }
 
-/// Reads the destination from this node's current state. Pausing a destination during an attempt also pauses the retry
-/// window, so this is checked before a delivery is dead-lettered for exhausting its window.
+/// Reads the destination from this node's current state, because it may have changed during the attempt. For example,
+/// pausing a destination also pauses the retry window. The caller therefore calls this before it makes a delivery a
+/// dead letter for exceeding that window.
 async fn current_destination(context: &AttemptContext, job: &Job, due: &DueDelivery) -> Option<Destination> {
     let view = context.replica.view();
     let (queue, seq) = (job.queue, due.event.id.seq);
@@ -437,7 +443,8 @@ fn count(job: &Job, due: &DueDelivery, attempt: &Attempt) {
         outcome, start, took, ..
     } = attempt;
     let kind = job.kind().map_or("unknown", |adapter| adapter.spec().kind);
-    // Replays are excluded, because they happen long after the event and would distort the latency.
+    // Record the latency only for a successful first attempt. Replays are excluded, because they happen long after the
+    // event and would distort the metric.
     if *outcome == Outcome::Delivered && attempt.run == Run(1) && attempt.number == AttemptNumber(1) {
         let since = start.plus(*took).since(due.event.accepted);
         histogram!(PUBLISH_TO_RECEIVER_SECONDS, "kind" => kind).record(since.as_duration().as_secs_f64());

@@ -6,8 +6,8 @@ use std::collections::VecDeque;
 use pushrail_model::ids::EventSeq;
 use pushrail_model::time::Timestamp;
 
-/// The minimum number of due rows to request in one read. Usually only one row is due, and requesting two reveals that
-/// there are no more.
+/// The minimum number of rows to request in one read. Usually only one row is due. Asking for two shows in the same
+/// read whether that row is the only one.
 pub(crate) const AHEAD_MIN: usize = 2;
 /// The maximum number of rows in one read.
 const AHEAD_MAX: usize = 64;
@@ -21,12 +21,12 @@ pub(crate) struct Backlog {
     // The position of the next read. Every earlier row has already been started or read ahead.
     cursor: Row,
     ahead: VecDeque<Row>,
-    // The earliest time at which a row at or above the cursor may be due, or `None` if there is no such row.
+    // The earliest time at which a row at or after the cursor may be due, or `None` if there is no such row.
     next: Option<Timestamp>,
     read_rows: usize,
     /// Whether the destination is held, which means that none of its deliveries start. A destination is held if it is
-    /// paused or disabled, or if this node cannot decrypt its credential. It is also held if it has a long-running
-    /// attempt while its shard is being handed over.
+    /// paused or disabled, or if this node cannot decrypt its credential. It is also held if one of its attempts is
+    /// taking a long time while its shard is being handed over to another node.
     pub(crate) held: bool,
     // No row starts before this time, because the destination is waiting for a batch to fill.
     batch_wait: Option<Timestamp>,
@@ -42,8 +42,8 @@ pub(crate) struct Gathered {
     pub(crate) last: Option<Row>,
     /// The latest time at which the batch is sent.
     pub(crate) until: Timestamp,
-    /// The groups of deliveries with the same ordering key whose later deliveries may join the batch. Each group is
-    /// paired with the last of its events that was counted.
+    /// The ordering groups that may add more deliveries to the batch. An ordering group is the deliveries that share an
+    /// ordering key. Each group is paired with its last event that this summary has counted.
     pub(crate) groups: Vec<(u64, EventSeq)>,
     /// The number of followers, which are deliveries that wait behind a due delivery with the same ordering key.
     pub(crate) followers: usize,

@@ -22,7 +22,7 @@ pub(crate) enum BacklogState {
     Idle,
 }
 
-/// The state and the times of one backlog.
+/// The state of one backlog, with its due time and wake-up time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct Entry {
     state: BacklogState,

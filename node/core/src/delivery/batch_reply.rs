@@ -1,5 +1,5 @@
-//! Splits the response to a batch by event. It determines which events the response applies to, and which must be
-//! resent because they failed only on account of another event. The functions are pure.
+//! Splits the response to a batch by event. Determines which events the response applies to, and which events must be
+//! resent because they failed only because of another event. The functions are pure.
 
 use bytes::Bytes;
 use pushrail_adapters::adapter::{Fault, Reply};
@@ -19,7 +19,7 @@ pub(crate) fn smaller(events: usize) -> usize {
     (events / SHRINK_FACTOR).max(1)
 }
 
-/// Whether a reply is an error code that the destination type does not list.
+/// Whether a reply has an error code that is not among the known codes of the destination type.
 pub(crate) fn is_unknown_code(reply: &Reply, failure: &Failure) -> bool {
     matches!(reply.fault, Some(Fault::Code(_) | Fault::EventCode(_)))
         && (failure.class, failure.cause) == (FailureClass::Transient, Cause::Unknown)
@@ -41,8 +41,10 @@ pub(crate) struct SplitReply<'a> {
 }
 
 impl<'a> SentBatch<'a> {
-    /// Splits a reply by delivery. An unknown error code usually describes a problem with the receiving server, so it
-    /// applies to all deliveries. If the failure has occurred before (`repeats`), a single bad event is suspected
+    /// Splits a batch's reply into one result per delivery.
+    ///
+    /// An unknown error code usually means a problem with the receiving server, so it counts as a failure of every
+    /// delivery. If the same failure has occurred before (`repeats` is true), one bad event is the suspected cause
     /// instead, and the deliveries are requeued in smaller batches.
     pub(crate) fn split(
         &self,
@@ -99,7 +101,8 @@ impl<'a> SentBatch<'a> {
         }
     }
 
-    /// Links all attempts of a batch to the first attempt, which is the only one that stores the response body.
+    /// Makes each attempt of a batch refer to the batch's first attempt, which is the only one that stores the response
+    /// body.
     pub(crate) fn link_attempts(&self, attempts: &mut [&mut Attempt]) {
         let (Some(first), true) = (attempts.first(), self.sent.len() > 1) else {
             return;
@@ -127,7 +130,8 @@ impl<'a> SentBatch<'a> {
 }
 
 /// Whether an event may have failed because of another event in its batch. If the reply has a result for each event
-/// (`reported_by_event`), the failure's cause says so explicitly.
+/// (`reported_by_event`), this is true only if the cause is `FailedWithBatch`. Otherwise it is true for a permanent
+/// failure whose cause is `Rejected` or `TooLarge`.
 fn may_be_caused_by_another(failure: &Failure, reported_by_event: bool) -> bool {
     if reported_by_event {
         return failure.cause == Cause::FailedWithBatch;

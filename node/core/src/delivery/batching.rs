@@ -1,8 +1,8 @@
-//! Chooses the deliveries of one batch, and decides whether the batch waits for more.
+//! Chooses the deliveries for one batch, and decides whether the batch waits for more.
 //!
-//! Of the deliveries with the same ordering key, only the first is due. The later ones are its *followers*. They can be
-//! sent in the same batch if the destination preserves the order within a batch. `order.rs` decides which of their
-//! attempts are recorded.
+//! When several deliveries have the same ordering key, only the first is due. The later ones are its *followers*. They
+//! can be sent in the same batch as the first if the destination preserves the order within a batch. `order.rs` decides
+//! which of their attempts are recorded.
 
 use pushrail_adapters::spec::Batch;
 use pushrail_machine::query;
@@ -18,14 +18,14 @@ use crate::delivery::inspect::{Inspection, inspect};
 use crate::delivery::queue::Queue;
 use crate::delivery::verdict;
 
-/// How often a waiting batch is checked for being full.
+/// How often the delivery loop checks whether a waiting batch has become full.
 const RECHECK: Span = Span::from_secs(1);
-/// A batch occupies one of the node's concurrency slots for each multiple of this many payload bytes. This is the size
-/// of a typical large event.
+/// The number of payload bytes in a batch that count as one of the node's concurrency slots. A larger batch occupies
+/// proportionally more slots. The value is the size of a typical large event.
 const SLOT_BYTES: usize = 256 * 1024;
 
 /// After this many failed attempts, a delivery is no longer batched with later deliveries that have the same ordering
-/// key. A problem with a later delivery then cannot use up the first delivery's retries.
+/// key. This keeps a problem with one of the later deliveries from using up the first delivery's retries.
 const ATTEMPTS_WITH_FOLLOWERS: u32 = 2;
 
 /// The deliveries of one batch.
@@ -139,8 +139,8 @@ impl Collector<'_> {
             if !waits || due.delivery.first_due > self.now || self.has_other_type(batch, &due) {
                 break;
             }
-            // This delivery is sent before it is due, so its retry window has not started. Set the window's start as
-            // the state machine will when the delivery becomes due.
+            // This delivery is sent before it is due, so its retry window has not started. Set the window's start here,
+            // in the same way that the state machine does when a delivery becomes due.
             due.delivery.first_due = self.now;
             due.delivery.held_before = due.destination.held_until(self.now);
             if !self.add(batch, due) {
@@ -163,8 +163,8 @@ impl Collector<'_> {
         fits
     }
 
-    /// Makes the destination wait for more deliveries, unless the batch is full or one of its events has waited long
-    /// enough. Returns whether the destination waits.
+    /// Delays the batch so that more deliveries can join it, unless the batch is full or one of its events has waited
+    /// long enough. Returns whether the batch was delayed.
     fn waits(&mut self, first: Row, rows: &[Row]) -> Result<bool, StoreError> {
         let until = first.0.plus(Span::from_duration(self.limits.wait));
         if until <= self.now {
@@ -213,8 +213,8 @@ impl Collector<'_> {
         Ok(Gathered { groups, ..gathered })
     }
 
-    /// Adds an event's size to a waiting batch. If the event may not wait as long as the batch would, the batch's
-    /// deadline is moved earlier.
+    /// Adds an event's size to a waiting batch. If the event must be sent before the batch's deadline, moves the
+    /// deadline earlier.
     fn count(&self, gathered: &mut Gathered, due: &DueDelivery) {
         gathered.bytes = gathered.bytes.saturating_add(payload_bytes(due));
         let (accepted, details) = (due.event.accepted, &due.event.new.details);
@@ -232,8 +232,8 @@ impl Collector<'_> {
         }
     }
 
-    /// Returns the order group and the event of a due delivery, if later deliveries with the same ordering key may
-    /// share its batch.
+    /// Returns the ordering group and the event's sequence number for a due delivery. Returns `None` unless later
+    /// deliveries with the same ordering key may share its batch.
     fn group_of(&self, due: &DueDelivery) -> Option<(u64, EventSeq)> {
         let leads = self.limits.keeps_order && due.delivery.attempts_made < ATTEMPTS_WITH_FOLLOWERS;
         let group = due.delivery.order_group.filter(|_| leads)?;

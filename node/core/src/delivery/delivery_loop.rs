@@ -41,7 +41,7 @@ use crate::metrics::{ATTEMPTS_IN_FLIGHT, OLDEST_PENDING_AGE_SECONDS, PENDING, SH
 const ROUND_STEPS: usize = 64;
 /// How often the loop wakes up without a hint, to check its lease, the clock and shards to release.
 const TICK: Duration = Duration::from_millis(100);
-/// The maximum number of rows to search for a delivery that was never attempted.
+/// The maximum number of rows to scan when looking for a delivery that was never attempted.
 const UNTRIED_ROWS: usize = 500;
 /// How often the loop reports its backlog.
 const REPORT_INTERVAL: Duration = Duration::from_millis(250);
@@ -117,9 +117,9 @@ impl DeliveryLoop {
             let view = self.replica().view();
             let left = self.round(&view)?;
             self.hurry_recorder();
-            // Report the fence, which promises that no attempt will start on an older state. Later rounds use newer
-            // views than this one, and `fence_tracker` lowers the fence for attempts that are scheduled but have not
-            // started.
+            // Report the fence, which promises that no attempt will start on a state older than the fence. The promise
+            // holds for two reasons. Later rounds use views at least as new as this one, and `fence_tracker` keeps the
+            // fence low enough for attempts that are scheduled but have not started.
             self.replica()
                 .report_fence(self.launcher.fence_tracker.fence(view.applied()));
             self.report(&view)?;
@@ -146,8 +146,8 @@ impl DeliveryLoop {
         }
     }
 
-    /// Tells the recorder to record attempts without delay while a shard release, the shutdown or the start of new
-    /// attempts depends on their being recorded.
+    /// Tells the recorder to record attempts immediately while something is waiting for those records: the release of a
+    /// shard, the shutdown, or the start of new attempts.
     fn hurry_recorder(&mut self) {
         let hurries = self.shutdown.is_some() || self.owned.has_leaving() || self.queue.waits_for_recorder();
         if std::mem::replace(&mut self.hurries, hurries) != hurries {
@@ -270,8 +270,8 @@ impl DeliveryLoop {
     }
 
     fn start(&mut self, view: &View, queue: QueueKey, row: Row, now: Timestamp) -> Result<(), StoreError> {
-        // The shard is being handed over, and is waiting for a long-running attempt of this destination. Hold the
-        // destination, because more attempts would only delay the handover.
+        // The shard is being handed over, and the handover is waiting for a long-running attempt of this destination.
+        // Start no more deliveries for the destination, because more attempts would only delay the handover.
         if self.owned.is_leaving(queue.shard) && self.queue.hangs(queue, now) {
             self.queue.hold(queue, row);
             return Ok(());

@@ -1,8 +1,8 @@
 //! Computes the fence, a log index such that no attempt can start on a state older than that index.
 //!
-//! Invariant: an attempt is sent only if the node holds the lease at that instant. Until the attempt starts, its guard
-//! keeps the fence at the index of the view on which it was scheduled. Once the fence has passed an index, no attempt
-//! starts on an older state, no matter how long its task waited for a thread.
+//! Invariant: an attempt is sent only if the node holds the lease at that instant. Each attempt has a guard. Until the
+//! attempt starts, the guard keeps the fence at the index of the view from which the attempt was scheduled. So once the
+//! fence has passed an index, no attempt starts on an older state, however long its task waited for a thread.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -26,8 +26,8 @@ impl FenceTracker {
         }
     }
 
-    /// Returns the fence, which is the lower of `present` and the oldest index that a guard holds. The caller must
-    /// schedule all later attempts on views at `present` or newer.
+    /// Returns the fence, which is `present` or the oldest index that a guard holds, whichever is lower. From now on,
+    /// the caller must schedule attempts only from views whose index is at least `present`.
     pub(crate) fn fence(&self, present: LogIndex) -> LogIndex {
         let pending = self.pending.lock().unwrap_or_else(PoisonError::into_inner);
         pending
@@ -59,7 +59,7 @@ impl FenceGuard {
         (tracker.guard(index), result)
     }
 
-    /// The index of the view on which the attempt was scheduled.
+    /// The log index of the view of the state from which the attempt was scheduled.
     pub(crate) fn index(&self) -> LogIndex {
         self.index
     }

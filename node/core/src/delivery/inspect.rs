@@ -1,5 +1,5 @@
-//! Checks a due row against the current state. Every delivery passes this check before it starts, because the queue's
-//! in-memory data may be stale and only the current state is authoritative.
+//! Checks a due row (an entry in a destination's schedule) against the current state. Every delivery must pass this
+//! check before it starts, because the queue's in-memory data may be stale.
 
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;

@@ -1,5 +1,5 @@
-//! Spawns exchanges, each of which sends one request to a destination. An exchange keeps the fence from advancing until
-//! it starts. It notifies the delivery loop when it finishes, even if it panics.
+//! Spawns exchanges. An exchange is a task that sends one request to a destination. Until an exchange starts, the fence
+//! cannot advance. When the exchange finishes, it notifies the delivery loop, even if it panics.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -31,9 +31,12 @@ pub(crate) struct Launcher {
 }
 
 impl Launcher {
-    /// Spawns a task that sends one request. The request was scheduled on the view at `decided_on`, and uses `slots` of
-    /// the node's concurrency slots. `late` is how long its first delivery has been due. Any delay after
-    /// `possible_since` counts as time spent waiting for this node's threads.
+    /// Spawns a task that sends one request.
+    ///
+    /// - `decided_on` is the log index of the view from which the request was scheduled.
+    /// - `slots` is the number of the node's concurrency slots that the request uses.
+    /// - `late` is how long the request's first delivery has been due.
+    /// - Any delay after `possible_since` counts as time spent waiting for this node's threads.
     pub(crate) fn launch(
         &self,
         job: Job,
@@ -70,8 +73,8 @@ impl Launcher {
                     guard.result = result_of(&attempts);
                     guard.delivered = attempts.iter().filter(|one| one.outcome == Outcome::Delivered).count();
                     guard.timing.took = began.elapsed();
-                    // Order: dropping the guard tells the delivery loop that the request has ended. The loop must learn
-                    // this before it learns that the attempts are recorded.
+                    // Order: drop the guard first, which tells the delivery loop that the request has ended. The loop
+                    // must get that message before the message that the attempts are recorded.
                     drop(guard);
                     // Recording is urgent if it unblocks the next event of an ordering key, or disables the
                     // destination.
@@ -90,9 +93,9 @@ fn disables(attempt: &Attempt) -> bool {
     matches!(&attempt.outcome, Outcome::Failed(failure) if failure.disables)
 }
 
-/// Determines from the attempts of one request whether the destination works. The destination is failing only if every
-/// event that was sent failed transiently. Events that expired or were stopped by a script were not sent, and are
-/// ignored.
+/// Uses the attempts of one request to determine whether the destination works. The destination counts as failing only
+/// if every event that was sent failed transiently. Events that expired or were stopped by a script are ignored,
+/// because they were never sent.
 fn result_of(attempts: &[Attempt]) -> ExchangeResult {
     let failures = attempts.iter().map(|attempt| match &attempt.outcome {
         Outcome::Delivered => None,

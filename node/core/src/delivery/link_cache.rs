@@ -16,7 +16,8 @@ use pushrail_model::time::Timestamp;
 
 use crate::keyring::{Keyring, Locked};
 
-/// The maximum number of cached links. A miss costs parsing the settings and a new connection.
+/// The maximum number of cached links. After a cache miss, the destination's settings must be parsed again and a new
+/// connection opened.
 const LINKS_MAX: usize = 16_384;
 
 /// The open links by destination.

@@ -1,5 +1,5 @@
-//! Measures a node's delivery rate and its lag, which is how late its deliveries are for lack of CPU. The leader uses
-//! the rates to balance shards. The lag is used to slow down clients that publish batches.
+//! Measures a node's delivery rate and its lag. The lag is how late deliveries start because the node is short of CPU.
+//! The leader uses the nodes' rates to balance shards. The lag is used to slow down clients that publish batches.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -27,7 +27,8 @@ const EXCHANGES_MIN: u32 = 100;
 pub(crate) struct Timing {
     /// How long the request's first delivery had been due when the request started.
     pub(crate) late: Duration,
-    /// How long the request waited for this node's threads, before it started and after it ended.
+    /// How long the request waited for a thread on this node. This includes the waits before the request started and
+    /// after it ended.
     pub(crate) overhead: Duration,
     /// How long the request took.
     pub(crate) took: Duration,
@@ -70,8 +71,8 @@ impl LoadMeter {
     pub(crate) fn add(&mut self, shard: ShardId, delivered: usize, timing: Timing) {
         *self.delivered.entry(shard).or_default() += delivered;
         self.exchanges += 1;
-        // Count lateness as lag only if the request spent significant time waiting for this node's threads. If nearly
-        // all of the time goes to the receiver, more CPU would not shorten the backlog.
+        // Count a late start as lag only if the request spent significant time waiting for this node's threads. If
+        // nearly all of the time is spent waiting for the receiver, more CPU would not shorten the backlog.
         if delivered > 0 && timing.overhead >= OVERHEAD_MIN.max(timing.took / 4) {
             self.lag += timing.late.saturating_sub(ON_TIME).min(LATE_MAX);
         }

@@ -26,7 +26,7 @@ pub(crate) enum Message {
         timing: Timing,
         at: Instant,
     },
-    /// This node has applied the attempts of these deliveries.
+    /// The attempts of these deliveries are in the log, and this node has applied them to its state.
     Recorded(Recorded),
     /// A proposal to release shards has succeeded or failed.
     Released,
@@ -42,9 +42,11 @@ pub(crate) struct ReturnedDelivery {
     pub(crate) batch_max: Option<usize>,
     /// The rejection of the batch, which is recorded with the delivery's next attempt.
     pub(crate) refusal: Option<Refusal>,
-    /// Set if the delivery is requeued because an earlier event with its ordering key failed. Holds the failed event
-    /// and a maximum size for the next batch. The size applies only if the delivery was last requeued because of a
-    /// different event.
+    /// Set if the delivery is requeued because an earlier event with the same ordering key failed. Holds that failed
+    /// event and a smaller size for the next batch.
+    ///
+    /// The smaller size is used only if a different event failed the last time this delivery was requeued. The batch
+    /// itself is then the likely cause.
     pub(crate) behind: Option<(EventSeq, usize)>,
 }
 
@@ -63,8 +65,8 @@ impl ReturnedDelivery {
 /// The deadlines of the loop's shutdown.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Shutdown {
-    /// From this time, the loop stops delivering for its shards. The exception is a shard whose handover is waiting for
-    /// a long-running attempt.
+    /// From this time on, the loop stops delivering for its shards. The exception is a shard whose handover is waiting
+    /// for a long-running attempt.
     pub(crate) drop_shards_at: Instant,
     /// From this time, the loop starts no attempts at all, so that short attempts can finish before the remaining ones
     /// are abandoned.

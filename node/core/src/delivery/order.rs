@@ -1,8 +1,7 @@
-//! Decides which attempts of a batch are recorded when it has several events with the same ordering key. The functions
-//! are pure.
+//! Decides which attempts to record when a batch has several events with the same ordering key. The functions are pure.
 //!
 //! Invariant: the state machine accepts an attempt only if its delivery is the next one for its ordering key. The
-//! attempts of one key are therefore recorded in order, up to and including the first failure. The deliveries behind
+//! attempts of one key are therefore recorded in order, up to and including the first failure. The deliveries after
 //! that failure are requeued without a recorded attempt.
 
 use std::collections::HashMap;
@@ -39,8 +38,9 @@ pub(crate) fn in_turn(
     let mut kept = Vec::with_capacity(attempts.len());
     let attempts = attempts.into_iter().map(|one| (one.delivery.seq, one));
     let mut attempts: HashMap<_, _> = attempts.collect();
-    // The ordering keys (order groups) for which an event in this batch did not succeed. Later attempts with such a key
-    // are not recorded. Each value is the failed event if it will be retried, and `None` otherwise.
+    // The ordering groups (one per ordering key) in which an event of this batch did not succeed. Later attempts in
+    // such a group are not recorded. Each group maps to its failed event if that event will be retried, and to `None`
+    // otherwise.
     let mut stopped: HashMap<u64, Option<EventSeq>> = HashMap::new();
     let last_of_group: HashMap<_, _> = batch
         .iter()
@@ -78,8 +78,8 @@ pub(crate) fn in_turn(
                 behind: Some((*head, smaller(batch.len()))),
                 ..ReturnedDelivery::unsent(seq)
             }),
-            // This delivery is resent without a retry delay, so make its next batch smaller. A batch of the same size
-            // could fail again immediately, and so on for each of its events.
+            // This delivery is resent without a retry delay, so make its next batch smaller. Otherwise a batch of the
+            // same size could fail again immediately, and this could repeat once for every event in the batch.
             Some(None) => returned.push(ReturnedDelivery {
                 batch_max: Some(smaller(batch.len())),
                 ..ReturnedDelivery::unsent(seq)
@@ -89,8 +89,8 @@ pub(crate) fn in_turn(
     kept
 }
 
-/// If this attempt would dead-letter a delivery, but a later event with the same ordering key in the batch may have
-/// caused the failure, requeues the delivery to be sent alone.
+/// Requeues a delivery to be sent alone instead of becoming a dead letter. This applies if the attempt would make it a
+/// dead letter, but the failure may have been caused by a later event in the batch with the same ordering key.
 fn alone(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<ReturnedDelivery> {
     let (Verdict::DeadLetter(_), Outcome::Failed(failure)) = (&attempt.verdict, &attempt.outcome) else {
         return None;

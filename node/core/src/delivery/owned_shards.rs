@@ -1,5 +1,6 @@
-//! Tracks this node's shards for the delivery loop: which it has gained or lost, which it must still load, and which it
-//! may release. It does so by comparing the assignment in the loop's view with the queue.
+//! Tracks this node's shards for the delivery loop: which shards the node has gained or lost, which it must still load,
+//! and which it may release. To find out, it compares the shard assignment in the loop's view of the state with the
+//! shards in the queue.
 //!
 //! Invariant: a released shard has no unrecorded deliveries, and this node starts no further deliveries for it.
 
@@ -33,9 +34,9 @@ const RELEASE_MAX: usize = 256;
 const RELEASE_PAUSE: Duration = Duration::from_millis(100);
 const RELEASE_APPLY_WAIT: Duration = Duration::from_secs(1);
 
-/// How long a shard that is being handed over keeps delivering to its other destinations while it waits for a
-/// long-running attempt. This is longer than the default attempt timeout. Without a limit, new long-running attempts
-/// could delay the handover forever.
+/// While a shard's handover waits for one destination's long-running attempt, the node keeps delivering to the shard's
+/// other destinations for at most this long. This is longer than the default attempt timeout. Without a limit, new
+/// long-running attempts could delay the handover forever.
 const SERVE_LEAVING: Duration = Duration::from_secs(30);
 
 /// The handles needed to release shards: the runtime, the replica, and the channel to the delivery loop.
@@ -90,7 +91,7 @@ impl OwnedShards {
         self.changed.insert(shard);
     }
 
-    /// Notes that any assignment and any backlog may have changed.
+    /// Notes that the owner of any shard and the backlog of any destination may have changed.
     pub(crate) fn reload_all(&mut self) {
         self.reload = true;
     }
@@ -185,7 +186,7 @@ impl OwnedShards {
         !self.to_load.is_empty()
     }
 
-    /// Reads the current assignment. Returns the shards that it has read, and whether this node owns them.
+    /// Reads the current shard assignment. Returns each shard whose assignment was read, and whether this node owns it.
     pub(crate) fn observe(
         &mut self,
         queue: &mut Queue,
@@ -332,7 +333,7 @@ struct Released(UnboundedSender<Message>);
 
 impl Drop for Released {
     fn drop(&mut self) {
-        // Sending fails only if the loop has exited.
+        // Ignore a send error. It only means that the delivery loop has exited.
         self.0.send(Message::Released).ok();
     }
 }

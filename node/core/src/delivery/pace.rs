@@ -8,7 +8,7 @@ use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::{Span, Timestamp};
 
-/// The initial pause between two probes, the single events that are sent to a failing destination. The pause doubles
+/// The initial pause between two probes. A probe is a single event sent to a failing destination. The pause doubles
 /// after each failed probe.
 const PROBE_PAUSE_MIN: Span = Span::from_secs(1);
 const PROBE_PAUSE_MAX: Span = Span::from_secs(30);
@@ -105,14 +105,15 @@ impl Paces {
         self.0.get(&queue).is_some_and(|pace| pace.probes > 0)
     }
 
-    /// Whether the next probe of a failing destination should be an event that was never attempted. It is possible that
-    /// the destination rejects only the events that have failed so far, and these must not block all other events.
-    /// Probes therefore alternate between a new event and the event that has been due the longest.
+    /// Whether the next probe of a failing destination should be an event that was never attempted. The destination may
+    /// be rejecting only the events that have failed so far, and those must not block all the others. Probes therefore
+    /// alternate between an event that was never attempted and the event that has been due the longest.
     pub(crate) fn probes_untried(&self, queue: QueueKey) -> bool {
         self.0.get(&queue).is_some_and(|pace| pace.probes % 2 == 1)
     }
 
-    /// Resets the failures of a destination that was updated, because it may work now.
+    /// Resets a destination's failure count after the destination was updated, because the update may have fixed the
+    /// problem.
     pub(crate) fn forgive(&mut self, queue: QueueKey) {
         if let Some(pace) = self.0.get_mut(&queue) {
             pace.forgive();

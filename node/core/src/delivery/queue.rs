@@ -28,7 +28,7 @@ const AHEAD_TOTAL_WANTED: usize = 65_536;
 /// What the delivery loop does next.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Step {
-    /// Read the rows of a destination from `from` on and pass them to [`Queue::filled`].
+    /// Read a destination's rows, starting at `from`, and pass them to [`Queue::filled`].
     Read {
         /// The destination.
         queue: QueueKey,
@@ -120,7 +120,7 @@ impl Queue {
     }
 
     /// Like [`Queue::note_due`], but for a single new row that is due now. If the destination has no backlog, the
-    /// delivery starts without a read.
+    /// delivery can start without first reading the destination's rows from the store.
     pub(crate) fn note_row(&mut self, queue: QueueKey, row: Row) {
         if !self.shards.contains(&queue.shard) || self.backlogs.contains_key(&queue) {
             return self.note_due(queue, row.0);
@@ -154,7 +154,8 @@ impl Queue {
         }
     }
 
-    /// Drops the backlogs of a shard. Its unrecorded deliveries are still counted until they are recorded.
+    /// Drops the backlogs of a shard. The shard's started deliveries still count as unrecorded until their attempts are
+    /// recorded.
     pub(crate) fn drop_shard(&mut self, shard: ShardId) {
         self.shards.remove(&shard);
         self.paces.drop_shard(shard);
@@ -177,7 +178,7 @@ impl Queue {
             .map(|(queue, backlog)| (*queue, backlog))
     }
 
-    /// Returns the next step at this time, if there is one.
+    /// Returns what the delivery loop should do next at the time `now`, or `None` if there is nothing to do.
     pub(crate) fn next(&mut self, now: Timestamp) -> Option<Step> {
         self.now = now;
         self.wake(now);
@@ -241,7 +242,8 @@ impl Queue {
         self.update_state(queue, Some(now));
     }
 
-    /// Notes the deliveries that were sent before they were due, behind a started delivery with the same ordering key.
+    /// Notes that `followers` were sent before they were due, in the same batch as an earlier delivery with the same
+    /// ordering key.
     pub(crate) fn followed(&mut self, queue: QueueKey, followers: &[EventSeq], now: Timestamp) {
         for seq in followers {
             self.unrecorded.insert(queue, *seq, NEVER, now);
@@ -268,9 +270,9 @@ impl Queue {
         self.backlogs.get_mut(&queue)?.take_gathered(first)
     }
 
-    /// Returns the size of the largest batch that this delivery may be part of. The size is limited by the
-    /// destination's batch limit (`batch`), by earlier rejected batches, and by the room left under the limit on
-    /// unrecorded deliveries.
+    /// Returns the size of the largest batch that this delivery may be part of. Three things limit the size: the
+    /// destination's batch limit (`batch`), earlier rejections of batches that contained the delivery, and how many
+    /// more unrecorded deliveries are allowed.
     pub(crate) fn batch_max(&self, queue: QueueKey, seq: EventSeq, batch: usize) -> usize {
         let refused = self.refused.get(&(queue, seq));
         let narrowed = refused.and_then(|refused| refused.batch_max).unwrap_or(batch);
@@ -302,9 +304,11 @@ impl Queue {
         self.update_state(queue, Some(now));
     }
 
-    /// Puts this row back and stops starting deliveries for its destination, because a [`Step::Start`] could not start
-    /// it. The destination is paused or disabled, this node cannot decrypt its credential, or it has a long-running
-    /// attempt while its shard is being handed over.
+    /// Puts back a row that a [`Step::Start`] could not start, and stops starting deliveries for its destination. This
+    /// happens in these cases:
+    /// - The destination is paused or disabled.
+    /// - This node cannot decrypt the destination's credential.
+    /// - The destination has a long-running attempt while its shard is being handed over.
     pub(crate) fn hold(&mut self, queue: QueueKey, row: Row) {
         self.put_back(queue, row);
         if let Some(backlog) = self.backlogs.get_mut(&queue) {
@@ -374,7 +378,7 @@ impl Queue {
         }
     }
 
-    /// Notes that this node has applied the attempt of a delivery.
+    /// Notes that a delivery's attempt is recorded: it is in the log, and this node has applied it.
     pub(crate) fn recorded(&mut self, queue: QueueKey, seq: EventSeq) {
         self.refused.remove(&(queue, seq));
         if let Some(Unrecorded {

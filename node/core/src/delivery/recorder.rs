@@ -1,6 +1,6 @@
-//! Records attempts in the log. A log entry costs as much as dozens of attempts, so the recorder batches the attempts
-//! of all partitions, and lets the leader add them to an entry with published events. Urgent attempts are proposed
-//! immediately. An attempt is reported as recorded only once this node has applied it.
+//! Records attempts in the log. One log entry costs as much as dozens of attempts, so the recorder batches the attempts
+//! of all partitions. The leader may put them in the same entry as published events. Urgent attempts are proposed
+//! immediately. An attempt counts as recorded only once this node has applied it.
 //!
 //! Invariant: no outcome is dropped while the process is running, and the queue treats a delivery as unrecorded until
 //! its outcome is applied. `delivery.unrecorded_max` limits the number of unrecorded deliveries.
@@ -38,8 +38,8 @@ const PROPOSALS_MAX: usize = 4;
 /// The first and the longest delay before a failed proposal is repeated.
 const PAUSE_MIN: Duration = Duration::from_millis(20);
 const PAUSE_MAX: Duration = Duration::from_secs(1);
-/// How long attempts are collected before they are proposed. The leader may delay the proposal for up to the same time.
-/// If the node crashes, the attempts that were still waiting are made again.
+/// How long attempts are collected before they are proposed. The leader may then delay the proposal for up to this long
+/// again. If the node crashes, the deliveries whose attempts were still waiting are sent again.
 const COLLECT: Duration = Duration::from_millis(50);
 /// The timeout of one wait for this node to apply a proposal. The wait is repeated after a timeout.
 const APPLY_WAIT: Duration = Duration::from_secs(5);
@@ -80,8 +80,8 @@ impl RecorderHandle {
     }
 }
 
-/// Returns a handle and the recorder to spawn. The recorder calls `recorded` for every recorded proposal, and exits
-/// when all handles are dropped and all attempts are recorded.
+/// Returns a handle, and the recorder's future, which the caller must spawn. The recorder calls `recorded` each time a
+/// proposal of attempts has been recorded. It exits when all handles are dropped and all attempts are recorded.
 pub(crate) fn new(
     replica: Replica,
     recorded: impl Fn(Recorded) + Clone + Send + 'static,
@@ -120,7 +120,8 @@ async fn run(
                 }
             },
             () = async { sleep_until(due.unwrap_or_else(Instant::now)).await }, if due.is_some() => {}
-            // `joined` propagates a panic. Otherwise these attempts would silently never be recorded.
+            // `joined` propagates a panic from the task. If the panic were swallowed, the task's attempts would never
+            // be recorded and nothing would report it.
             Some(task) = proposing.join_next() => {
                 let Some((urgency, (index, deliveries))) = joined(task) else { return };
                 // Allow the next proposal right away. It does not need to wait until this node has applied the current
@@ -229,7 +230,7 @@ fn size(attempt: &Attempt) -> usize {
         + transformed.map_or(0, |sent| sent.body.bytes.len() + sent.request.bytes.len())
 }
 
-/// Returns the commands for attempts that are sorted by partition.
+/// Builds the commands that record `attempts`. The attempts must be sorted by partition.
 fn commands(attempts: &[CompletedAttempt]) -> Vec<Command> {
     let partition = |completed: &CompletedAttempt| completed.attempt.delivery.partition;
     let of_partitions = attempts.chunk_by(|one, next| partition(one) == partition(next));
@@ -291,7 +292,8 @@ async fn await_applied(replica: &Replica, index: LogIndex) -> bool {
 
 fn count(attempts: &[CompletedAttempt], results: &[AttemptAnswer]) {
     for (completed, result) in attempts.iter().zip(results) {
-        // `Repeated` means that an earlier proposal, whose response was lost, recorded the attempt.
+        // `Repeated` means that an earlier proposal already recorded the attempt, but the response to that proposal was
+        // lost.
         if !matches!(result, AttemptAnswer::Effective | AttemptAnswer::Repeated) {
             continue;
         }

@@ -68,8 +68,8 @@ impl InFlight {
         self.total
     }
 
-    /// Whether a destination has reached its concurrency limit. The limit is known only while a request is in flight,
-    /// which is enough, because an idle destination can always start one request.
+    /// Whether a destination has reached its concurrency limit. The limit is stored only while the destination has a
+    /// request in flight. That is enough, because an idle destination can always start one request.
     pub(crate) fn is_full(&self, queue: QueueKey) -> bool {
         self.destinations
             .get(&queue)
@@ -118,8 +118,8 @@ impl RoundRobin {
     /// limit.
     pub(crate) fn next(&self, in_flight: &InFlight, slots: usize) -> Option<QueueKey> {
         let free = slots.saturating_sub(in_flight.total());
-        // This search is short. A tenant is skipped only if it uses at least as many slots as are free, and few tenants
-        // can do so at once.
+        // This search is short. A tenant is skipped only if it uses at least as many slots as the node has free, and
+        // only a few tenants can be using that many at the same time.
         self.order
             .iter()
             .filter(|tenant| in_flight.of(**tenant) < free)

@@ -7,9 +7,10 @@ use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::{Span, Timestamp};
 
-/// An attempt that takes longer than this counts as hanging. Most attempts are much faster, so a shard is usually
-/// handed over quickly. A hanging attempt may delay the handover until it times out, so the shard keeps delivering to
-/// its other destinations in the meantime.
+/// An attempt that takes longer than this counts as hanging. A shard's handover to another node waits for the shard's
+/// attempts. Most attempts are much faster than this, so the handover is usually quick. A hanging attempt can delay the
+/// handover until the attempt times out, so this node keeps delivering to the shard's other destinations in the
+/// meantime.
 const HANGING: Span = Span::from_secs(1);
 
 /// A delivery that was started and is not recorded yet.
@@ -64,8 +65,8 @@ impl UnrecordedDeliveries {
             .map(|(_, _, queue, _)| *queue)
     }
 
-    /// Notes that the queue encountered a row of this delivery. Returns `true` if the delivery is unrecorded and must
-    /// not be started again.
+    /// Notes that the queue has read a row of this delivery. Returns `true` if the delivery has already started and is
+    /// not recorded yet, in which case it must not be started again.
     pub(crate) fn note_row(&mut self, queue: QueueKey, seq: EventSeq, due: Timestamp) -> bool {
         match self.all.get_mut(&(queue, seq)) {
             Some(delivery) => {

@@ -1,6 +1,6 @@
-//! Decides whether to settle a delivery, retry it after a delay, or dead-letter it, based on the attempt's outcome. The
-//! functions are pure: time and randomness are passed as arguments. The verdict is part of the command, so replicas
-//! never evaluate a retry policy.
+//! Decides the verdict for an attempt from its outcome: mark the delivery as delivered, retry it after a delay, or make
+//! it a dead letter. The functions are pure: time and randomness are passed as arguments. The command that records the
+//! attempt includes the verdict, so replicas never evaluate a retry policy.
 
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::delivery::Delivery;
@@ -14,8 +14,8 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 /// If a receiver's `Retry-After` reaches beyond the retry window, the last attempt is due this long before the window
 /// ends. The margin is at most a tenth of the window.
 ///
-/// The margin is needed because the state machine counts the delay from when the failure is recorded, and rejects a
-/// retry beyond the window. Recording can take as long as an election.
+/// The state machine counts the retry delay from when the failure is recorded, which can take as long as a leader
+/// election. Without the margin, the retry could fall beyond the window, and the state machine would reject it.
 const MARGIN_MAX: Span = Span::from_secs(10);
 
 /// What the verdict depends on besides the outcome.
@@ -52,8 +52,8 @@ fn retry(failure: &Failure, input: &VerdictInput<'_>) -> Verdict {
     let left = Span(policy.window.0.saturating_sub(input.window_used.0));
     let margin = Span(policy.window.0 / 10).min(MARGIN_MAX);
     let last = Span(left.0.saturating_sub(margin.0));
-    // A delay that the receiver requested is honored in full within the retry window, but never shortens the policy's
-    // delay. If the receiver requested no delay but the failure calls for slowing down, the retry waits at least the
+    // If the receiver requested a delay that fits in the retry window, wait that long, or for the policy's delay if
+    // that is longer. If the receiver requested no delay but the failure is a signal to slow down, wait at least the
     // policy's minimum delay.
     let after = match input.retry_after {
         // The requested delay is too long for the retry window, so schedule one last attempt shortly before the window
@@ -88,8 +88,8 @@ pub(crate) fn window_used(delivery: &Delivery, destination: &Destination, now: T
     Span(now.since(delivery.first_due).0.saturating_sub(held))
 }
 
-/// Returns the time after which a delivery is no longer sent, because its event has expired. The expiry does not apply
-/// to a replay that started after that time.
+/// Returns the time at which the delivery's event expires. After that time, the delivery is no longer sent. The expiry
+/// does not apply to a replay that started after the event had expired.
 pub(crate) fn expiry(due: &DueDelivery) -> Option<Timestamp> {
     let expires_at = due.event.new.details.expires_at;
     expires_at.filter(|at| due.delivery.run.0 == 1 || due.delivery.first_due < *at)
@@ -145,7 +145,8 @@ mod tests {
             retries_max: policy.retries_max(),
         };
         let dead_letter = Verdict::DeadLetter;
-        // outcome, policy, attempt, window used, Retry-After → verdict
+        // Each row has the outcome, the policy, the attempt number, the elapsed part of the retry window,
+        // `Retry-After`, and the expected verdict.
         let table = [
             (Outcome::Delivered, &standard, 1, secs(0), None, Verdict::Settle),
             (
@@ -348,7 +349,8 @@ mod tests {
         };
         let day = 86_400;
 
-        // requested delay, window used, window → actual delay
+        // Each row has the requested delay, the elapsed part of the retry window, the window's length, and the expected
+        // delay.
         for (asked, used, window, expected) in [
             (secs(day), 0, day, Some(86_390)),
             (secs(day), 400, day, Some(85_990)),

@@ -32,7 +32,8 @@ const STATUS_TIME: Duration = Duration::from_millis(2_500);
 /// The pause between two tries to reach a member.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// Returns the members' client and HTTP addresses at which the wrong node responds, or no node responds.
+/// Checks each member's client and HTTP addresses. Returns the addresses at which a different node responds, or no node
+/// responds.
 pub(super) async fn wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -> Vec<Unfit> {
     let asked = members.iter().map(|(&node, addresses)| async move {
         let (client, http) = tokio::join!(

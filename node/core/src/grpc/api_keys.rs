@@ -39,7 +39,7 @@ impl api_keys_server::ApiKeys for ApiKeys {
         let created = self
             .operations
             .create_api_key(request.into_inner(), actor, deadline);
-        // Treat errors like those of a write without a request id, which tell the caller that a retry is not safe. A
+        // Report errors as for a write without a request id, so that they tell the caller that a retry is not safe. A
         // retry would generate another secret.
         let (key, secret, token) = created.await.map_err(status::keyed_write(""))?;
         Ok(Response::new(CreateApiKeyResponse {

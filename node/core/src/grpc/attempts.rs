@@ -92,7 +92,8 @@ impl Attempts {
     }
 }
 
-/// The attempts, the start of the next page, and the time that the search has reached.
+/// One page of results: the attempts, the position at which the next page starts, and the timestamp that the search has
+/// reached.
 type AttemptsPage = (Vec<Attempt>, Option<Vec<u8>>, Option<Timestamp>);
 
 impl Found {

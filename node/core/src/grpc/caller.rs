@@ -1,5 +1,5 @@
-//! Identifies the actor of a change by the API key, the unverified name in the call's metadata, and the caller's
-//! address.
+//! Identifies who made a change, using the caller's API key, the unverified name in the call's metadata, and the
+//! caller's address.
 
 use pushrail_api::{ACTOR, ACTOR_BIN};
 use pushrail_model::change::Actor;
@@ -40,8 +40,8 @@ pub(super) fn own_tenant<T>(request: &Request<T>) -> Option<TenantId> {
     request.extensions().get::<Caller>()?.tenant.clone()
 }
 
-/// Unwraps a request. If the caller is limited to one tenant, this also scopes the request id, so that it cannot
-/// collide with an id used by a deleted tenant of the same name.
+/// Extracts the message from a request. If the caller is limited to one tenant, this also makes the request id specific
+/// to that tenant. The id then cannot collide with one that a deleted tenant of the same name used.
 pub(super) fn scoped<T>(
     operations: &Operations,
     request: Request<T>,

@@ -183,10 +183,12 @@ fn changed_objects(change: &Change) -> (&str, &str) {
     }
 }
 
-/// Returns the changed member (0 if none) and the changed API key (empty if none).
+/// Returns the node id of the member that a change affected (0 if none), and the id of the API key that it affected
+/// (empty if none).
 fn cluster_objects(change: &Change) -> (u64, String) {
     let object = &change.details.object;
-    // Apart from changes to API keys, only changes to the cluster have no tenant. Their object is a node id.
+    // A change without a tenant concerns either an API key or the cluster. For a change to the cluster, the object is a
+    // node id.
     if matches!(
         change.details.action,
         Action::ApiKeyCreated | Action::ApiKeyRevoked
@@ -238,9 +240,11 @@ fn change_fact(fact: Action) -> ChangeFact {
     }
 }
 
-/// Returns a tag that is the same for all changes that one request made. The tag must not reveal the request id,
-/// because repeating the request with that id would return a credential again. The tag is therefore an HMAC with the
-/// cluster's key, since a plain hash of a short id could be guessed.
+/// Returns a tag that is the same for all changes that one request made.
+///
+/// The tag must not reveal the request id, because anyone who repeated the request with that id would get the
+/// credential from the original response. A short id could be guessed from a plain hash, so the tag is an HMAC with the
+/// cluster's key.
 fn request_tag(change: &Change, hash_key: u64) -> String {
     if change.request_id.is_empty() {
         return String::new();

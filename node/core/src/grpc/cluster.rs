@@ -284,8 +284,8 @@ fn reported(
         shown.disk_reserve_bytes = report.disk.map(|disk| disk.reserve_bytes);
         let age = report.work.oldest_due_age;
         shown.oldest_due_age = convert::length(age).filter(|_| !age.is_zero());
-        // Estimate the remaining lease from the time of the member's last report. The actual lease is never longer than
-        // this estimate, and a node that is behind gets no lease at all.
+        // Estimate the time left on the member's lease from when the member last reported. The estimate is an upper
+        // bound. A node that lags behind the log gets no lease at all.
         let lease = LEASE.saturating_sub(*ago);
         let holds = !member.lease_over && !report.behind && !lease.is_zero();
         shown.lease_remaining = convert::length(lease).filter(|_| holds);
@@ -300,7 +300,7 @@ fn show_build(member: &mut Member, build: Option<&Build>) {
     }
 }
 
-/// Returns the members as this node knows them without a leader.
+/// Returns the members as this node knows them, for use when there is no leader to ask.
 fn alone(here: &Replication, shards: &BTreeMap<NodeId, u32>) -> Vec<Member> {
     here.members
         .iter()

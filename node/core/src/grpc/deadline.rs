@@ -8,15 +8,16 @@ use tonic::metadata::MetadataMap;
 
 use crate::operations::settings::ANSWER_WITHIN;
 
-/// The time reserved for returning the response. At most a quarter of the caller's timeout is reserved.
+/// The time reserved for sending the response back to the caller. If a quarter of the caller's timeout is less than
+/// this, only that quarter is reserved.
 const RETURN_TIME: Duration = Duration::from_millis(100);
 
-/// Returns the deadline of a call on settings or dead letters.
+/// Returns the deadline for a call that works with settings or dead letters.
 pub(super) fn call_deadline<T>(request: &Request<T>) -> Instant {
     deadline(request, ANSWER_WITHIN)
 }
 
-/// Returns the deadline of a call: after `usual`, or earlier if the caller's timeout is shorter.
+/// Returns the deadline of a call. It is normally `usual` from now, but is earlier if the caller's timeout is shorter.
 pub(super) fn deadline<T>(request: &Request<T>, usual: Duration) -> Instant {
     let client_timeout = client_timeout(request.metadata()).unwrap_or(Duration::MAX);
     Instant::now() + usual.min(client_timeout - RETURN_TIME.min(client_timeout / 4))

@@ -168,9 +168,9 @@ fn standing(number: i32) -> Result<Option<Standing>, ApiError> {
     })
 }
 
-/// Reads a whole page of deliveries with a single query, because every query must first search for the bounds of its
-/// time range. The page needs no size check, because a thousand deliveries are far smaller than the largest allowed
-/// response.
+/// Reads a whole page of deliveries with a single query, because each additional query would have to search for the
+/// bounds of the time range again. The page's size in bytes needs no check, because even a thousand deliveries are far
+/// smaller than the largest allowed response.
 fn page(
     view: &dyn Read,
     tenant: &Tenant,

@@ -11,7 +11,7 @@ use crate::operations::destination_test::TestResult;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
 
-/// Sends the test event and returns request, response and outcome.
+/// Sends the test event, and returns the request that was sent, the receiver's response and the outcome.
 pub(super) async fn test(
     operations: &Operations,
     request: TestDestinationRequest,

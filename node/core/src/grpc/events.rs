@@ -131,8 +131,7 @@ impl Events {
     }
 }
 
-/// Whether an event id can belong to this tenant. It can only if the partition encoded in the id is the tenant's
-/// partition.
+/// Whether an event id can belong to this tenant. That is possible only if the id encodes the tenant's partition.
 fn of_tenant(tenant: &Tenant, id: EventId) -> bool {
     Partition::of(&tenant.id) == id.partition
 }

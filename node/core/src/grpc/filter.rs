@@ -82,8 +82,8 @@ pub(super) fn span(
     )
 }
 
-/// Replaces an unspecified sort order with the default order, so that a page token stays valid whether the request
-/// omits the order or names the default.
+/// Replaces an unspecified sort order with the default order. A page token then stays valid whether a request omits the
+/// order or explicitly asks for the default.
 pub(super) fn order(order: i32) -> i32 {
     match v1::Order::try_from(order) {
         Ok(v1::Order::Unspecified) => v1::Order::NewestFirst.into(),

@@ -1,4 +1,5 @@
-//! Fuzzes page tokens, the positions in them, which a caller can forge, and the ids in requests.
+//! Fuzzes page tokens, the ids in requests, and the list positions inside page tokens. A caller can forge such a
+//! position.
 
 use std::fmt::{Debug, Display};
 use std::str::FromStr;
@@ -33,7 +34,8 @@ fn a_page_token_is_accepted_only_as_it_was_written() {
         });
 }
 
-/// Reads one row of each list of a tenant. Returns the number of rows and the next positions.
+/// Reads one row from each of a tenant's lists. Returns the number of rows that were read, and the positions at which
+/// the lists continue.
 fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (usize, Vec<Vec<u8>>) {
     let (read, budget) = (&state.store, || Budget { rows: 1, reads: 100 });
     let (mut rows, mut positions) = (0, Vec::new());

@@ -44,7 +44,8 @@ enum Needs {
     Node,
 }
 
-/// The services' names in health checks; the empty name means the whole node.
+/// Each service's name in health checks, and what the service needs in order to serve. The empty name stands for the
+/// whole node.
 const SERVICES: [(&str, Needs); 16] = [
     ("", Needs::Quorum),
     (PublisherServer::<publisher::Publisher>::NAME, Needs::Quorum),

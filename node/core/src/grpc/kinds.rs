@@ -1,4 +1,5 @@
-//! The `pushrail.v1.Kinds` service, which describes the destination types, using the same specs as the adapters.
+//! The `pushrail.v1.Kinds` service, which describes the destination types. The descriptions come from the specs that
+//! the adapters themselves use.
 
 use pushrail_adapters::registry;
 use pushrail_adapters::rules::{Class, Effects, Rule};

@@ -21,7 +21,8 @@ use crate::operations::Operations;
 use crate::operations::error::{ApiError, FieldError};
 use crate::operations::settings::ANSWER_WITHIN;
 
-/// The maximum number of times that a membership change is validated and proposed if concurrent changes interfere.
+/// The maximum number of tries to validate and propose a membership change. Another try is needed when a concurrent
+/// change interferes.
 const ROUNDS: usize = 3;
 
 /// Changes the cluster's members. Returns the consistency token of a state that includes the change.

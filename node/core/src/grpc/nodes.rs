@@ -43,7 +43,7 @@ impl nodes_server::Nodes for Nodes {
 }
 
 impl Nodes {
-    /// Rejects a request for another node, which a load balancer may have sent here.
+    /// Rejects a request that names another node. A load balancer may have routed such a request to this node.
     fn check_node(&self, node: u64) -> Result<(), ApiError> {
         let this = self.operations.replica().node();
         if node == 0 || node == this.0 {

@@ -1,5 +1,5 @@
-//! Paginates lists. It handles the page size, the start position, and page tokens, which are valid only for the same
-//! list and filter.
+//! Paginates lists: handles the page size, the start position and page tokens. A page token is valid only for the list
+//! and filter that it was issued for.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -17,8 +17,8 @@ const VERSION: u8 = 1;
 /// clients.
 pub(super) const PAGE_BYTES_WANTED: usize = 2 * 1024 * 1024;
 
-/// The number of rows fetched per read. A page is read in pieces, because large rows can fill it long before its row
-/// limit.
+/// The number of rows fetched per read. A page is fetched in several reads, because large rows can reach the page's
+/// byte limit long before its row limit.
 const PIECE_ROWS: usize = 64;
 
 /// The requested page.
@@ -42,7 +42,7 @@ impl PageRequest {
         };
         let mut text = String::new();
         for part in filter {
-            // Prefix each part with its length, so that different filters cannot join to the same string.
+            // Prefix each part with its length, so that two different filters never produce the same string.
             text.push_str(&format!("{}:{part};", part.len()));
         }
         let filter = xxh3_64(text.as_bytes());
@@ -97,7 +97,8 @@ fn check(filter: u64, after: &[u8]) -> [u8; 8] {
     xxh3_64_with_seed(after, filter).to_be_bytes()
 }
 
-/// Reads a page in pieces until it has enough rows or bytes, or until the limit on rows examined per page is reached.
+/// Reads a page, a few rows at a time. Stops when the page has enough rows or bytes, or when it has examined the
+/// maximum number of rows for one page.
 pub(super) fn read_page<T>(
     rows: usize,
     after: Option<&[u8]>,

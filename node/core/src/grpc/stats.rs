@@ -153,7 +153,8 @@ impl Wanted {
                 "statistics are only kept for the last 30 days",
             ));
         }
-        // Adjust the time range to whole minutes that are still retained. The response reports this adjusted range.
+        // Round the time range to whole minutes, and limit it to the minutes whose counters are still kept. The
+        // response reports this adjusted range.
         let minute = Span::from_secs(60).0;
         let since = Timestamp(since.max(kept).0 / minute * minute);
         let until = Timestamp(until.0.div_ceil(minute).saturating_mul(minute)).min(until.max(now));
@@ -177,7 +178,8 @@ impl Wanted {
             destination,
             kind: request.kind.clone(),
             by: request.by(),
-            // Do not start the time range before the retention period of the counters, because no older counters exist.
+            // Do not let the time range reach further back than the counters' retention period, because no older
+            // counters exist.
             since: since.max(until.min(now).minus(limits::MINUTES_KEPT.plus(Span::HOUR))),
             until,
             every,

@@ -112,8 +112,8 @@ fn is_json(content_type: &str) -> bool {
     media.ends_with("/json") || media.ends_with("+json")
 }
 
-/// Builds an event from a CloudEvent's attributes. `source` and `id` form the idempotency key. CloudEvent attributes
-/// that have no matching event field become attributes of the event.
+/// Builds a Pushrail event from a CloudEvent's attributes. `source` and `id` form the idempotency key. A CloudEvent
+/// attribute that matches none of the event's fields is stored as one of the event's searchable attributes.
 fn of_context(
     mut context: BTreeMap<String, String>,
     content_type: String,
@@ -143,8 +143,8 @@ fn of_context(
     })
 }
 
-/// Whether the `datacontentencoding` attribute of version 0.3 marks the data as base64. Later versions use
-/// `data_base64` instead.
+/// Whether a CloudEvent of version 0.3 marks its data as base64 with the `datacontentencoding` attribute. Later
+/// CloudEvents versions use `data_base64` instead.
 fn is_encoded(version: Option<&str>, encoding: Option<&str>) -> Result<bool, Problem> {
     match encoding.filter(|_| version == Some("0.3")) {
         None => Ok(false),

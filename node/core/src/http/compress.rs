@@ -62,7 +62,8 @@ pub(super) async fn compressed(response: Response, accepts_gzip: bool) -> Respon
     head.headers.remove(CONTENT_LENGTH);
     head.headers
         .insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    // A different encoding of the same object must have a weak ETag.
+    // Make the ETag weak. A strong ETag promises identical bytes, and the compressed body differs from the uncompressed
+    // one.
     if let Some(tag) = head.headers.get(ETAG).and_then(|tag| tag.to_str().ok())
         && let Ok(weak) = HeaderValue::from_str(&format!("W/{tag}"))
     {

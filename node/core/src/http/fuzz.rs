@@ -16,7 +16,7 @@ fn members(count: usize) -> String {
     (0..count).map(|number| format!("\"{number:x}\":\"\",")).collect()
 }
 
-/// Asserts that an error response is short, however long the input that it quotes.
+/// If `result` is an error, asserts that its HTTP response is short, even if the error quotes a long input.
 fn checked<T>(result: Result<T, Problem>) -> Option<T> {
     let check = |problem: Problem| assert!(problem.into_http().body().len() < 20_000);
     result.map_err(check).ok()

@@ -25,7 +25,7 @@ struct Content {
     reason: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     violations: Vec<Violation>,
-    /// Whether a write took effect, if that is not obvious: `no` or `unknown`.
+    /// Whether a failed write was accepted: `no` or `unknown`. It is omitted if the answer is obvious.
     #[serde(skip_serializing_if = "Option::is_none")]
     accepted: Option<String>,
     /// The value of the `Retry-After` header, in seconds.
@@ -75,7 +75,7 @@ impl Problem {
         problem
     }
 
-    /// Creates the error for a service's response that cannot be decoded.
+    /// Creates the error that is returned when the response of a gRPC service cannot be decoded.
     pub(super) fn unreadable_answer() -> Self {
         Self::of(&Status::internal("the response could not be decoded"))
     }

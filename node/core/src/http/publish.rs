@@ -32,7 +32,7 @@ pub(super) enum Form {
     Lines,
 }
 
-/// Returns the format that a `POST` to this path accepts, and the tenant in the path.
+/// Returns the body format that a `POST` to this path accepts, and the tenant that the path names.
 pub(super) fn form_of(path: &str) -> Option<(Form, String)> {
     let (path, form) = match path.strip_suffix(":batch") {
         Some(path) => (path, Form::Lines),
@@ -154,7 +154,8 @@ pub(super) fn plain(
     if event.event_type.is_empty() {
         return Err(Problem::invalid("type", "required, such as ?type=order.paid"));
     }
-    // Treat the form content type like a missing one, because `curl -d` sends it for every body.
+    // Treat the content type of HTML forms as if no content type was sent, because `curl -d` sends that type by default
+    // for every body.
     let is_unsaid = matches!(media, "" | FORM);
     let is_json = || serde_json::from_slice::<&RawValue>(&body).is_ok();
     event.content_type = match is_unsaid {

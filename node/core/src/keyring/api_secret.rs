@@ -1,5 +1,5 @@
 //! The secret of an API key, which a caller sends to authenticate. It consists of `prk_`, the key's id, `_` and 192
-//! random bits. Only its owner has the secret; the cluster stores a hash.
+//! random bits. Only the key's owner has the secret. The cluster stores a hash of it.
 
 use std::fmt;
 
@@ -44,7 +44,7 @@ impl Secret {
         &self.id
     }
 
-    /// Returns the secret, which is shown to its owner once.
+    /// Returns the secret as plain text, so that it can be shown once to the key's owner.
     pub(crate) fn expose(&self) -> &str {
         &self.text
     }

@@ -23,8 +23,8 @@ const MARK: char = '.';
 pub(super) struct Key {
     /// The id that the operator chose.
     pub(super) id: String,
-    /// The key's id followed by its fingerprint. This name is stored in front of encrypted data. The fingerprint
-    /// distinguishes different keys that were given the same id on two nodes.
+    /// The key's id followed by its fingerprint. This name is stored in front of encrypted data. If two nodes have
+    /// different keys with the same id, the fingerprint tells the keys apart.
     pub(super) name: String,
     pub(super) cipher: XChaCha20Poly1305,
     /// A secret that is derived from the key and used to sign console sessions.

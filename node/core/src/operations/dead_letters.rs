@@ -1,4 +1,5 @@
-//! Replays, retries or discards deliveries. Selected deliveries are handled immediately, and bulk requests run as jobs.
+//! Replays, retries or discards deliveries. A request that lists individual deliveries is handled immediately. A bulk
+//! request runs as a job.
 
 use pushrail_machine::command::{CancelJob, Command, DiscardDeadLetters, SetJobState, StartJob, StartReplay};
 use pushrail_machine::query::{config, delivery, jobs};
@@ -27,7 +28,7 @@ pub(crate) struct NamedJob {
     /// The id of the job's destination. It is empty if the destination was deleted, or if the job covers the whole
     /// tenant.
     pub(crate) destination: String,
-    /// The destination that a job over all destinations is currently processing.
+    /// If the job covers all of the tenant's destinations, this is the destination that it is currently processing.
     pub(crate) present_destination: String,
 }
 

@@ -32,10 +32,11 @@ use tracing::debug;
 use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 
-/// The maximum number of concurrent destination tests on one node. Each test holds a connection. One tenant gets at
-/// most half.
+/// The maximum number of concurrent destination tests on one node. Each test holds a connection. One tenant may run at
+/// most half of these tests.
 const TESTS_MAX: usize = 32;
-/// The maximum number of times that a test is sent if its driver process is replaced, or no spare process is free.
+/// The maximum number of times that one test is tried. A test is tried again if its driver process is replaced, or if
+/// no spare process is free.
 const TRIES_MAX: usize = 5;
 /// The prefix of a test event's id. No real event's id has this prefix.
 const ID_PREFIX: &str = "test_";
@@ -109,8 +110,8 @@ impl Operations {
             object_type: ObjectType::Destination,
             id: id.to_string(),
         })?;
-        // Order: check this after the read, because an empty node may have received a restored cluster's state during
-        // the read.
+        // Order: check `awaits_resume` after reading the destination. A node without any state may have received a
+        // restored cluster's state during that read.
         if self.replica().awaits_resume() {
             return Err(ApiError::Restored);
         }
@@ -181,7 +182,8 @@ impl Operations {
         let adapter = registry::adapter(&spec.kind);
         let signs = adapter.is_some_and(|adapter| adapter.spec().family == Family::Webhooks);
         // Pass previous credentials only to webhooks, which use them for signing. Other destination types would fall
-        // back to a previous credential, and the test would not reveal that the current one is rejected.
+        // back to a previous credential, so the test could succeed even though the receiver rejects the current
+        // credential.
         let previous = if signs { previous } else { Vec::new() };
         let link = match registry::open_with(&spec, &previous, self.net()) {
             Ok(link) => link,

@@ -61,7 +61,7 @@ impl ObjectType {
         }
     }
 
-    /// Finds the object type that has this name in the state machine's rejections.
+    /// Parses an object type from the name that the state machine uses for it in a `Rejection`.
     fn of(word: &str) -> Option<Self> {
         let all = [
             Self::Tenant,
@@ -82,7 +82,7 @@ impl ObjectType {
 pub(crate) enum ApiError {
     /// Fields are invalid.
     Invalid(Vec<FieldError>),
-    /// The request has at least this many bytes, which is more than its method accepts.
+    /// The request is larger than its method accepts. It has at least `bytes` bytes.
     RequestTooLarge { bytes: usize, limit: usize },
     /// The request's body stalled after this many bytes.
     RequestTimeout { received: usize },
@@ -92,7 +92,7 @@ pub(crate) enum ApiError {
     NotFound { object_type: ObjectType, id: String },
     /// Another request created an object with this id.
     AlreadyExists { object_type: String, id: String },
-    /// The idempotency key was used with other content.
+    /// The idempotency key was already used for an event with different content.
     KeyConflict { event: EventId },
     /// A limit has been reached.
     LimitReached { what: String, limit: u64 },
@@ -114,7 +114,7 @@ pub(crate) enum ApiError {
     MembersUnfit(Vec<Unfit>),
     /// A node that is being added or moved is unreachable or unsuitable.
     MemberUnfit(Vec<Unfit>),
-    /// The remaining members would have no live majority, because these members are not responding.
+    /// The change would leave the cluster without a live majority, because the listed members are not responding.
     QuorumAtRisk(Vec<Unfit>),
     /// These members do not support the next data format, or are not responding.
     MembersOutdated(Vec<Unfit>),
@@ -136,7 +136,8 @@ pub(crate) enum ApiError {
     Unknown { why: String },
     /// The change was applied, but could not be read back.
     ReadBackFailed { why: String },
-    /// The tenant's routes changed every time that the event was routed, so it was not accepted.
+    /// The event was not accepted. It was routed several times, and each time the tenant's routes changed before it
+    /// could be stored.
     RoutingUnsettled,
     /// The change was applied, but the node that delivers for the destination has not yet confirmed that it uses the
     /// new settings.
@@ -145,8 +146,8 @@ pub(crate) enum ApiError {
     NoLeader { why: String },
     /// This node's state is older than requested.
     Behind { why: String },
-    /// This node is at capacity, or the tenant has used up its share of this node's capacity. `with` names the things
-    /// whose limit was reached.
+    /// This node is at capacity, or the tenant has used up its share of this node's capacity. `with` names the resource
+    /// whose limit was reached, such as "filters to evaluate".
     Busy { with: &'static str },
     /// The tenant publishes more than its quota allows.
     OverQuota {
@@ -158,7 +159,8 @@ pub(crate) enum ApiError {
     DiskReserve,
     /// The cluster was restored, and is not resumed yet.
     Restored,
-    /// The cluster has not been resumed, and the API key was not created after the restore.
+    /// The cluster was restored from a backup and has not been resumed. Until it is resumed, it accepts only API keys
+    /// that were created after the restore.
     KeyBeforeRestore,
     /// The call needs an API key.
     KeyRequired,
@@ -223,8 +225,8 @@ impl ApiError {
     }
 }
 
-/// Describes a limit that was reached. The wording of `what` is stored in the replicated state and must not change, so
-/// this function maps it to a clearer message.
+/// Returns the error message for a limit that was reached. `what` names the limit. Its wording is stored in the
+/// replicated state and must not change, so this function maps it to a clearer message.
 pub(super) fn describe_limit(what: &str, limit: u64) -> String {
     let rule = match what {
         "destinations of a tenant" => format!("a tenant can have at most {limit} destinations"),

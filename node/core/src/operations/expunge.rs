@@ -1,5 +1,5 @@
-//! Erases (expunges) payloads on request. An event's payload is erased immediately, and the leader erases a tenant's
-//! payloads in steps.
+//! Erases (expunges) payloads on request. A single event's payload is erased immediately. A request for a tenant's
+//! payloads is carried out by the leader, in steps.
 
 use pushrail_api::v1::{
     ExpungeEventRequest, ExpungeEventResponse, ExpungeTenantRequest, ExpungeTenantResponse,

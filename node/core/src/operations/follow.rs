@@ -1,7 +1,7 @@
 //! Waits for new log entries to be applied, on behalf of callers that long-poll a list of events or attempts.
 //!
-//! Invariant: a caller never waits on a node that cannot receive new entries, because another node could serve the
-//! call.
+//! Invariant: a caller never waits on a node that cannot receive new entries. The call fails instead, so that the
+//! caller can try another node.
 
 use std::time::Duration;
 
@@ -13,11 +13,11 @@ use tokio::time::{Instant, sleep_until};
 use crate::operations::Operations;
 use crate::operations::error::ApiError;
 
-/// The maximum number of concurrent long polls on one node. Each of them reads the state repeatedly. One tenant gets at
-/// most half.
+/// The maximum number of concurrent long polls on one node. Each long poll reads the state repeatedly. One tenant may
+/// hold at most half of these polls.
 pub(crate) const FOLLOWERS_MAX: usize = 512;
-/// The minimum time between two reads of a long poll. A minimum is needed because the writes of other tenants also wake
-/// the call.
+/// The minimum time between two reads of a long poll. Every applied entry wakes the poll, even one for another tenant,
+/// so without a minimum the poll would read after every write.
 const LOOK_PAUSE: Duration = Duration::from_millis(50);
 /// The maximum time between polls, so that a call soon notices if this node is stopping or falling behind.
 const LOOK_INTERVAL: Duration = Duration::from_millis(500);
@@ -34,8 +34,8 @@ impl Operations {
         })
     }
 
-    /// Waits until this node may have applied more than `seen`, or until `until`. `looked` is the time of the last
-    /// poll.
+    /// Waits until this node may have applied entries after the log index `seen`, but not past the deadline `until`.
+    /// `looked` is the time at which the caller last read the state.
     pub(crate) async fn await_more(
         &self,
         seen: LogIndex,

@@ -117,8 +117,8 @@ pub(crate) fn prepare(
 }
 
 /// Hashes the fields that determine whether two events have the same content. Each part is prefixed with its length, so
-/// that different contents never produce the same input. The optional fields are hashed only if at least one is set,
-/// because the hashes stored by older releases must still match.
+/// that different contents never produce the same hash input. The optional fields are hashed only if at least one is
+/// set, so that an event without them still matches the hash that an older release stored for it.
 fn content_hash(
     event_type: &EventType,
     content_type: &str,
@@ -139,7 +139,8 @@ fn content_hash(
             add(name.as_bytes());
             add(value.as_bytes());
         }
-        // Mark the end of the attributes with a part that is longer than any attribute name.
+        // Mark the end of the attributes with 65 zero bytes. No attribute name is that long, so the marker cannot be
+        // mistaken for one.
         add(&[0; 65]);
         add(details.ordering_key.as_bytes());
         for at in [details.time, details.deliver_at, details.expires_at] {

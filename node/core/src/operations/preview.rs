@@ -24,7 +24,7 @@ use crate::operations::parse;
 use crate::transform;
 
 /// The maximum number of concurrent previews and route tests on one node. Each holds up to 8 MiB of recent events. One
-/// tenant gets at most half.
+/// tenant may run at most half of them.
 pub(super) const PREVIEWS_MAX: usize = 16;
 
 impl Operations {
@@ -234,8 +234,8 @@ impl Operations {
     }
 }
 
-/// Whether a filter is a string or object literal instead of a condition. Users may write such a filter by mistake,
-/// because other products accept an object to match against, or by putting extra quotes around a condition.
+/// Whether a filter is a string or object literal instead of a condition. Users make this mistake in two ways: they put
+/// extra quotes around a condition, or they write an object to match against, as other products allow.
 fn is_literal(source: &str) -> bool {
     let source = source.trim();
     let quoted =

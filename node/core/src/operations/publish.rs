@@ -45,9 +45,10 @@ pub(crate) struct Accepted {
     pub(crate) token: Token,
 }
 
-/// The maximum total size of the events that one node is publishing at a time. One tenant gets at most half of this,
-/// which is half of the request memory that an API key for all tenants may use. One tenant therefore cannot use up the
-/// memory of such a key.
+/// The maximum total size of the events that one node is publishing at a time.
+///
+/// One tenant may use at most half of this size. That share is half of the request memory available to an API key that
+/// covers all tenants, so one tenant cannot use up such a key's memory.
 pub(super) const PUBLISHING_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// Estimates the memory that an event uses while it is being published: its payload plus a fixed amount for its other
@@ -56,8 +57,9 @@ pub(super) fn bytes(event: &v1::NewEvent) -> usize {
     event.payload.len() + 1024
 }
 
-/// Returns how long a batch waits before it is published, so that deliveries get the CPU first. `lag` is how late
-/// deliveries start for lack of CPU. A single event never waits, and no batch waits so long that it could time out.
+/// Returns how long a batch waits before it is published, so that deliveries get the CPU first. `lag` is the delay that
+/// a shortage of CPU currently adds to the start of deliveries. A single event never waits, and no batch waits so long
+/// that it could time out.
 pub(super) fn pause(lag: Duration, events: usize, until: Instant) -> Duration {
     /// A batch of this many events waits for the full duration of `lag`. Other batches wait in proportion to their
     /// size.
@@ -130,8 +132,8 @@ impl<L: Log> Publisher<'_, L> {
             .collect()
     }
 
-    /// Routes and proposes the pending events. If routes have changed in the meantime, returns the log index of the
-    /// last such change.
+    /// Routes and proposes the pending events. If the state machine rejects some of them because their routes have
+    /// changed in the meantime, returns the log index of the latest route change.
     async fn round(
         &self,
         waiting: &[(usize, Prepared)],
@@ -203,8 +205,8 @@ impl<L: Log> Publisher<'_, L> {
         tenants
     }
 
-    /// Looks up the tenants and their routes. Every event needs these rows, so they are in memory, and reading them
-    /// needs no blocking thread.
+    /// Looks up the tenants and their routes. This needs no blocking thread: every event reads these rows, so they stay
+    /// in memory.
     fn look_up<'t>(
         &self,
         tenants: impl Iterator<Item = &'t TenantId>,
@@ -219,7 +221,7 @@ impl<L: Log> Publisher<'_, L> {
         found
     }
 
-    /// Returns the routes of a tenant that exists and is within its quota.
+    /// Returns a tenant's routes. Fails if the tenant does not exist or has used up its quota.
     fn admit(&self, view: &dyn Read, id: &TenantId) -> Result<Arc<Routing>, ApiError> {
         let tenant = query::config::tenant(view, id)?.ok_or_else(|| unknown_tenant(id))?;
         if !self.are_notices {
@@ -286,8 +288,8 @@ impl<L: Log> Publisher<'_, L> {
     }
 }
 
-/// Assigns the results of one command to its events. Events whose routes have changed stay pending, and the log index
-/// of the last such change is returned.
+/// Assigns the results of one command to its events. An event that was rejected because its routes have changed stays
+/// pending. If there are such events, returns the log index of the latest route change.
 fn settle(
     places: &[usize],
     outcome: Result<(Response, Token), ApiError>,

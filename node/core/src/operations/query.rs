@@ -31,7 +31,7 @@ impl Operations {
             .await
     }
 
-    /// As [`Operations::query`], waiting no longer than until `deadline`.
+    /// Like [`Operations::query`], but waits only until `deadline`.
     pub(crate) async fn query_by<T: Send + 'static>(
         &self,
         freshness: Freshness,
@@ -72,7 +72,7 @@ impl Operations {
         ApiError::NotFormed
     }
 
-    /// Runs a query with the requested freshness, even if there is no cluster yet.
+    /// Runs a query with the requested freshness, even if the cluster has not been formed yet.
     pub(crate) async fn query_unformed<T: Send + 'static>(
         &self,
         freshness: Freshness,
@@ -104,7 +104,7 @@ impl Operations {
         let reading = self.replica().read_prepared(freshness, deadline, prepare);
         let answered = Box::pin(reading).await;
         let answered = answered.map_err(|error| match error {
-            // If the cluster has not been formed, report that, because it is the reason why there is no leader.
+            // A cluster that has not been formed has no leader. Report that cause instead of the missing leader.
             ReadError::NoLeader { .. } if !self.replica().status().initialised => ApiError::NotFormed,
             ReadError::NoLeader { .. }
             | ReadError::Behind { .. }
@@ -133,7 +133,7 @@ impl Operations {
         self.query_tenant_by(freshness, deadline, id, query).await
     }
 
-    /// As [`Operations::query_tenant`], waiting no longer than until `deadline`.
+    /// Like [`Operations::query_tenant`], but waits only until `deadline`.
     pub(crate) async fn query_tenant_by<T: Send + 'static>(
         &self,
         freshness: Freshness,

@@ -1,6 +1,6 @@
 //! Rejects events from tenants that have used up their quota, before the events enter the log. Usage is counted in the
-//! replicated state, so all nodes reach the same decision. Events in flight are not counted yet, so a tenant can exceed
-//! its quota by that many events.
+//! replicated state, so all nodes reach the same decision. Events that are still being published are not counted yet,
+//! so a tenant can exceed its quota by the number of such events.
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
@@ -15,14 +15,15 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::operations::error::ApiError;
 
-/// The burst that a tenant may publish above its quota, expressed as time at the quota's rate.
+/// The size of the burst that a tenant may publish on top of its quota. The burst is the amount that the quota allows
+/// in this length of time.
 const BURST: Span = Span::from_secs(1);
 /// How long a tenant's count of waiting deliveries is cached.
 const WAITING_VALID: Span = Span::from_secs(1);
 /// The maximum number of cached counts. The cache is cleared when it is full.
 const TENANTS_MAX: usize = 4096;
 
-/// Checks quotas, and caches the counts of tenants whose waiting deliveries are limited.
+/// Checks quotas. For each tenant whose quota limits its waiting deliveries, it caches the number of those deliveries.
 #[derive(Default)]
 pub(crate) struct Quotas {
     waiting: Mutex<HashMap<TenantId, (u64, Timestamp)>>,

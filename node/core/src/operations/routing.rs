@@ -1,5 +1,6 @@
-//! Routes events on the node that accepts them, using the routing revision that the node has applied. Every routing
-//! decision is stored with the event. The functions are pure, except for a cache of each tenant's routes by revision.
+//! Routes events on the node that accepts them, using the version of the routes that this node has applied. Every
+//! routing decision is stored with the event. The functions are pure, except that each tenant's routes are cached by
+//! their revision.
 
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -22,11 +23,11 @@ pub(crate) type Filtered = Vec<Result<bool, String>>;
 /// The routing of one event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Routed {
-    /// One decision for each route, in the routes' order, including those that do not match.
+    /// One decision for each route, in the order of the routes. Routes that do not match the event also get a decision.
     pub(crate) decisions: Vec<RoutingDecision>,
     /// The chosen destinations, each once, in the order of their routes.
     pub(crate) destinations: Vec<DestinationNo>,
-    /// Why filters could not be evaluated, in the order of their decisions.
+    /// The error message of each filter that could not be evaluated, in the same order as `decisions`.
     pub(crate) filter_errors: Vec<String>,
 }
 
@@ -65,7 +66,7 @@ impl Routing {
 }
 
 /// Whether a route subscribes to notices, which are Pushrail's own events. A route that matches all events does not
-/// subscribe, because it may have been created before notices existed.
+/// count as a subscription. It may have been created before notices existed, so its receiver may not expect them.
 fn names_notices(route: &Route) -> bool {
     route.pattern.as_str().starts_with(NOTICES)
 }

@@ -30,8 +30,8 @@ use crate::operations::query::check_format;
 /// The time limit for a call that changes settings. It covers the proposal, the wait for the delivering nodes to apply
 /// it, and reading back the result.
 pub(crate) const ANSWER_WITHIN: Duration = Duration::from_millis(4_800);
-/// How long a change waits for the delivering nodes to confirm it. This is slightly longer than a lease plus its safety
-/// margin.
+/// How long a change waits for the delivering nodes to confirm it. This is slightly longer than a lease plus the
+/// lease's safety margin.
 const FENCE_WITHIN: Duration = Duration::from_millis(2_800);
 
 /// The part of a call's time that is reserved for reading back the result.

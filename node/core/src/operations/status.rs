@@ -49,7 +49,8 @@ pub(crate) fn write(error: ApiError) -> Status {
     status(&error, Call::Write)
 }
 
-/// Converts the error of a write that can be repeated only with the same idempotency key or request id.
+/// Returns a function that converts the error of a write. `key` is the write's idempotency key or request id. If it is
+/// empty, the write is not safe to repeat.
 pub(crate) fn keyed_write(key: &str) -> impl Fn(ApiError) -> Status + Copy + use<> {
     let call = if key.is_empty() {
         Call::UnkeyedWrite
@@ -179,7 +180,8 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
     }
 }
 
-/// Shortens a string to about `bytes_max` bytes by removing its middle, because the end often states the limit.
+/// Shortens a string to about `bytes_max` bytes by removing its middle. The end is kept because an error message often
+/// ends with the limit that was exceeded.
 pub(crate) fn clip(text: &str, bytes_max: usize) -> String {
     if text.len() <= bytes_max {
         return text.to_owned();

@@ -17,7 +17,8 @@ const DISK: u8 = 74;
 pub const STOPPED: u8 = 0;
 /// Any other failure.
 pub const FAILED: u8 = 1;
-/// The configuration is invalid. This covers flags, the environment, the file, and any file that they refer to.
+/// The configuration is invalid. The error may be in the flags, the environment, the configuration file, or any file
+/// that they refer to.
 pub(crate) const MISCONFIGURED: u8 = 2;
 
 pub(super) fn code(cause: Cause) -> u8 {

@@ -1,4 +1,5 @@
-//! Suggests a fix when a node cannot start. The error itself describes what was attempted and what went wrong.
+//! Suggests a fix when a node cannot start. The suggestion adds to the error message, which already says what was
+//! attempted and what went wrong.
 
 use std::io::{self, ErrorKind};
 

@@ -13,7 +13,8 @@ use crate::serve::Running;
 
 /// How long calls in progress may take to finish when the node stops. This is longer than any response takes.
 const CALLS_LIMIT: Duration = Duration::from_secs(6);
-/// After this long without a lease, the node gives up on recording attempts. It is twice as long as an election takes.
+/// How long a stopping node keeps trying to record attempts while it has no lease. This is twice as long as an election
+/// takes.
 const QUORUM_LOST_TIME: Duration = Duration::from_secs(3);
 /// How often the lease and the other nodes are checked during shutdown.
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
@@ -44,8 +45,8 @@ impl Running {
         if other_members == OtherMembers::Some {
             await_other_nodes(&self.replica, limit.saturating_sub(began.elapsed())).await;
         }
-        // Order: stop the HTTP port before the replica too, because HTTP calls need the replica. The port stays open
-        // until now to serve health checks.
+        // Order: stop the HTTP port before the replica too, because HTTP calls need the replica. The port was kept open
+        // up to this point so that it could serve health checks.
         self.http_listener.stop(CALLS_LIMIT.min(limit)).await;
         self.guard.flush().await;
         for task in &self.background {
@@ -61,7 +62,7 @@ impl Running {
 async fn await_other_nodes(replica: &Replica, limit: Duration) {
     replica.recorded();
     let others_record = async {
-        // The status is unavailable if there is no leader. The majority is then already lost, so waiting does not help.
+        // `cluster_status` fails if there is no leader. The majority is then already lost, so waiting does not help.
         while let Ok(status) = replica.cluster_status().await {
             let records = |member: &MemberStatus| {
                 let report = member.report.as_ref().filter(|(_, ago)| *ago < LEASE);

@@ -137,7 +137,7 @@ impl World {
         let running = node(dir, &clock).await;
         let (receiver, address) = Receiver::start().await;
         let replica = running.replica();
-        // A single node has no peers that would connect to this address.
+        // This address is a placeholder. A single node has no peers, so nothing connects to it.
         let nowhere = || "127.0.0.1:9".to_owned();
         let addresses = NodeAddresses {
             peer: nowhere(),

@@ -1,6 +1,7 @@
-//! Assigns unowned shards and moves others toward an even distribution. The balancer runs on the leader. `plan`
-//! computes where each shard should be, and `choose_moves` selects the moves that are possible now. Once the shard
-//! counts are even, `choose_swaps` spreads each slot's shards and the delivery load over the nodes.
+//! Assigns shards that have no owner, and moves shards between nodes to even out their distribution. The balancer runs
+//! on the leader. `plan` computes where each shard should be, and `choose_moves` selects the moves that are possible
+//! now. Once the shard counts are even, `choose_swaps` swaps shards to spread the delivery load, and the shards of each
+//! slot, over the nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -27,7 +28,7 @@ const INTERVAL: Duration = Duration::from_millis(200);
 const MOVES_MAX: usize = 256;
 /// The maximum number of shards that are being released at a time. The other shards keep delivering.
 const RELEASES_MAX: usize = 128;
-/// How long the same members must be live before healthy shards move for balance.
+/// How long the set of live members must stay unchanged before the balancer moves shards away from healthy nodes.
 const STABLE_TIME: Duration = Duration::from_secs(2);
 /// How long the first assignment waits for members that have not reported yet.
 const FIRST_WAIT: Duration = Duration::from_secs(1);
@@ -77,8 +78,9 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
     }
 }
 
-/// Applies the shard moves. A node whose lease expired gets no new lease until its shards are reassigned. Otherwise the
-/// node would still act as their owner, and the next owner would repeat that node's attempts.
+/// Applies the shard moves. A node whose lease has expired gets no new lease until its shards are reassigned. With a
+/// new lease, the node would continue to deliver for those shards, and their next owner would send the same deliveries
+/// again.
 async fn apply_moves(
     replica: &Replica,
     term: u64,
@@ -105,7 +107,7 @@ async fn apply_moves(
     drop(giving);
 }
 
-/// Waits until every pending proposal has been applied, or another node leads.
+/// Waits until every pending proposal has been applied, or until another node becomes the leader.
 async fn await_pending(replica: &Replica, term: u64) {
     let last = replica.status().last_log;
     while replica
@@ -117,8 +119,8 @@ async fn await_pending(replica: &Replica, term: u64) {
     }
 }
 
-/// Proposes the moves. Returns `true` if the outcome is known: this node has applied them, or they are certainly not in
-/// the log.
+/// Proposes the moves. Returns `true` if the outcome is known: either this node has applied the moves, or they are
+/// certainly not in the log.
 async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
     let given = moves
         .iter()
@@ -149,7 +151,7 @@ fn live(leadership: &Leadership) -> BTreeSet<NodeId> {
         .collect()
 }
 
-/// Whether a member must still catch up; until then it delivers nothing.
+/// Whether a member must still catch up with the log. A member delivers nothing until it has caught up.
 fn is_behind(member: &MemberView) -> bool {
     member.report.as_ref().is_some_and(|report| report.behind)
 }
@@ -200,8 +202,8 @@ fn choose_moves(
         .map(|member| member.node)
         .collect();
     let is_member = |node: NodeId| members.iter().any(|member| member.node == node);
-    // Whether a node's lease has expired or the node is no longer a member. This is known only once every lease from a
-    // previous leader has expired or been renewed (`settled`).
+    // Whether a node's lease has expired or the node is no longer a member. The leader can know this only when
+    // `settled` is true, which means that every lease from a previous leader has expired or been renewed.
     let has_lost_lease = |node: NodeId| conditions.settled && (over.contains(&node) || !is_member(node));
     // An unresponsive node that may still hold a lease keeps its shards.
     let silent = |node: NodeId| !over.contains(&node) && !live.contains(&node) && is_member(node);
@@ -237,7 +239,8 @@ fn choose_moves(
         let how = match ownership {
             None if may_begin => MoveKind::Give,
             Some(ownership) if has_lost_lease(ownership.owner) => MoveKind::Give,
-            // A stopping node releases all its shards at once. Otherwise they would be stalled until its lease expires.
+            // Ask a stopping node to release all its shards at once. Any shard that it still owns when it stops would
+            // deliver nothing until the node's lease expires.
             Some(ownership) if live.contains(&ownership.owner) && !eligible.contains(&ownership.owner) => {
                 MoveKind::Ask
             }
@@ -256,7 +259,7 @@ fn choose_moves(
             how,
         });
     }
-    // Completes requested moves whose old owner's lease has expired.
+    // If a shard's owner was asked to release it and the owner's lease has since expired, complete the move.
     for (shard, ownership) in assignment {
         if let Some(to) = ownership.moving_to.filter(|to| eligible.contains(to))
             && has_lost_lease(ownership.owner)

@@ -9,7 +9,7 @@ use pushrail_model::shard::{Ownership, ShardId};
 /// How the ownership of a shard changed for this node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum OwnershipChange {
-    /// This node owns the shard from now on, or again under a new epoch.
+    /// This node has become the shard's owner, or has become its owner again under a new epoch.
     Gained,
     /// This node must release the shard. It finishes the attempts in flight first.
     Leaving,

@@ -1,9 +1,9 @@
 //! Plans the fewest moves that distribute shards evenly over the live nodes, for the balancer. The functions are pure.
 //!
-//! Each partition's shards are balanced first, so that a large tenant does not end up on a single node, and then all
-//! shards are balanced together. In both cases, the nodes' shard counts differ by at most one. Where there is a choice,
-//! shards with the same slot go to different nodes, because tenants often give their destinations the same name, and
-//! the name determines the slot.
+//! The plan first balances each partition's shards, so that a large tenant does not end up on one node. It then
+//! balances all shards together. In both cases, the nodes' shard counts differ by at most one. Where there is a choice,
+//! shards with the same slot go to different nodes. A destination's name determines its slot, and many tenants use the
+//! same name, so one slot can have most of the load.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,8 +13,8 @@ use pushrail_model::shard::{Partition, ShardId};
 use crate::shards::slots::SlotCounts;
 use crate::shards::spread::spread_extras;
 
-/// Returns the shards that should move and their new nodes. `at` maps each shard to its current or next node. A shard
-/// is unassigned if it is missing from `at` or its node is not live.
+/// Returns the shards that should move, with their new nodes. `at` maps each shard to its owner, or to its next owner
+/// if it is already being moved. A shard is unassigned if it is missing from `at` or its node is not live.
 pub fn plan(live: &BTreeSet<NodeId>, at: &BTreeMap<ShardId, NodeId>) -> BTreeMap<ShardId, NodeId> {
     let nodes: Vec<NodeId> = live.iter().copied().collect();
     if nodes.is_empty() {
@@ -79,7 +79,7 @@ fn is_even(partitions: &BTreeMap<Partition, PartitionShards>, nodes: usize) -> b
     }) && differ_by_one(&totals)
 }
 
-/// A partition's shards by node, in the order of the live nodes.
+/// A partition's shards, grouped by node. The groups are in the same order as the live nodes.
 struct PartitionShards {
     by_node: Vec<Vec<ShardId>>,
     unassigned: Vec<ShardId>,
@@ -97,7 +97,7 @@ impl PartitionShards {
         self.unassigned.len() + self.by_node.iter().map(Vec::len).sum::<usize>()
     }
 
-    /// Moves surplus and unassigned shards to underloaded nodes.
+    /// Moves surplus and unassigned shards to the nodes that have too few shards.
     fn moves(&self, nodes: &[NodeId], extra: &[bool], slots: &mut SlotCounts) -> Vec<(ShardId, NodeId)> {
         let base = self.slots() / nodes.len();
         let target = |place: usize| base + usize::from(extra.get(place).copied().unwrap_or(false));

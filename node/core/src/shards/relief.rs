@@ -13,7 +13,8 @@ use pushrail_raft::status::DeliveryLoad;
 
 use crate::shards::slots::Swap;
 
-/// A node is overloaded if it delivers twice as much as another, and at least this many more events per second.
+/// The minimum difference in delivery rate that counts as an overload, in events per second. A node is overloaded if
+/// its rate is twice that of another node and also exceeds it by at least this much.
 const DIFFERENCE_MIN: u32 = 100;
 /// How long a node must be overloaded before shards are swapped. After a swap, this also gives the reported rates time
 /// to adjust.
@@ -30,7 +31,7 @@ pub(crate) struct Relief {
     overloaded: Option<(NodeId, Instant)>,
     checked: Option<Instant>,
     moved: BTreeMap<ShardId, Instant>,
-    /// The delivery rate that each node must reach after a swap before it gets more busy shards. Without this
+    /// For each node, the delivery rate that it must reach after a swap before it gets more busy shards. Without this
     /// requirement, a node that cannot deliver would look idle and keep receiving busy shards.
     expected: BTreeMap<NodeId, (u32, Instant)>,
 }
@@ -115,7 +116,8 @@ impl Relief {
     }
 }
 
-/// Returns the node with the lowest rate and its difference to `heavy`, if `heavy` is overloaded.
+/// If the node `heavy` is overloaded, returns the node with the lowest delivery rate and the difference between the two
+/// rates.
 fn lightest(rates: &BTreeMap<NodeId, u32>, heavy: NodeId) -> Option<(NodeId, u32)> {
     let (light, rate) = rates.iter().min_by_key(|(_, rate)| **rate)?;
     let difference = rates.get(&heavy)? - rate;
@@ -130,8 +132,9 @@ mod tests {
 
     const NODES: [NodeId; 3] = [NodeId(1), NodeId(2), NodeId(3)];
 
-    /// Simulates an hour of balancing. Node 1 initially owns shards with these rates, and `is_busy` returns whether
-    /// they deliver in a given second. Returns the nodes' sorted rates and the number of times that a busy shard moved.
+    /// Simulates an hour of balancing. Node 1 initially owns one shard for each delivery rate in `rates`. `is_busy`
+    /// returns whether those shards deliver in a given second. Returns the nodes' rates, sorted, and the number of
+    /// times that a busy shard moved.
     fn simulate(rates: &[u32], is_busy: impl Fn(u64) -> bool) -> (Vec<u32>, usize) {
         let mut at = plan(&NODES.into(), &BTreeMap::new());
         let of_first = at

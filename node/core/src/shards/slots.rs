@@ -1,8 +1,8 @@
-//! Spreads the shards of each slot over the nodes. A destination's slot depends only on its name. If every tenant has a
-//! destination called `webhook`, the shards of a single slot do all the work. The functions are pure.
+//! Spreads the shards of each slot over the nodes. A destination's slot depends only on its name, so if every tenant
+//! has a destination called `webhook`, the shards of a single slot do all the work. The functions are pure.
 //!
-//! Shards are swapped within their partition. A swap therefore keeps the nodes' shard counts even, and a leader that
-//! runs an older release has no reason to undo it.
+//! A swap exchanges two shards of the same partition. It therefore keeps the nodes' shard counts even, and a leader
+//! that runs an older release has no reason to undo it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -26,12 +26,13 @@ impl SlotCounts {
         counts
     }
 
-    /// Returns the number of the node's shards in the slot of `shard`.
+    /// Returns how many shards `node` owns that have the same slot as `shard`.
     pub(crate) fn get(&self, shard: ShardId, node: NodeId) -> i32 {
         self.0.get(&node).map_or(0, |counts| counts[slot(shard)])
     }
 
-    /// Returns a measure of how many more shards of this slot `node` has than the average of `nodes`.
+    /// Considers the shards that have the same slot as `shard`. Returns a measure of how many more of them `node` owns
+    /// than the average node in `nodes`.
     pub(crate) fn excess(&self, shard: ShardId, node: NodeId, nodes: &[NodeId]) -> i32 {
         let own = self.get(shard, node);
         nodes.iter().map(|other| own - self.get(shard, *other)).sum()
@@ -56,10 +57,10 @@ fn slot(shard: ShardId) -> usize {
     usize::from(shard.number() % u16::from(SLOTS))
 }
 
-/// Returns up to `swaps_max` swaps that distribute the shards of uneven slots more evenly. The shards in `fixed` are
-/// never moved.
+/// Returns up to `swaps_max` swaps that improve the slots whose shards are unevenly spread over the nodes. The shards
+/// in `fixed` are never moved.
 ///
-/// Each swap lowers the sum of the squared counts, so repeated calls eventually return no swaps.
+/// Each swap lowers the sum of the squares of the counts in `SlotCounts`, so repeated calls eventually return no swaps.
 pub(crate) fn spread(
     at: &BTreeMap<ShardId, NodeId>,
     fixed: &BTreeSet<ShardId>,
@@ -97,7 +98,8 @@ pub(crate) fn spread(
     swaps
 }
 
-/// Returns the two shards, with their current nodes, whose swap helps most. The first is in an uneven slot.
+/// Returns the two shards whose swap improves the spread the most, each with its current node. The first shard belongs
+/// to a slot that is unevenly spread.
 fn best_pair(shards: &[(ShardId, NodeId)], counts: &SlotCounts) -> Option<[(ShardId, NodeId); 2]> {
     let gain = |(shard, from): (ShardId, NodeId), to| counts.get(shard, from) - counts.get(shard, to) - 1;
     let uneven = shards.iter().filter(|(shard, _)| !counts.is_even(*shard));

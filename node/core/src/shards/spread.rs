@@ -31,8 +31,8 @@ struct Flow<'a> {
     fair: usize,
 }
 
-/// The last step of the cheapest path to a node. The step moves an extra shard of `partition` away from the node
-/// `from`. If `from` is `None`, it assigns the new extra shard.
+/// The last step of the cheapest path to a node. The step gives that node an extra shard of `partition`, which it takes
+/// from the node `from`. If `from` is `None`, the extra shard is the one that is being assigned for the first time.
 #[derive(Clone, Copy)]
 struct Step {
     cost: i64,
@@ -115,7 +115,7 @@ impl Flow<'_> {
                 })
             })
             .collect();
-        // A path visits each node once, so this many rounds are enough.
+        // A path visits each node at most once, so one round per node is enough.
         for _ in 0..nodes {
             let mut better = false;
             for from in 0..nodes {
@@ -149,7 +149,7 @@ impl Flow<'_> {
 mod tests {
     use super::*;
 
-    /// Returns the most moves that any even spread saves, by brute force.
+    /// Finds by brute force the largest number of moves that an even distribution of the extra shards can save.
     fn best(keeps: &[Vec<bool>], extras: &[usize], nodes: usize, taken: &mut Vec<usize>) -> Option<usize> {
         let Some((row, rest)) = keeps.split_first() else {
             let even = taken.iter().max()? - taken.iter().min()? <= 1;

@@ -1,5 +1,5 @@
-//! A bounded queue of log lines, which a dedicated thread writes to stderr. Logging never blocks: if the reader is slow
-//! or has exited, or the disk is full, lines are dropped and counted.
+//! A bounded queue of log lines, which a dedicated thread writes to stderr. Logging never blocks. If the process that
+//! reads stderr is slow or has exited, or the disk is full, lines are dropped and counted.
 
 use std::collections::VecDeque;
 use std::io::{self, ErrorKind, Write};

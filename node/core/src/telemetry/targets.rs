@@ -1,5 +1,5 @@
-//! Keeps `log.level` filters that were written for earlier releases working. A filter names module paths, and some
-//! modules have moved since then.
+//! Adapts `log.level` filters that were written for earlier releases, so that they still work. A filter names module
+//! paths, and some modules have moved since those releases.
 
 /// The modules that write to the log and have moved. Each pair is the path in version 0.1.0 and the current path.
 const MOVED: &[(&str, &str)] = &[
@@ -37,11 +37,12 @@ const MOVED: &[(&str, &str)] = &[
     ("pushrail_raft::verifier", "pushrail_raft::state::verifier"),
 ];
 
-/// Returns the filter with an added directive for the current path of each moved module that it names.
+/// Returns the filter with added directives. For each moved module that the filter names by its old path, a directive
+/// for the module's current path is added.
 pub(super) fn with_current_paths(filter: &str) -> String {
     let mut directives: Vec<_> = filter.split(',').filter_map(|one| one.split_once('=')).collect();
-    // Order: if two directives name the same path, the later one applies. Specific directives therefore follow general
-    // ones, and the operator's original filter comes last.
+    // Order: if two directives name the same path, the later one takes effect. So put the general directives first,
+    // then the specific ones, and the operator's original filter last.
     directives.sort_by_key(|(target, _)| target.len());
     let added = directives
         .into_iter()

@@ -9,8 +9,8 @@ use crate::upkeep::{Interrupted, RetentionRun};
 /// The maximum number of commands that one query returns.
 const COMMANDS_MAX: usize = 256;
 
-/// Deletes all expired buckets. Returns the total number of keys, requests, days of attempts and hours of counts that
-/// were deleted.
+/// Deletes all expired buckets. Returns one total for everything that was deleted. Each idempotency key, request, day
+/// of attempts and hour of counts adds one to it.
 pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupted> {
     let keys = drop_those(retention, Bucketed::IdempotencyKeys, "idempotency_keys").await?;
     let attempts = drop_those(retention, Bucketed::Attempts, "attempt_days").await?;

@@ -34,8 +34,8 @@ pub(crate) struct Credentials {
     changes: Changes,
     /// The term in which the last round succeeded.
     term: Option<u64>,
-    /// The progress of the scan of all destinations. It is `None` if no scan is running, and otherwise holds the key
-    /// after which the scan continues.
+    /// The progress of the scan over all destinations. It is `None` if no scan is running, and `Some(None)` at the
+    /// start of a scan. Otherwise it holds the storage key after which the scan continues.
     scan: Option<Option<Vec<u8>>>,
     /// The destinations to check individually, sorted by when they are due.
     due: BTreeSet<(Timestamp, DestinationRef)>,

@@ -6,7 +6,8 @@ use pushrail_model::change::Actor;
 
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// The actor name under which the change log records expired dead letters. This actor has no address.
+/// The actor name under which the change log records expired dead letters. The records have no client address for this
+/// actor.
 const ACTOR: &str = "retention";
 
 /// Expires dead letters; returns their number.

@@ -1,5 +1,5 @@
-//! Disables destinations whose attempts have all failed for the configured period, and dead-letters the deliveries that
-//! disabled destinations have held for too long.
+//! Disables destinations whose attempts have all failed for the configured period. Also turns deliveries into dead
+//! letters once they have waited too long at a disabled destination.
 
 use pushrail_machine::command::{Command, DisableDestination};
 use pushrail_machine::query::upkeep::{failing, held};
@@ -11,7 +11,8 @@ use tracing::info;
 use crate::convert;
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// The actor name under which the change log records that a destination was disabled. This actor has no address.
+/// The actor name under which the change log records that a destination was disabled. The records have no client
+/// address for this actor.
 const ACTOR: &str = "pushrail";
 
 /// Disables the destinations whose attempts have all failed for their configured period.
@@ -41,8 +42,8 @@ pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted>
     Ok(())
 }
 
-/// Dead-letters the deliveries that have waited at a disabled destination for as long as the retention period of dead
-/// letters.
+/// Turns deliveries that are waiting at a disabled destination into dead letters, once they have waited for as long as
+/// the retention period of dead letters.
 pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interrupted> {
     let node = retention.replica.node();
     loop {

@@ -1,4 +1,5 @@
-//! Re-encrypts, in batches, the keys of private events that are not encrypted with the keyring's first key.
+//! Re-encrypts the keys of private events, in batches. An event's key needs this if it is not encrypted with the
+//! keyring's first key.
 
 use pushrail_machine::command::{Command, RewrapKeys, SealedKey};
 use pushrail_machine::query::working_keys;

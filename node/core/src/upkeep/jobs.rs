@@ -1,6 +1,8 @@
-//! Advances bulk jobs on deliveries, and backfills the counts of dead letters by cause and the index of failed
-//! attempts. The task runs on the leader. Each job or backfill has one step in flight, and a step specifies its
-//! starting point, so a repeated step or a step from a previous leader has no effect.
+//! Advances bulk jobs on deliveries. It also runs two backfills: one counts dead letters by cause, and the other
+//! indexes failed attempts. The task runs on the leader.
+//!
+//! Each job or backfill has one step in flight. A step specifies the position at which it starts, so a repeated step or
+//! a step from a previous leader has no effect.
 
 mod pace;
 
@@ -33,11 +35,11 @@ use crate::upkeep::jobs::pace::Pace;
 const INTERVAL: Duration = Duration::from_millis(100);
 /// The maximum number of jobs that one round advances. The next round continues with the others.
 const JOBS_MAX: usize = 64;
-/// A replay waits while more than this many deliveries are due at its destination. New events therefore wait behind at
-/// most this many deliveries plus one step.
+/// A replay waits while more than this many deliveries are due at its destination. A new event therefore waits behind
+/// at most this many deliveries, plus those that one step of the replay adds.
 const DUE_AHEAD_MAX: usize = 256;
-/// The maximum number of deliveries that a round reads ahead for a job, in order to skip those that the job does not
-/// affect. This takes about 20 ms.
+/// The maximum number of deliveries that a round reads ahead for a job, in order to skip the deliveries that the job
+/// does not affect. Reading this many takes about 20 ms.
 const READ_AHEAD_MAX: usize = 20_000;
 /// How long to wait for this node to apply a command.
 const APPLIED_WITHIN: Duration = Duration::from_secs(2);
@@ -130,7 +132,8 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
     memory.last = running
         .last()
         .map(|(partition, tenant, job)| (*partition, *tenant, job.number));
-    // If this round covers all running jobs, the entries for other jobs and destinations can be discarded.
+    // If this round covers all running jobs, any entry in `memory` for another job or destination is obsolete and can
+    // be discarded.
     let running_all = running.len() < JOBS_MAX;
     let mut looked_at_all = running_all;
     let mut heads = HashMap::new();

@@ -8,7 +8,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::upkeep::{Interrupted, RetentionRun};
 
-/// The maximum number of events that one query reads. Each takes one or a few rows.
+/// The maximum number of events that one query reads. Checking an event reads one or a few rows.
 const EVENTS_MAX: usize = 4096;
 
 /// A position in the scan of the events that were kept past their expiry, across all tenants.
@@ -40,7 +40,8 @@ pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupte
     }
 }
 
-/// Returns the next position and the next command, starting at `place`. Returns `None` at the end.
+/// Continues the scan at `place`. Returns the position at which to continue afterwards and the next command to propose,
+/// or `None` if the scan is complete.
 fn next_from(
     read: &dyn Read,
     keepers: &[Keeper],

@@ -1,5 +1,5 @@
 //! Starts scheduled comparisons of the nodes' states. The task runs on the leader. The time of the last comparison is
-//! stored in the state, so the schedule survives restarts and elections.
+//! stored in the replicated state, so the schedule survives restarts and elections.
 
 use std::time::Duration;
 

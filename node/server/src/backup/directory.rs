@@ -1,4 +1,5 @@
-//! The directory of a backup: locks it, checks its files, replaces its manifest, and copies its state out.
+//! Manages the directory of a backup: locks it, checks its files, replaces its manifest, and copies the state's files
+//! to another directory.
 
 use std::collections::BTreeSet;
 use std::fs::{self, DirBuilder, File, TryLockError};
@@ -14,8 +15,9 @@ use crate::backup::{BackupError, Manifest, StoredFile, Summary, VERSION, at, che
 
 const MANIFEST: &str = "backup.json";
 const FILES: &str = "files";
-/// The name of the lock file. Its presence also marks a directory as a backup before `backup.json` exists. This
-/// distinguishes an interrupted first backup from an unrelated directory, whose files must not be deleted.
+/// The name of the lock file. The file also marks a directory as a backup before `backup.json` exists. Without this
+/// mark, the directory of an interrupted first backup would look like an unrelated directory, whose files must not be
+/// deleted.
 const LOCK: &str = "backup.lock";
 /// The temporary name of the file that is being written. The file is renamed once it is complete.
 const PARTIAL: &str = "partial";
@@ -143,8 +145,8 @@ impl BackupDir {
             let mut file = File::create(self.partial())?;
             writeln!(file, "{}", serde_json::to_string_pretty(manifest)?)?;
             file.sync_all()?;
-            // Order: the files' directory is synced before the manifest is replaced, and the manifest is synced before
-            // anything is deleted.
+            // Order: sync the `files` directory before replacing the manifest, and sync the manifest before deleting
+            // anything. Otherwise a crash could leave a manifest that lists missing files.
             File::open(&files)?.sync_all()?;
             fs::rename(self.partial(), &path)?;
             File::open(&self.root)?.sync_all()

@@ -1,5 +1,6 @@
-//! Downloads the files of a backup from a node. A file from an earlier backup is reused if each of its pieces matches
-//! the node's checksum. Comparing names would not be enough, because each node numbers its files independently.
+//! Downloads the files of a backup from a node. A file from an earlier backup is reused if the checksum of each of its
+//! pieces matches the checksum that the node computes. Comparing file names would not be enough: each node numbers its
+//! files independently, so the same name can refer to different files.
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};

@@ -1,5 +1,6 @@
-//! `pushrail` with one deliberate bug, which the failure suite must find. The environment variable `FAULTY` selects the
-//! bug. This program is built only with the feature `faulty`, and no other program enables a bug.
+//! A build of `pushrail` with one deliberate bug, which the failure test suite must find. The environment variable
+//! `FAULTY` selects the bug. This program is built only with the feature `faulty`, and is the only program that enables
+//! these bugs.
 
 use std::io::Write as _;
 use std::process::ExitCode;

@@ -109,8 +109,8 @@ async fn store(
 pub(super) fn failed(tried: String, error: &BackupError) -> CliError {
     match error {
         BackupError::Call(error) => match CliError::of(tried, error) {
-            // "Not found" means that the node that started the backup is gone and another node responded, so report it
-            // as unavailable.
+            // A "not found" error means that the node that started the backup is gone, and that another node responded
+            // instead. Report it as "unavailable".
             lost if lost.exit() == Exit::NotFound => lost.exiting(Exit::Unavailable),
             other => other,
         },

@@ -90,7 +90,7 @@ pub(super) fn run(certs: &Certs) -> Result<(), CliError> {
     let made = make_all(certs)?;
     write(made.configuration.as_bytes())?;
     made.files.keep();
-    // If stderr is closed, the exit code still reports the result.
+    // Ignore write errors, because the exit code reports the result even if stderr is closed.
     drop(io::stderr().lock().write_all(made.notes.as_bytes()));
     Ok(())
 }
@@ -194,7 +194,7 @@ fn read_authority(directory: &Path, files: &Files) -> Result<Option<Pair>, Strin
     }
 }
 
-/// Issues a node's certificate, and verifies it against the CA in the same way as the other nodes will.
+/// Issues a node's certificate, and verifies it against the CA in the same way that the other nodes will verify it.
 fn issue(authority: &Pair, files: &Files, node: &Node) -> Result<Pair, String> {
     let (certificate, key) = (files.certificate.display(), files.key.display());
     let cannot_sign =

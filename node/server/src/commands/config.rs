@@ -88,8 +88,8 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
             if let Ok(Some(note)) = directory {
                 drop(writeln!(io::stderr().lock(), "note: {note}"));
             }
-            // The confirmation goes to stderr, because stdout is only for data. If stderr is closed, the exit code
-            // still reports the result.
+            // Write the confirmation to stderr, because stdout is only for data. Ignore write errors, because the exit
+            // code reports the result even if stderr is closed.
             drop(writeln!(
                 io::stderr().lock(),
                 "the configuration of node {} is valid",
@@ -109,8 +109,8 @@ pub(super) fn run(verb: Verb) -> Result<(), CliError> {
     }
 }
 
-/// Checks that the data directory is usable, without creating anything. Missing write access is returned as a note and
-/// not as an error, because the check is often run by a different user than the node.
+/// Checks that the data directory is usable, without creating anything. A lack of write access is returned as a note
+/// and not as an error, because the user who runs the check is often not the user that the node runs as.
 fn directory(data_dir: &Path) -> Result<Option<String>, String> {
     let here = Path::new(".");
     let ancestors = data_dir

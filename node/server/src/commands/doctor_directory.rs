@@ -69,8 +69,8 @@ fn stopped_node(report: &mut Report, node: &StoppedNode) {
     }
     match node.check_log() {
         Ok((term, index)) => {
-            // Report the later of the state's position and the log's last position, because the state is ahead of the
-            // log after the node has installed a snapshot.
+            // Report the state's last applied entry or the log's last entry, whichever is later. The state can be ahead
+            // of the log after the node has installed a snapshot.
             let (term, index) = applied.max((term, index.0));
             report.fact("log_term", term);
             report.fact("log_index", index);

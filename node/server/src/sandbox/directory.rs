@@ -1,5 +1,5 @@
 //! The sandbox's directory and ports. The directory is deleted on exit unless `--keep` was given. With `--keep`, the
-//! next start uses the same ports, because the cluster has stored its members' addresses.
+//! next start must use the same ports, because the cluster's state contains its members' addresses.
 
 use std::fs;
 use std::io;

@@ -1,7 +1,7 @@
 //! The sandbox's receiver: accepts deliveries, shows them on a web page, and sends the response selected on that page.
 //!
-//! Any website can make the user's browser send requests to a loopback address. The page therefore rejects requests for
-//! other host names, and changes that do not have a JSON content type.
+//! Any website can make the user's browser send requests to a loopback address. The page therefore rejects two kinds of
+//! request: those addressed to another host name, and those that make a change but do not have a JSON content type.
 
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,5 +1,5 @@
-//! The state of the sandbox's receiver: the requests that it got, and the response that it sends. `receiver` does the
-//! I/O.
+//! The state of the sandbox's receiver: the requests that it got, and the response that it sends. The module `receiver`
+//! does the I/O.
 
 use std::collections::VecDeque;
 
@@ -130,7 +130,7 @@ impl Requests {
         }
     }
 
-    /// Returns the requests that are new or have changed since a revision.
+    /// Returns the requests that have arrived or changed since `revision`.
     pub(super) fn since(&self, revision: u64) -> Update<'_> {
         Update {
             revision: self.revision,

@@ -104,7 +104,8 @@ async fn is_routed(client: &Client) -> Result<bool, ClientError> {
 }
 
 /// Creates an object unless it exists. The first try uses a fixed request ID, which the cluster remembers for a day. If
-/// the object was deleted in that time, the cluster rejects the ID, so a second try uses a random ID.
+/// the object was created and then deleted within that day, the cluster rejects the ID. A second try then uses a random
+/// ID.
 async fn make<T, F>(what: &str, ask: impl Fn(String) -> F) -> Result<(), ClientError>
 where
     F: Future<Output = Result<T, ClientError>>,
@@ -155,7 +156,7 @@ fn destination(hooks: &str) -> CreateDestinationRequest {
     }
 }
 
-/// Treats an object that already exists, from an earlier sandbox, as a success.
+/// Treats an "already exists" error as a success, because an earlier run of the sandbox created the object.
 fn there(made: Result<(), ClientError>) -> Result<(), ClientError> {
     match made {
         Err(error)

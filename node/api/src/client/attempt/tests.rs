@@ -50,7 +50,7 @@ async fn hanging_up() -> (String, tokio::task::JoinHandle<()>) {
     (address, task)
 }
 
-/// Whether these first bytes of an HTTP/2 connection include the headers of a call.
+/// Returns whether `said`, the bytes received so far on an HTTP/2 connection, includes the headers of a call.
 fn holds_a_call(said: &[u8]) -> bool {
     const PREFACE: usize = 24;
     const HEADERS: u8 = 1;

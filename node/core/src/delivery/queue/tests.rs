@@ -10,7 +10,7 @@ mod fairness;
 mod random;
 mod reading;
 
-/// A queue and its store, driven in the same way as by the delivery loop.
+/// A queue and its store. The tests drive them in the same way as the delivery loop does.
 struct World {
     queue: Queue,
     rows: BTreeMap<QueueKey, BTreeSet<Row>>,
@@ -82,8 +82,8 @@ impl World {
                     self.queue.filled(queue, &rows, limit, self.now);
                 }
                 Some(Step::Start { queue, row }) if self.held.contains(&queue) => self.queue.hold(queue, row),
-                // The row was read ahead, and its attempt has been recorded since. The delivery loop would find that it
-                // is gone.
+                // The row was read ahead, but its attempt has since been recorded. The delivery loop would find that
+                // the row is gone.
                 Some(Step::Start { queue, row }) if !self.rows[&queue].contains(&row) => {
                     self.queue.skipped(queue, self.now);
                 }

@@ -1,7 +1,7 @@
 //! Lists a tenant's attempts in the order in which they were recorded, and waits for new ones.
 //!
-//! Invariant: every response to a waiting caller includes a page token that points past the attempts that were read.
-//! Any node can continue the list from that token.
+//! Invariant: if the caller asks to wait for new attempts, every response includes a page token that points past the
+//! attempts that were read. Any node can continue the list from that token.
 
 use std::time::Duration;
 

@@ -23,7 +23,8 @@ const ADDED: [&str; 10] = [
     "quota.deliveries_waiting",
 ];
 
-/// Returns the fields that differ, in the order of the object's message.
+/// Returns the fields that differ before and after a change, in the order in which they appear in the object's API
+/// message.
 pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
     let details = &change.details;
     let before = details.before.as_ref().map(fields).unwrap_or_default();
@@ -218,7 +219,7 @@ fn span_of_job(window: &JobWindow) -> [(&'static str, String); 3] {
     ]
 }
 
-/// Prints a duration in the largest unit that divides it.
+/// Formats a duration in the largest unit that divides it evenly.
 fn span(span: Span) -> String {
     show_duration(span.as_duration())
 }

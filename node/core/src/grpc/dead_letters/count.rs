@@ -1,4 +1,5 @@
-//! Counts a destination's dead letters by the time they were dead-lettered, as a preview of a replay.
+//! Counts a destination's dead letters by the time at which they became dead letters. The counts serve as a preview of
+//! a replay.
 
 use pushrail_api::v1::{CountDeadLettersRequest, CountDeadLettersResponse, DeadLetterPart};
 use pushrail_machine::query::{config, dead_letters};

@@ -23,8 +23,7 @@ use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 
-/// The maximum number of attempts shown for one dead letter. It equals the number of attempts that a delivery's record
-/// refers to at most.
+/// The maximum number of attempts shown for one dead letter. A delivery's record refers to at most this many attempts.
 const ATTEMPTS_MAX: usize = limits::ATTEMPT_MARKS_MAX;
 
 /// Explains one dead letter.

@@ -119,8 +119,8 @@ pub(in crate::grpc) async fn retry(
     })
 }
 
-/// Returns the deliveries of an event. If this node does not have the event, the event may be very recent, so the read
-/// is repeated linearizably.
+/// Returns the deliveries of an event. If this node does not have the event, it may not have applied it yet, so the
+/// read is repeated as a linearizable read.
 async fn of_event(
     operations: &Operations,
     tenant: &TenantId,

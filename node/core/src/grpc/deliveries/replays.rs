@@ -1,5 +1,6 @@
-//! Starts jobs that resend deliveries in bulk: either those in a time range, which can be counted beforehand, or all of
-//! a destination's deliveries that are waiting for a retry.
+//! Starts jobs that resend deliveries in bulk. A job either replays the deliveries in a time range, or retries all of a
+//! destination's deliveries that are waiting for a retry. The deliveries in a time range can also be counted
+//! beforehand.
 
 use pushrail_api::v1::{
     CountReplayRequest, CountReplayResponse, ReplayDeliveriesRequest, ReplayDeliveriesResponse, ReplayPart,

@@ -21,8 +21,8 @@ use crate::convert;
 /// The maximum number of attempts in an event's explanation. This keeps the response below the message size limit of
 /// gRPC clients.
 pub(in crate::grpc) const ATTEMPTS_MAX: usize = 1000;
-/// The approximate total size of the receivers' responses in an event's explanation. Each attempt gets an equal share,
-/// so the responses are shown in full if there are few attempts.
+/// The target for the total size of the receivers' responses in an event's explanation. Each attempt gets an equal
+/// share of these bytes, so the responses are shown in full if there are few attempts.
 const EXCERPTS_BYTES_WANTED: usize = 2 * 1024 * 1024;
 /// A receiver's response is never truncated to fewer than this many bytes.
 const EXCERPT_BYTES_MIN: usize = 1024;
@@ -32,13 +32,13 @@ pub(super) struct ExplainInput {
     pub(super) explained: Explained,
     /// The routes as they were when the event was routed.
     pub(super) routes: Vec<Route>,
-    /// The context of each delivery's destination, in order.
+    /// A `DestinationContext` for each delivery's destination, in the same order as the deliveries.
     pub(super) contexts: Vec<DestinationContext>,
     /// The current time on the replicated state's clock.
     pub(super) now: Timestamp,
 }
 
-/// The details of a destination that an explanation includes besides its settings.
+/// The information about a destination, other than its settings, that an event's explanation needs.
 pub(in crate::grpc) struct DestinationContext {
     pub(in crate::grpc) counts: DestinationCounts,
     pub(in crate::grpc) ownership: Option<Ownership>,

@@ -195,7 +195,7 @@ struct Found {
     page: Page<Shown>,
     /// The position after the tenant's last event.
     end: End,
-    /// When the last examined event was accepted, or `None` if all events were examined.
+    /// The time at which the last event that this read examined was accepted. `None` if the read examined all events.
     reached: Option<Timestamp>,
 }
 

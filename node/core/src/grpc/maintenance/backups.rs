@@ -21,7 +21,8 @@ use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::telemetry::chain;
 
-/// The maximum number of concurrent backups. Each backup keeps files on disk that the state no longer needs.
+/// The maximum number of concurrent backups. The limit exists because a backup in progress keeps files on disk that
+/// would otherwise be deleted.
 const BACKUPS_MAX: usize = 4;
 /// A backup is abandoned if it is not read for this long.
 const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -120,15 +121,17 @@ impl Backups {
                 "file",
                 format!("`{}` is not a file of this backup", request.file),
             )),
-            // The backup's files are gone, because erasing a payload deletes all checkpoints that were created earlier.
+            // The backup's files are gone. This happens when a payload is erased, because erasing deletes all earlier
+            // RocksDB checkpoints, including this backup's.
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(gone),
             Err(error) => Err(ApiError::Unreadable { why: chain(&error) }),
         };
         joined(spawn_blocking(read).await).ok_or(ApiError::Stopping)?
     }
 
-    /// Ends a backup, and updates the backup metric if the caller stored it. The metric is updated even for an unknown
-    /// backup id, because the backup may have timed out here while the caller was verifying its copy.
+    /// Ends a backup. If the caller reports that it has stored the backup, this also updates the backup metric. The
+    /// metric is updated even for an unknown backup id, because the backup may have timed out on this node while the
+    /// caller was verifying its copy.
     pub(super) fn finish(&self, request: &v1::FinishBackupRequest, now: Timestamp) {
         self.lock().remove(&request.backup);
         if request.stored {

@@ -15,7 +15,8 @@ fn at(node: u64) -> NodeAddresses {
     }
 }
 
-/// Returns members 1 to 3. `silent` lists those that do not respond, and `wishes` the changes requested earlier.
+/// Returns a `Members` with nodes 1 to 3. `silent` lists the nodes that do not respond. `wishes` lists the membership
+/// changes that were requested earlier.
 fn three(silent: &[u64], wishes: &[(u64, Standing)]) -> Members {
     let present = [1, 2, 3].map(|node| MemberStatus {
         node: NodeId(node),

@@ -113,7 +113,7 @@ impl Operations {
         Ok(proposed.token)
     }
 
-    /// Waits until each node has applied `index`, or has lost its lease and so accepts no keys.
+    /// Waits until each node has either applied `index` or lost its lease. A node without a lease accepts no API keys.
     async fn fence_everywhere(&self, index: LogIndex, deadline: Instant) -> Result<(), ApiError> {
         let until = deadline.min(Instant::now() + FENCE_WITHIN);
         loop {

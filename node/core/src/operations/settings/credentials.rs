@@ -20,8 +20,8 @@ use crate::operations::settings::validator::Validator;
 pub(super) struct GivenCredential<'a> {
     pub(super) credential: &'a [u8],
     pub(super) request_id: &'a str,
-    /// Whether the request gives the whole credential. This is false for a rotation, which keeps the fields that it
-    /// omits.
+    /// Whether the request contains the whole credential. This is false for a rotation, because fields that a rotation
+    /// omits keep their values.
     pub(super) complete: bool,
 }
 
@@ -39,7 +39,7 @@ impl Operations {
         })
     }
 
-    /// Returns why this node cannot decrypt the destination's credentials.
+    /// Returns the reason why this node cannot decrypt the destination's credentials, or `None` if it can decrypt them.
     pub(crate) fn locked(&self, tenant: &TenantId, destination: &Destination) -> Option<String> {
         let now = self.replica().lease().state_now();
         let locked = self.inner.keyring.unlock(tenant, destination, now).err()?;
@@ -79,11 +79,13 @@ impl Operations {
         }
     }
 
-    /// Returns the fields of the current credential that this request set.
+    /// Returns the fields that this request set in the destination's current credential.
     ///
-    /// Returns no fields if a later request has replaced the credential, because the newer values belong to another
-    /// caller. This can happen when a request is retried. Fails if the request id was already used with a different
-    /// credential. The state machine cannot detect such reuse, because it stores no hash of credentials.
+    /// If the request is a retry, a later request may have replaced the credential in the meantime. No fields are
+    /// returned then, because the newer values belong to another caller.
+    ///
+    /// Fails if the request id was already used with a different credential. The state machine cannot detect such
+    /// reuse, because it stores no hash of credentials.
     pub(super) fn visible_credential(
         &self,
         proposed: &Proposed,

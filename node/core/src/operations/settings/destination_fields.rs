@@ -1,4 +1,5 @@
-//! Validates the fields that requests to create and to update a destination share, and applies them to its spec.
+//! Validates the fields that appear in both create and update requests for a destination, and applies them to the
+//! destination's spec.
 
 use pushrail_api::v1;
 use pushrail_model::destination::DestinationSpec;

@@ -161,8 +161,9 @@ impl Operations {
         };
         let (spec, replacement) = match changed {
             Ok(changed) => changed,
-            // This request was already applied, so ignore the validation error. The state machine returns the original
-            // response to a repeated request, regardless of later changes to the destination.
+            // Ignore the validation error, because an earlier copy of this request was already applied. The state
+            // machine returns the original response to a repeated request, regardless of later changes to the
+            // destination.
             Err(_) if self.remembered(&change, deadline).await?.is_some() => (present.spec, None),
             Err(error) => return Err(error),
         };
@@ -219,8 +220,8 @@ impl Operations {
             let patched = Settings::parse(&spec.settings)
                 .and_then(|present| Ok(present.patched(Settings::parse(settings.as_bytes())?)));
             if let Some(patched) = validator.adapter_result(patched.map_err(|invalid| vec![invalid])) {
-                // Keep the null values in the settings for validation, so that an unknown field is rejected even if the
-                // request sets it to null.
+                // Validate the settings with their null values still in them, so that an unknown field is rejected even
+                // if the request sets it to null.
                 spec.settings = patched.to_json().into();
                 self.check_settings(tenant, present, &spec)?;
                 let kept = patched.without_nulls().to_json();
@@ -231,8 +232,8 @@ impl Operations {
         validator.finish(Some(spec))
     }
 
-    /// Pauses or resumes a destination. A pause returns once every node that may deliver has applied it; a repeated
-    /// request waits again.
+    /// Pauses or resumes a destination. When pausing, it returns once every node that may deliver has applied the
+    /// pause. A repeated pause request also waits for those nodes.
     pub(crate) async fn set_state(
         &self,
         tenant: &str,

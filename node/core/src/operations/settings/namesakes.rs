@@ -1,5 +1,6 @@
-//! Separates a tenant from earlier tenants with the same name. Changes and request ids are stored under the name, and
-//! outlive their tenant. All other data is stored under the tenant's number, which is never reused.
+//! Keeps a tenant's data apart from that of deleted tenants with the same name. This is needed for change log records
+//! and request ids, which are stored under the tenant's name and remain after the tenant is deleted. All other data is
+//! stored under the tenant's number, which is never reused.
 
 use std::time::Duration;
 
@@ -22,8 +23,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(25);
 /// The maximum number of unfinished destination removals that one poll reads.
 const REMOVALS_READ_MAX: usize = 1024;
 
-/// Drops the changes that belong to a deleted tenant with the same name. The caller must already have excluded rows
-/// that are older than `tenant`.
+/// Filters out the change log records that belong to a deleted tenant with the same name. The caller must already have
+/// excluded the records from before `tenant` was created.
 pub(crate) fn own_changes(
     view: &dyn Read,
     tenant: &Tenant,
@@ -60,8 +61,8 @@ fn is_left_over(view: &dyn Read, tenant: &Tenant, change: &Change) -> Result<boo
     }
 }
 
-/// Makes a request id specific to the current tenant if a deleted tenant had the same name. The id then cannot collide
-/// with any id that the deleted tenant used.
+/// If a deleted tenant had the same name as the current one, rewrites the request id so that it is specific to the
+/// current tenant. The id then cannot collide with any id that the deleted tenant used.
 pub(crate) fn scope_request_id(
     view: &dyn Read,
     name: &TenantId,
@@ -100,9 +101,10 @@ fn last_change(
 }
 
 impl Operations {
-    /// Waits briefly until the removal of a tenant's destinations is recorded in the change log. A record that was
-    /// written after a new tenant took the same name would be hidden from the new tenant, and would leave a gap in that
-    /// tenant's export of the change log.
+    /// Waits briefly until the removal of a tenant's destinations is recorded in the change log.
+    ///
+    /// Without this wait, a new tenant could take the same name before the record is written. The record would be
+    /// hidden from the new tenant, and would leave a gap in that tenant's export of the change log.
     pub(super) async fn await_removals(&self, name: &TenantId, deadline: Instant) -> Result<(), StoreError> {
         let now = Instant::now();
         let until = now + REMOVALS_WITHIN.min(deadline.saturating_duration_since(now) / 4);

@@ -30,7 +30,8 @@ pub(crate) struct FromConsole {
 }
 
 impl FromConsole {
-    /// Moves a user and password from the new URL into the entered credential.
+    /// Moves a user name and password, if the new URL contains them, into the credential that was entered with the
+    /// update.
     pub(super) fn separate(
         &mut self,
         kind: &str,
@@ -81,9 +82,9 @@ impl Operations {
         let only_signs =
             registry::adapter(&spec.kind).is_some_and(|one| one.spec().family == Family::Webhooks);
         let ends_previous = redirect.is_some() && !only_signs && !present.previous.is_empty();
-        // An overlap of zero would expire a webhook's previous signing secrets, so keep them by rotating with the
-        // smallest nonzero overlap. This is not possible if the destination already has the maximum number of previous
-        // credentials, because the state machine then accepts only an overlap of zero.
+        // If a webhook has previous signing secrets, keep them by rotating with the smallest nonzero overlap. An
+        // overlap of zero would expire them. The exception is a destination that already has the maximum number of
+        // previous credentials: the state machine then accepts only an overlap of zero.
         let keeps_previous =
             only_signs && (1..limits::PREVIOUS_CREDENTIALS_MAX).contains(&present.previous.len());
         let replacement = (!entered.is_empty() || ends_previous).then_some(Replacement {
@@ -121,8 +122,9 @@ impl Operations {
             return Ok(proposed);
         }
         let error = ApiError::unexpected(&proposed.response);
-        // If exactly one concurrent change was applied first, the update was rejected. The rotation was still applied,
-        // because it expects the next version of the destination, which the concurrent change created.
+        // This is the case in which exactly one concurrent change was applied first. That change made the update fail,
+        // but the rotation was still applied. The rotation expects the version that the update would have created, and
+        // the concurrent change created the same version number.
         if error == (ApiError::VersionMoved { present: version }) {
             let why = "the credential was saved, but your other changes were not, because the destination \
                 was changed at the same time; reload the form";

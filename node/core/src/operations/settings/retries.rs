@@ -62,8 +62,8 @@ fn grown(asked: &v1::ExponentialWaits, present: Waits, validator: &mut Validator
         (Waits::Explicit(_), Some(first), Some(factor), Some(cap), Some(retries)) => {
             (first, factor, cap, retries)
         }
-        // The current policy is an explicit list of delays, so it has no values to fill in for the omitted exponential
-        // fields.
+        // The request omits some fields of the exponential backoff. They cannot be filled in from the current policy,
+        // because that policy is an explicit list of delays.
         (Waits::Explicit(_), ..) => {
             validator.reject(
                 "retry.exponential",

@@ -1,5 +1,5 @@
-//! Rotates credentials. The new credential combines fields from the caller, generated fields and fields kept from the
-//! current credential. The response contains only the fields that the request set.
+//! Rotates credentials. The new credential combines fields that the caller provides, fields that Pushrail generates,
+//! and fields that are kept from the current credential. The response contains only the fields that the request set.
 
 use bytes::Bytes;
 use pushrail_adapters::registry;
@@ -121,8 +121,8 @@ impl Operations {
         let mut validator = Validator::default();
         let next_credential = match self.open_credential(tenant, present) {
             Ok(before) => registry::follow_credential(kind, given, &before),
-            // This node cannot decrypt the current credential. The rotation still works if it keeps no field of that
-            // credential, which allows recovery from a lost key.
+            // This node cannot decrypt the current credential. The rotation can still proceed if it needs no field of
+            // that credential. This lets a user replace a credential whose encryption key was lost.
             Err(locked) => match validator.adapter_result(registry::kept_fields(kind, given)) {
                 Some(kept) if !kept.is_empty() => return Err(cannot_keep(locked, &kept)),
                 Some(_) | None => registry::fill_credential(kind, given),
@@ -142,8 +142,8 @@ impl Operations {
     }
 }
 
-/// Creates the error for a rotation that would keep fields of a credential that this node cannot decrypt. Another node
-/// may have the key.
+/// Creates the error for a rotation that needs fields from the current credential, when this node cannot decrypt that
+/// credential. Another node may have the encryption key.
 fn cannot_keep(locked: ApiError, kept: &[(&str, &str)]) -> ApiError {
     let ApiError::Locked { why } = locked else {
         return locked;

@@ -261,8 +261,8 @@ pub(crate) fn too_long(text: &str, bytes_max: usize) -> String {
     format!("must be at most {bytes_max} bytes, got {}", text.len())
 }
 
-/// Checks a map of strings, such as attributes or labels. Reports each entry that exceeds a limit, and the whole field
-/// if the total does.
+/// Checks a map of strings, such as attributes or labels. Reports an error for each entry that exceeds a limit. If the
+/// map as a whole exceeds a limit, reports an error for the field.
 pub(crate) fn check_texts(field: &str, texts: &BTreeMap<String, String>, errors: &mut Vec<FieldError>) {
     let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let bytes: usize = texts.iter().map(|(name, text)| name.len() + text.len()).sum();

@@ -1,17 +1,18 @@
 //! Computes how many deliveries a rate-limited job may process now. Skipped deliveries do not count toward the limit. A
-//! new leader resets the job's allowance, so a change of leader speeds up or delays a job by at most one second.
+//! new leader resets the job's allowance, which speeds up or delays the job by at most one second.
 
 use std::time::{Duration, Instant};
 
-/// A waiting job accumulates allowance for at most this long, which prevents a burst when it continues.
+/// A waiting job accumulates allowance for at most this long. The limit prevents a burst when the job continues.
 const SAVED_MAX: Duration = Duration::from_secs(1);
 /// The target number of steps per second. It is low because each step is a log entry.
 const STEPS_PER_SECOND: u64 = 4;
-/// A job may take a step as soon as its rate limit allows this many deliveries, even if a high rate would otherwise
-/// call for larger steps.
+/// A job may take a step as soon as its allowance covers this many deliveries. Without this cap, a job with a high rate
+/// limit would wait for a larger allowance before each step.
 const STEP_WANTED: u64 = 128;
-/// The cost of one delivery in the units of the job's allowance (`Pace::saved`). It equals the number of microseconds
-/// in a second, so the allowance grows by the rate (in deliveries per second) every microsecond.
+/// The cost of one delivery, in the units of the job's allowance (`Pace::saved`). The value is the number of
+/// microseconds in a second, which keeps the arithmetic simple: at a rate of `n` deliveries per second, the allowance
+/// grows by `n` units per microsecond.
 const DELIVERY: u64 = 1_000_000;
 
 /// A token bucket that limits the rate of one job. Its allowance is measured in millionths of a delivery.

@@ -36,7 +36,8 @@ pub(super) fn authority() -> Result<Pair, Error> {
     })
 }
 
-/// Generates a node's certificate for these host names and addresses. It is valid for both servers and clients.
+/// Generates a node's certificate for these host names and addresses. The node can use it both as a TLS server and as a
+/// TLS client.
 pub(super) fn node(authority: &Pair, number: u64, hosts: &[String]) -> Result<Pair, Error> {
     let issuer = Issuer::from_ca_cert_pem(&authority.certificate, KeyPair::from_pem(&authority.key)?)?;
     let mut params = CertificateParams::new(hosts)?;

@@ -111,7 +111,7 @@ fn a_retry_that_is_due_before_its_record_is_seen_starts_once_it_is() {
 
 #[test]
 fn a_million_done_are_never_passed_over_again() {
-    // Finished rows are below the cursor, and reads start above it.
+    // Finished rows come before the cursor, and each read starts at the cursor.
     let mut world = World::new(64, 16);
     let queue = key(0, 1, 1);
     let mut lowest = Timestamp(0);
