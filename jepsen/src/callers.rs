@@ -31,7 +31,8 @@ impl Caller {
     }
 }
 
-/// A listener that disables Nagle's algorithm, as a busy receiver would. Otherwise each response is delayed by 40 ms.
+/// A listener that disables Nagle's algorithm on its connections, as a busy production server would. With the algorithm
+/// enabled, each response is delayed by 40 ms.
 pub struct Prompt(pub TcpListener);
 
 impl Listener for Prompt {

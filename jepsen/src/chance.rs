@@ -10,8 +10,8 @@ use xxhash_rust::xxh3::xxh3_64;
 pub struct Chance(StdRng);
 
 impl Chance {
-    /// Creates the generator for one part of a run, such as a workload. Each part has its own generator, so that one
-    /// part's random choices do not affect another's.
+    /// Creates the random number generator for one part of a test run, such as a workload. Each part has its own
+    /// generator, so that one part's random choices do not affect another's.
     pub fn new(seed: u64, part: &str) -> Self {
         Self(StdRng::seed_from_u64(seed ^ xxh3_64(part.as_bytes())))
     }
@@ -26,7 +26,7 @@ impl Chance {
         self.0.random_range(0..end.max(1))
     }
 
-    /// Returns `true` with a probability of one in `times`.
+    /// Returns `true` with probability `1 / times`.
     pub fn one_in(&mut self, times: u32) -> bool {
         self.0.random_range(0..times.max(1)) == 0
     }

@@ -1,4 +1,5 @@
-//! Manages the nodes of a run: provides clients, finds the leader, and gives faults exclusive access to nodes.
+//! Manages the nodes of a test run. It provides API clients, finds the leader, and locks nodes so that only one
+//! injected fault acts on a node at a time.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -18,7 +19,8 @@ use crate::progress::{Look, Patience, Unmet, while_it_moves};
 /// The timeout for forming the cluster, which allows for a heavily loaded machine.
 const FORMED_WITHIN: Duration = Duration::from_secs(120);
 
-/// The timeouts for API clients. They are just above 5 s, the time within which a node responds even without a quorum.
+/// The timeouts for API clients. A node responds within 5 s even without a quorum, so a client waits just over 5 s for
+/// a response.
 const PATIENCE: ClientOptions = ClientOptions {
     connect: Duration::from_secs(1),
     answer: Duration::from_secs(6),
@@ -74,7 +76,8 @@ struct Member {
 }
 
 impl Cluster {
-    /// Starts `nodes` nodes, alternating between `programs`, and forms a cluster.
+    /// Starts `nodes` nodes and forms a cluster from them. The nodes are assigned the binaries in `programs` in
+    /// rotation.
     pub async fn start(nodes: u64, programs: Vec<PathBuf>, around: Surroundings) -> Result<Self, String> {
         let cluster = Self {
             programs,
@@ -191,7 +194,7 @@ impl Cluster {
         Client::with_options(addresses, ClientOptions::default()).map_err(|error| error.to_string())
     }
 
-    /// Returns the cluster status from the first node that knows a leader.
+    /// Asks the nodes for the cluster status in turn, and returns the first response that names a leader.
     pub async fn status(&self) -> Option<v1::ClusterStatusResponse> {
         for member in self.list().into_values() {
             let asked = member.client.cluster_status(v1::ClusterStatusRequest {});
@@ -235,8 +238,8 @@ impl Cluster {
         claims.collect()
     }
 
-    /// Stops tracking the nodes that have exited on their own, except those that a fault has locked. Returns the IDs of
-    /// the nodes that failed. A node that exited because it was removed from the cluster does not count as failed.
+    /// Stops tracking each node that has exited on its own, unless a fault has locked it. Returns the IDs of those that
+    /// failed, which excludes any node that exited because it was removed from the cluster.
     pub fn give_up_failed(&self) -> Vec<u64> {
         let mut failed = Vec::new();
         for (id, member) in self.list() {
@@ -331,7 +334,7 @@ impl Cluster {
     }
 }
 
-/// Whether a member is live, has fully joined, owns shards and has applied nearly all entries.
+/// Returns whether a member is live, has fully joined, owns shards and has applied nearly all committed entries.
 fn is_level(member: &v1::Member) -> bool {
     let near = member.live == Some(true) && member.lag_entries < 1000 && member.copying.is_none();
     near && !member.joining && !member.removing && member.shards_owned > 0

@@ -1,6 +1,6 @@
-//! Creates and restores a backup with the command line, as an operator would. The restored node has the same
-//! configuration as the live nodes, so it could reach the receivers. If it contacts a receiver, the requests are
-//! recorded under the node ID [`RESTORED_NODE`].
+//! Creates and restores a backup with the command line, as an operator would. The restored node must not send anything,
+//! although it has the same configuration as the live nodes and so can reach the receivers. Any request that it does
+//! send is recorded under the node ID [`RESTORED_NODE`].
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -132,8 +132,8 @@ impl<'a> Drill<'a> {
         )))
     }
 
-    /// Returns the path of `name` in the `data` directory. That directory is removed after a run in which every promise
-    /// was kept.
+    /// Returns the path of `name` in the `data` directory. That directory is removed after a test run that finds no
+    /// violation of Pushrail's guarantees.
     fn path(&self, name: &str) -> String {
         self.directory.join("data").join(name).display().to_string()
     }

@@ -32,8 +32,8 @@ const STOPS_WITHIN: Duration = Duration::from_secs(40);
 /// The reason that no more faults can be injected.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Broken {
-    /// The cluster did not finish an operation in time. The checks at the end of the run decide whether the delay broke
-    /// one of Pushrail's promises.
+    /// The cluster did not finish an operation in time. The checks at the end of the run decide whether the delay
+    /// violated one of Pushrail's guarantees.
     Late(String),
     /// The test machine failed, which says nothing about the cluster.
     Machine(String),
@@ -48,8 +48,8 @@ pub trait Fault: Send + Sync {
     /// Returns a one-line description.
     fn about(&self) -> &'static str;
 
-    /// Whether this fault must be the only active fault. That is the case if it needs a working majority, or if
-    /// Pushrail's guarantees do not cover a second fault on top of it.
+    /// Returns whether no other fault may be active together with this one. That is the case if this fault needs a
+    /// working majority of the nodes, or if Pushrail's guarantees do not cover this fault combined with another.
     fn is_alone(&self) -> bool {
         false
     }
@@ -95,18 +95,18 @@ impl Struck {
         Some(Self { target, ids, nodes })
     }
 
-    /// Formats the nodes like `node 2 (the leader)`.
+    /// Returns a description of the nodes, such as `node 2 (the leader)`.
     fn named(&self) -> String {
         format!("{} ({})", names(&self.ids), self.target.words())
     }
 
-    /// Formats the nodes like `the leader, node 2`.
+    /// Returns a description of the nodes, such as `the leader, node 2`.
     fn who(&self) -> String {
         format!("{}, {}", self.target.words(), names(&self.ids))
     }
 }
 
-/// Keeps a fault active for a random time between `least` and `most` milliseconds.
+/// Sleeps for a random time between `least` and `most` milliseconds. A fault calls this to stay active for that time.
 async fn hold(chance: &mut Chance, least: u64, most: u64) {
     sleep(chance.between(Duration::from_millis(least), Duration::from_millis(most))).await;
 }

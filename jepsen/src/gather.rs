@@ -19,8 +19,8 @@ const TIMES_LONGER: u32 = 2;
 /// The maximum number of times that the nodes' data is read. The read is repeated if the receivers got requests during
 /// it, or if the nodes returned different data.
 const READINGS: u32 = 3;
-/// The progress output mentions that the cluster is making no progress only after this long. The value is longer than
-/// any retry delay, so normal waits are not reported.
+/// How long the cluster must make no progress before the test prints a message about it. This is longer than any retry
+/// delay, so that a normal wait for a retry is not reported.
 const SAID_AFTER: Duration = Duration::from_secs(10);
 /// The page size for list requests.
 const PAGE: u32 = 1_000;
@@ -44,7 +44,8 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
         world.begins("waiting for all nodes to catch up");
         let level = world.cluster.is_level().await;
         level.map_err(|unmet| match unmet {
-            // An unfinished membership change may leave an extra node that never catches up, which breaks no promise.
+            // An unfinished membership change may leave an extra node that never catches up. That does not violate
+            // Pushrail's guarantees, so report the outcome as unknown.
             Unmet::Still(why) if rest.broke_off.is_some() && !world.has_failed() => Unmet::Unknown(why),
             unmet @ (Unmet::Still(_) | Unmet::Unknown(_)) => unmet,
         })?;
@@ -135,7 +136,8 @@ async fn waiting(world: &World, client: &Client) -> Result<Vec<(usize, String)>,
     Ok(waiting)
 }
 
-/// Reads all deliveries and attempts from every node. Returns the full records of one node, and a hash for each node.
+/// Reads all deliveries and attempts from every node. Returns the full records from one node, and a hash of each node's
+/// records so that the nodes can be compared.
 async fn read(world: &World) -> Result<(Vec<Record>, Vec<Replica>), String> {
     let everyone = world.cluster.everyone()?;
     let request = v1::ListTenantsRequest {

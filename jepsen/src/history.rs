@@ -56,15 +56,15 @@ pub enum Record {
     Destination(Destination),
     /// A call that published an event.
     Publish(Publish),
-    /// An event that a receiver got in a request.
+    /// An event that arrived at a receiver.
     Arrival(Arrival),
-    /// A command for a destination or its dead letters.
+    /// A command that a workload sent to change a destination or its dead letters.
     Order(Order),
     /// A call that read an event or a destination.
     Read(Read),
     /// A backup that was restored alongside the live cluster.
     Restore(Restore),
-    /// A fault, from its beginning to its end.
+    /// An injected fault, with the times at which it began and ended.
     Fault(Fault),
     /// An observed leader change.
     Leader(Leader),
@@ -153,7 +153,7 @@ pub enum Answer {
     Unknown(String),
 }
 
-/// An arrival: one event that a receiver got in a request.
+/// An event that arrived at a receiver. A request with several events is recorded as one `Arrival` for each event.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Arrival {
     /// When the request was fully received.
@@ -170,8 +170,8 @@ pub struct Arrival {
     pub body: String,
     /// The number of events in the request.
     pub together: u32,
-    /// The indexes, in the destination's list of secrets, of the secrets that match the request's signature. For a
-    /// table destination, the request's password is matched instead.
+    /// The secrets that match the request's signature, as indexes into the destination's list of secrets. For a
+    /// destination that is a database table, the secrets are compared with the request's password instead.
     pub signed_by: Vec<usize>,
     /// The node whose process sent the request, if known.
     pub sender: Option<u64>,
@@ -185,7 +185,7 @@ impl Arrival {
         self.status.is_some_and(|status| (200..300).contains(&status))
     }
 
-    /// Whether the receiver permanently rejected this event in a request that contained no other event.
+    /// Returns whether this event was the only one in its request, and the receiver rejected it permanently.
     pub fn is_refused(&self) -> bool {
         self.together == 1 && self.is_refusal()
     }
@@ -222,8 +222,8 @@ pub enum What {
     Discard,
 }
 
-/// A command that a workload sent for a destination or its dead letters. It is recorded once it is acknowledged, or
-/// once the workload gives up.
+/// A command that a workload sent to change a destination or its dead letters. It is recorded once the cluster
+/// acknowledges it, or once the workload gives up.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Order {
     /// When the first call began.
@@ -250,7 +250,8 @@ pub struct Order {
 pub enum Level {
     /// The read returns the state that the called node has applied so far, which may be stale.
     Local,
-    /// The read returns a state that is at least as new as the consistency token from the event's acknowledgement.
+    /// The read passes the consistency token that was returned when the event was published. It therefore sees a state
+    /// that is at least that recent.
     AtLeast,
     /// The read sees every write that was acknowledged before it began.
     Linearizable,
@@ -327,7 +328,7 @@ pub enum NotRestored {
     Unknown(String),
 }
 
-/// A fault, from its beginning to its end.
+/// An injected fault, with the times at which it began and ended.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Fault {
     /// When the fault began.
@@ -338,7 +339,7 @@ pub struct Fault {
     pub fault: String,
     /// A description of what was done.
     pub text: String,
-    /// The nodes that kept running but that this fault cut off from the majority.
+    /// The nodes that this fault cut off from the majority while they kept running.
     pub cut_off: Vec<u64>,
     /// The nodes that were suspended.
     pub stopped: Vec<u64>,
@@ -378,7 +379,7 @@ pub enum End {
     Killed,
     /// The test harness stopped the process gracefully.
     Stopped,
-    /// The process exited with this code, which the injected fault required.
+    /// The process exited with this code, as it is required to do in response to the injected fault.
     Demanded(i32),
     /// The process exited unexpectedly. Contains the exit status and the last error from the node's log.
     Unasked(String),
@@ -388,7 +389,7 @@ pub enum End {
 /// history.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct Rest {
-    /// When the last fault had ended and publishing had stopped.
+    /// The time by which the last fault had ended and publishing had stopped.
     pub healed: Micros,
     /// When the cluster finished its work or got stuck. `None` if it was still working or its status was unknown.
     pub done: Option<Micros>,
@@ -397,7 +398,7 @@ pub struct Rest {
     /// Why the final outcomes of the deliveries are unknown, or `None` if they are known.
     #[serde(default)]
     pub untold: Option<String>,
-    /// How long events were published and faults were injected.
+    /// How long the run spent publishing events and injecting faults.
     #[serde(default)]
     pub ran: Option<Micros>,
     /// When publishing and fault injection ended.
@@ -406,7 +407,7 @@ pub struct Rest {
     /// The reason that the run ended early, if it did.
     #[serde(default)]
     pub broke_off: Option<String>,
-    /// The nodes whose deliveries and attempts were to be read at the end of the run.
+    /// The nodes from which the test intended to read the deliveries and attempts at the end of the run.
     #[serde(default)]
     pub nodes: Vec<u64>,
 }
@@ -453,13 +454,13 @@ pub struct Attempt {
     pub why: String,
     /// Whether the attempt changed its delivery's state.
     pub effective: bool,
-    /// When the next attempt is due, if this attempt scheduled a retry, in microseconds since the Unix epoch.
+    /// If this attempt scheduled a retry, the time at which the retry is due, in microseconds since the Unix epoch.
     pub next_due: Option<u64>,
     /// The delay before the next attempt.
     pub retry_after: Option<Micros>,
     /// The number of events in the request.
     pub together: u32,
-    /// The number of earlier batches that contained this event and that the receiver rejected as a whole.
+    /// How many earlier batches with this event the receiver rejected as a whole.
     pub refusals: usize,
 }
 

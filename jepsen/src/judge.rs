@@ -7,10 +7,9 @@ use crate::rules;
 
 /// The time within which a node records an attempt's outcome, if no fault is active.
 const RECORDED_WITHIN: Micros = 10_000_000;
-/// The time that an attempt in progress may take to reach the receiver.
+/// The time allowed for a request to reach the receiver after its attempt has started.
 pub const IN_FLIGHT: Micros = 500_000;
-/// After a suspended process is resumed, the time that it may take to finish the requests that it began before the
-/// suspension.
+/// The time that a resumed process is allowed for finishing the requests that it began before it was suspended.
 const WAKES: Micros = 1_000_000;
 /// How long after a node's process ends a receiver may still read a request from that process. A restarted node needs
 /// longer than this to send anything, so a request within this time cannot come from the new process.
@@ -18,18 +17,18 @@ const READ_WITHIN: Micros = 1_000_000;
 /// The minimum number of events for a meaningful run.
 const EVENTS_MIN: usize = 10;
 
-/// The key of a delivery: tenant, destination and event.
+/// Identifies a delivery by its tenant, destination and event.
 pub type Way<'a> = (&'a str, &'a str, &'a str);
 
 /// A history with indexes for the rules.
 pub struct Evidence<'a> {
     /// The whole history.
     pub history: &'a History,
-    /// The first acknowledgement of each event, by its id.
+    /// The first acknowledged publish call for each event, keyed by the event's ID.
     pub accepted: BTreeMap<&'a str, &'a Publish>,
     /// The publish calls for each payload, keyed by the payload's hash.
     pub bodies: HashMap<&'a str, Vec<&'a Publish>>,
-    /// For each delivery, the requests in which the receiver got it, in order of arrival.
+    /// The arrivals of each delivery at its receiver, earliest first.
     pub arrivals: HashMap<Way<'a>, Vec<&'a Arrival>>,
     /// The recorded attempts of each delivery, in order.
     pub attempts: HashMap<Way<'a>, Vec<&'a Attempt>>,
@@ -103,7 +102,7 @@ impl<'a> Evidence<'a> {
         evidence
     }
 
-    /// Returns the requests in which the receiver got a delivery, in order of arrival.
+    /// Returns the arrivals of a delivery at its receiver, earliest first.
     pub fn arrivals_of<'s>(&'s self, way: Way<'s>) -> &'s [&'a Arrival] {
         self.arrivals.get(&way).map_or(&[], Vec::as_slice)
     }
@@ -113,9 +112,9 @@ impl<'a> Evidence<'a> {
         self.attempts.get(&way).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether the cluster may legitimately have no recorded attempt for this request. That is the case if the sending
-    /// node exited before it could record the attempt, or if the connection broke, which can make one attempt arrive
-    /// twice.
+    /// Returns whether it is acceptable that the cluster recorded no attempt for this request. There are two such
+    /// cases. The sending node may have exited before it could record the attempt. Or the connection may have broken,
+    /// which can make a single attempt arrive twice.
     pub fn may_lack_record(&self, arrival: &Arrival) -> bool {
         let (Some(sender), Some(_)) = (arrival.sender, arrival.status) else {
             return true;
@@ -206,7 +205,8 @@ impl Finding {
         }
     }
 
-    /// Whether the promise was kept, or `None` if the history has too little evidence to decide.
+    /// Returns whether Pushrail kept the guarantee that the rule checks, or `None` if the history has too little
+    /// evidence to decide.
     pub fn is_kept(&self) -> Option<bool> {
         if self.violations.is_empty() {
             (self.looked_at.is_some() && self.untold.is_empty()).then_some(true)
@@ -234,7 +234,7 @@ pub enum Verdict {
 
 /// The findings and the verdict for a history.
 pub struct Judgement {
-    /// The statement of each promise, with the result of the rule that checks it.
+    /// The text of each guarantee, with the result of the rule that checks it.
     pub findings: Vec<(&'static str, Finding)>,
     /// The overall result.
     pub verdict: Verdict,
@@ -266,7 +266,7 @@ pub fn judge(history: &History) -> Judgement {
     Judgement { findings, verdict }
 }
 
-/// Returns the reason if a history is inconclusive even though it violates no rule.
+/// Returns why a history that violates no rule is still inconclusive, or `None` if it is conclusive.
 fn unknown(evidence: &Evidence<'_>, findings: &[(&str, Finding)]) -> Option<String> {
     let history = evidence.history;
     let mut untold = findings.iter().flat_map(|(_, finding)| &finding.untold);

@@ -187,8 +187,8 @@ impl Node {
         }
     }
 
-    /// Waits for the process to exit, for faults that require the node to exit. Returns whether it exited in time with
-    /// one of `codes`.
+    /// Waits for the process to exit. A fault calls this if it requires the node to exit. Returns whether the process
+    /// exited in time with one of `codes`.
     pub async fn ends_with(&mut self, codes: &[i32], within: Duration) -> bool {
         let Some((process, began)) = &mut self.process else {
             return false;
@@ -265,8 +265,8 @@ mod tests {
     use super::*;
     use crate::eventually::eventually;
 
-    /// Creates a node whose process exits with code 77, calls `done` on the node before starting it, and returns how
-    /// the exit is classified.
+    /// Runs a node whose process exits with code 77, and returns how that exit is classified. `done` can change the
+    /// node before it starts.
     async fn ends(done: impl FnOnce(&mut Node)) -> End {
         let directory = tempfile::tempdir().unwrap();
         let program = directory.path().join("leaves");

@@ -6,11 +6,12 @@ pub const TENANTS: [&str; 3] = ["acme", "globex", "initech"];
 /// The types of the published events.
 pub const EVENT_TYPES: [&str; 4] = ["order.paid", "order.sent", "invoice.sent", "refund.made"];
 
-/// An event type that the table receivers reject. A small share of the published events has this type.
+/// An event type that is rejected by the receivers that act as database tables. A small share of the published events
+/// has this type.
 pub const UNFIT: &str = "order.legacy";
 
-/// The number of retries per delivery. A delivery uses them all up only if its receiver keeps responding too late for
-/// minutes.
+/// The maximum number of retries per delivery. A delivery runs out of retries only if its receiver's responses keep
+/// timing out for several minutes.
 pub const RETRIES: usize = 50;
 
 /// How a receiver behaves when no fault affects it.
@@ -96,16 +97,16 @@ pub const PLACES: [Place; 5] = [
     },
 ];
 
-/// Returns the destinations to create for each tenant. A run with two versions of Pushrail gets only webhooks, because
-/// the older version may support no other destination type.
+/// Returns the destinations to create for each tenant. If the run uses two versions of Pushrail, only webhooks are
+/// returned, because the older version may not support any other destination type.
 pub fn places(two_versions: bool) -> Vec<Place> {
     let mut places = PLACES.to_vec();
     places.retain(|place| !two_versions || place.kind() == "webhook");
     places
 }
 
-/// Whether the first segment of `event_type` is in `families`, the list of first segments that are routed to a
-/// destination.
+/// Returns whether an event of this type is routed to a destination with these `families`. That is the case if
+/// `families` contains the type's first segment, such as `order` for `order.paid`.
 pub fn is_routed<S: AsRef<str>>(event_type: &str, families: &[S]) -> bool {
     let family = event_type.split('.').next();
     families.iter().any(|one| Some(one.as_ref()) == family)

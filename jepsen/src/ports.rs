@@ -1,6 +1,7 @@
-//! Reserves free loopback ports across concurrent test processes. A port is reserved by binding an abstract Unix socket
-//! that is named after it. Such a socket leaves no file behind, and is released when its process exits. All ports are
-//! below the ephemeral range, so that no outgoing connection takes a port between its reservation and its use.
+//! Reserves loopback ports, so that concurrent test processes never pick the same one. To reserve a port, a process
+//! binds an abstract Unix socket that is named after the port. Such a socket leaves no file behind, and is released
+//! when its process exits. All ports are below the ephemeral range, so that an outgoing connection cannot take a port
+//! after it is reserved and before it is used.
 
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
@@ -12,12 +13,14 @@ use std::os::unix::net;
 /// the ports that services usually use.
 const FIRST: u16 = 18_000;
 const LAST: u16 = 32_000;
-/// The ports that are stored in the test data from released versions. `Port::reserve` never picks them.
+/// The port numbers that appear in the test data saved from released versions of Pushrail. `Port::reserve` never picks
+/// them.
 const FIXED: RangeInclusive<u16> = 24_010..=24_032;
-/// The port that the destinations in the test data from released versions point to. `Port::reserve` never picks it.
+/// The receiver's port in the test data saved from released versions of Pushrail. The destinations in that data send to
+/// this port. `Port::reserve` never picks it.
 pub const RELEASED_RECEIVER: u16 = 21_080;
 
-/// A port on 127.0.0.1 that no other test harness uses until this is dropped.
+/// A reserved port on 127.0.0.1. No other test harness uses the port until this value is dropped.
 #[derive(Debug)]
 pub struct Port {
     number: u16,
@@ -50,7 +53,7 @@ impl Port {
         panic!("no free port between {FIRST} and {LAST}");
     }
 
-    /// Reserves a fixed port, which [`Port::reserve`] never returns.
+    /// Reserves the port `number`, which must be one of the fixed ports that [`Port::reserve`] never returns.
     ///
     /// # Panics
     /// Panics if the port is not a fixed one or is already reserved.

@@ -176,7 +176,8 @@ fn spawner(command: Command) -> io::Result<Child> {
     answer.recv().expect("the spawner thread replies")
 }
 
-/// Returns the path of the `pushrail` binary, which is next to this program or, for a test, one directory up.
+/// Returns the path of the `pushrail` binary. It is in the same directory as the running executable, or in the parent
+/// directory if that executable is a test.
 ///
 /// # Panics
 /// Panics if the binary is missing. `tests/run` builds it.
@@ -184,7 +185,8 @@ pub fn pushrail() -> PathBuf {
     beside("pushrail").expect("the `pushrail` binary is next to this program; `tests/run` builds it")
 }
 
-/// Finds a binary next to this program or, for a test, one directory up.
+/// Looks for the binary `name` in the directory of the running executable. Also looks in the parent directory, which is
+/// where a test executable finds it.
 pub fn beside(name: &str) -> Option<PathBuf> {
     let here = std::env::current_exe().ok()?;
     let mut near = here.ancestors().skip(1).take(2);

@@ -1,6 +1,6 @@
-//! Waits for a cluster as long as it makes progress, because a slow machine does not break any promise. A cluster that
-//! responds but makes no progress counts as stuck. If the time limit is reached while the cluster is still working or
-//! not responding, the result is inconclusive.
+//! Waits for a cluster for as long as the cluster makes progress, because slowness on a slow machine does not violate
+//! Pushrail's guarantees. A cluster that responds but makes no progress counts as stuck. If the time limit is reached
+//! while the cluster is still working or is not responding, the result is inconclusive.
 
 use std::fmt;
 use std::future::Future;
@@ -40,7 +40,8 @@ pub enum Look<T, S> {
     Done(T),
     /// The condition does not hold yet.
     Moves {
-        /// A value that is compared with the previous poll's to detect progress.
+        /// A value that shows the cluster's progress. The cluster has made progress if the value differs from the
+        /// previous poll's.
         state: S,
         /// A description of the work that the cluster has not finished yet.
         missing: String,
@@ -64,8 +65,9 @@ impl fmt::Display for Unmet {
     }
 }
 
-/// Calls `look` repeatedly until it reports that the condition holds, or until a limit of `patience` is reached. `look`
-/// receives the time since the last progress, and returns `Err` if the cluster did not respond.
+/// Polls the cluster by calling `look` until `look` reports that the awaited condition holds, or until a time limit in
+/// `patience` is reached. `look` is passed the time since the cluster last made progress. It returns `Err` if the
+/// cluster did not respond.
 pub async fn while_it_moves<T, S, F, Fut>(patience: Patience, mut look: F) -> Result<T, Unmet>
 where
     S: PartialEq,

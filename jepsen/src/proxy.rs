@@ -89,7 +89,7 @@ impl Network {
             .address()
     }
 
-    /// Registers a node's process ID. Call this after every start.
+    /// Records that process `pid` belongs to `node`. Call this every time the node starts.
     pub fn is(&self, node: Id, pid: u32) {
         self.change(|plan| {
             plan.pids.retain(|_, id| *id != node);
@@ -230,8 +230,8 @@ impl Links {
             let from = from.and_then(|pid| plan.pids.get(&pid));
             from.is_some_and(|from| plan.cut.contains(&(*from, to)))
         };
-        // Ignore the error, which means that the `Network` was dropped together with the channel's sender. The wait
-        // ends in that case too.
+        // An error means that the `Network`, which owns the channel's sender, has been dropped. Ignore it, because the
+        // wait should end in that case too.
         drop(self.changed.wait_for(|_| !cut()).await);
     }
 }

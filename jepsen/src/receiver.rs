@@ -1,6 +1,6 @@
-//! The HTTP server that receives all events of a run. It responds as `plan.rs` or an active fault specifies, and
-//! records every event with the response status. Each destination type has a submodule that parses its requests and
-//! builds its responses.
+//! The HTTP server that receives all events of a run. It responds as specified in `plan.rs`, unless an active fault
+//! changes its behaviour. It records every event together with the status of its response. Each destination type has a
+//! submodule that parses the requests and builds the responses.
 
 use std::collections::{BTreeMap, HashSet};
 use std::io;
@@ -164,7 +164,7 @@ impl Receiver {
         self.port.address()
     }
 
-    /// Returns the number of requests so far, regardless of their responses.
+    /// Returns the number of requests received so far, whether or not they were accepted.
     pub fn came(&self) -> u64 {
         self.shared.came.load(Ordering::Relaxed)
     }
@@ -195,8 +195,8 @@ fn path(tenant: &str, destination: &str) -> String {
     format!("/{tenant}/{destination}")
 }
 
-/// A guard that writes a request's events to the history when it is dropped. They are therefore recorded even if the
-/// sender disconnects and the handler is cancelled.
+/// A guard that writes a request's events to the history when the guard is dropped. This ensures that the events are
+/// recorded even if the sender disconnects and the handler is cancelled.
 struct Open {
     recorder: Recorder,
     arrivals: Vec<Arrival>,

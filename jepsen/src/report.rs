@@ -114,7 +114,7 @@ fn head(page: &mut String, history: &History, judgement: &Judgement) {
     );
 }
 
-/// Describes how long events were published and faults were injected.
+/// Describes how long the run spent publishing events and injecting faults.
 fn ran(history: &History) -> String {
     let wanted = history.run.seconds;
     let ran = history.rest.as_ref().and_then(|rest| rest.ran);

@@ -18,7 +18,7 @@ mod together;
 #[cfg(test)]
 pub(crate) mod sound_history;
 
-/// One of Pushrail's promises, together with the check that a history keeps it.
+/// One of Pushrail's guarantees, together with a check that finds violations of it in a history.
 pub trait Rule {
     /// Returns a one-line statement of the promise.
     fn promise(&self) -> &'static str;

@@ -32,8 +32,9 @@ const LOOK: Duration = Duration::from_millis(250);
 const PROGRESS: Duration = Duration::from_secs(10);
 /// The range of the pause between faults, which lets the cluster run undisturbed for a while.
 const CALM: [Duration; 2] = [Duration::from_millis(500), Duration::from_millis(2_000)];
-/// How long to wait for the clients' calls that are still in flight after the last fault. It is longer than any client
-/// keeps retrying. Every call must finish and be recorded, or its events would appear never to have been published.
+/// How long to wait for client calls that are still in flight after the last fault. This is longer than any client
+/// keeps retrying. Every call must finish and be recorded, because otherwise the checks would conclude that its events
+/// were never published.
 const ANSWERED_WITHIN: Duration = Duration::from_secs(300);
 /// How long to wait for the clients' calls in flight if a node has exited unexpectedly. The wait is short because that
 /// exit has already failed the run.

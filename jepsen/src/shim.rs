@@ -88,8 +88,8 @@ impl Shim {
             .write_all_at(&u32::from(full).to_le_bytes(), DISK_IS_FULL)
     }
 
-    /// Discards the unsynced data from a killed node's files. A random prefix of each file's unsynced data may remain,
-    /// as after a torn write.
+    /// Discards the unsynced data from a killed node's files. To simulate a torn write, a random amount at the start of
+    /// each file's unsynced data may be kept.
     pub fn cut_power(&self, data: &Path, chance: &mut Chance) -> io::Result<PowerCut> {
         let rows = fs::read(&self.synced)?;
         let number = |bytes: &[u8]| {

@@ -58,9 +58,9 @@ struct State {
 }
 
 impl Looks {
-    /// Returns the result of a scan of `/proc` that began after this call. A caller waits for at most two scans, no
-    /// matter how many other callers there are. With a plain lock, a caller could starve until its client timed out and
-    /// reconnected, which would add yet another lookup.
+    /// Returns the result of a scan of `/proc` that starts after this function is called. A caller waits for at most
+    /// two scans, no matter how many other callers there are. With a plain lock, a caller could wait for so long that
+    /// its client would time out and reconnect, and the new connection would need yet another lookup.
     fn next(&self) -> Arc<Look> {
         let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let wanted = state.begun + 1;

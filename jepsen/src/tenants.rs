@@ -1,4 +1,4 @@
-//! Creates a run's tenants, destinations and routes before the first event.
+//! Creates a run's tenants, destinations and routes before the first event is published.
 
 use pushrail_api::{Client, ClientError, v1};
 use serde_json::json;

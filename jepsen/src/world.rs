@@ -121,7 +121,7 @@ impl World {
         self.published.load(Ordering::Relaxed)
     }
 
-    /// Returns a random event among those recently acknowledged, with a bias toward the newest.
+    /// Returns a random, recently acknowledged event. The newest events are more likely to be chosen.
     pub fn any_known(&self, chance: &mut Chance) -> Option<Known> {
         let all = self.known();
         let reach = if chance.one_in(2) { 20 } else { all.len() };

@@ -18,7 +18,7 @@ const JUMPS: [(u64, &str); 5] = [
     (31_536_000, "a year"),
 ];
 
-/// Sets one node's wall clock wrong, and later corrects it.
+/// Sets one node's wall clock to a wrong time, and later corrects it.
 pub(super) struct Clock;
 
 #[async_trait]

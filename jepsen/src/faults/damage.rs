@@ -60,8 +60,8 @@ impl Fault for Damage {
             node.start().map_err(broken)?;
         }
         drop(struck);
-        // Wait for the wiped node to catch up. Until it has, Pushrail's guarantees do not cover the loss of a second
-        // node's data.
+        // Wait for the wiped node to catch up. If a later fault destroyed a second node's data before then, Pushrail's
+        // guarantees would no longer apply.
         level(world).await
     }
 }

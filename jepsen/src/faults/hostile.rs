@@ -1,5 +1,5 @@
-//! The `hostile` fault. It runs clients that stall or send expensive requests, and adds a tenant whose destination
-//! servers send responses that are meant to crash the database drivers.
+//! The `hostile` fault. It runs clients that stall or send expensive requests. It also adds a tenant with destinations
+//! on hostile servers, whose responses are meant to crash Pushrail's database drivers.
 
 use std::io;
 use std::net::SocketAddr;
@@ -19,7 +19,7 @@ use crate::world::World;
 
 /// The tenant that owns the destinations of the hostile servers. The checks ignore this tenant's events.
 const TENANT: &str = "mallory";
-/// How many connections are opened to each port for each way of stalling.
+/// How many stalled connections of each kind are opened to each port.
 const STALLED: usize = 5;
 /// The timeout for each step of this fault. A step could otherwise hang on a node that another fault has suspended.
 const STEP_TIMEOUT: Duration = Duration::from_secs(10);

@@ -26,8 +26,8 @@ impl Fault for Partition {
         };
         let network = world.cluster.network();
         let all = world.cluster.ids();
-        // Isolate the leader in half of the cases, because a leader that does not know it has been replaced exposes the
-        // most bugs.
+        // Isolate the leader in half of the cases. That finds the most bugs, because an isolated leader does not know
+        // that it has been replaced.
         let (one, others) = match chance.below(4) {
             0 | 1 => {
                 // Wait until the same node has been the leader for a while. A newly elected leader has not acknowledged

@@ -1,4 +1,5 @@
-//! The `power` fault, which simulates a power failure. Unsynced data is lost, either entirely or as a torn write.
+//! The `power` fault, which simulates a power failure. Data that has not been synced to disk is lost, either entirely
+//! or in part (a torn write).
 
 use async_trait::async_trait;
 

@@ -6,11 +6,11 @@ use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// The start of an HTTP/2 connection: the preface and empty settings.
+/// The bytes with which a client starts an HTTP/2 connection: the preface and an empty SETTINGS frame.
 pub const HTTP2_START: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
-/// Returns the incomplete data that a client sends before it stalls: nothing, half a header in either HTTP version, or
-/// the start of a TLS handshake.
+/// Returns four things that a client can send before it stalls: nothing, half an HTTP/1.1 header, half an HTTP/2
+/// header, and the start of a TLS handshake.
 pub fn unfinished() -> [Vec<u8>; 4] {
     [
         Vec::new(),
@@ -50,7 +50,7 @@ pub async fn send(address: SocketAddr, bytes: &[u8]) -> io::Result<TcpStream> {
     Ok(stream)
 }
 
-/// Reads the status line and headers of a response. Returns the status code, and the text that was read in lower case.
+/// Reads the status line and headers of a response. Returns the status code and a lowercase copy of the text.
 pub async fn response_head(stream: &mut TcpStream) -> io::Result<(u16, String)> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {

@@ -91,7 +91,7 @@ impl Server {
         self.port.address()
     }
 
-    /// Changes the server's behaviour, also on open connections.
+    /// Changes the server's behaviour. The change also affects connections that are already open.
     pub fn set(&self, behavior: Behavior) {
         self.behavior.send_replace(behavior);
     }

@@ -1,5 +1,6 @@
-//! Handles requests from `clickhouse` destinations, which have one row per event. Like a real server, this receiver
-//! accepts all rows of a request or none. A duplicate row is not an error, because the table merges duplicates.
+//! Handles requests from `clickhouse` destinations. A request has one row for each event. Like a real server, this
+//! receiver accepts either all rows of a request or none. A duplicate row is not an error, because the table merges
+//! duplicates.
 
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse as _, Response};
@@ -43,7 +44,7 @@ pub(super) fn signed_by(passwords: &[String], headers: &HeaderMap) -> Vec<usize>
     right.map(|(number, _)| number).collect()
 }
 
-/// Returns the response to an insert of `rows`. If any row has the rejected event type, the whole insert fails, and the
+/// Returns the response to an insert of `rows`. If any row has the event type `UNFIT`, the whole insert fails, and the
 /// error does not say which row caused it.
 pub(super) fn answer(rows: &[Row]) -> Response {
     if rows.iter().any(|row| row.event_type == UNFIT) {

@@ -1,14 +1,15 @@
-//! Handles requests from `webhook` destinations, which have one event each. Signatures are checked with the Standard
-//! Webhooks reference library, which is independent of Pushrail's code.
+//! Handles requests from `webhook` destinations. Each request contains one event. Signatures are checked with the
+//! Standard Webhooks reference library, which is independent of Pushrail's code.
 
 use axum::http::{HeaderMap, StatusCode};
 use standardwebhooks::Webhook;
 
 use crate::plan::Habit;
 
-/// How many of the newest secrets a signature is checked against. Pushrail no longer signs with older secrets.
+/// A signature is checked against only this many of the newest secrets, because Pushrail no longer signs with older
+/// ones.
 const SECRETS_CHECKED: usize = 4;
-/// A receiver that is set up to fail or reject some events picks one event in this many.
+/// Some receivers are set up to fail or reject events. They do so for one in every `SPECIAL` events.
 const SPECIAL: u64 = 4;
 
 /// Returns the request's event ID.
@@ -26,8 +27,8 @@ pub(super) fn signed_by(secrets: &[String], headers: &HeaderMap, body: &[u8]) ->
     right.map(|(number, _)| number).collect()
 }
 
-/// Returns the response status for an event. `seen` says whether the receiver has got this event before. An event that
-/// was seen before is always accepted.
+/// Returns the response status for an event. `seen` is true if the event has arrived before, in which case it is always
+/// accepted.
 pub(super) fn answer(habit: Habit, event: &str, seen: bool) -> StatusCode {
     let special = xxhash_rust::xxh3::xxh3_64(event.as_bytes()).is_multiple_of(SPECIAL) && !seen;
     match habit {

@@ -1,4 +1,4 @@
-//! Reports how long acknowledgements paused during each kind of fault.
+//! Reports how long the cluster stopped acknowledging published events during each kind of fault.
 
 use std::collections::BTreeMap;
 
@@ -78,9 +78,9 @@ fn acknowledged(history: &History) -> Vec<Micros> {
     times
 }
 
-/// Returns the longest gap between acknowledgements that began between `from` and `until`, or `None` if an earlier gap
-/// covered the whole interval. `usual` is the normal time between acknowledgements. A gap that began at most that long
-/// before `from` also counts.
+/// Returns the longest gap between two acknowledgements, among the gaps that began between `from` and `until`. A gap
+/// that began up to `usual` before `from` also counts, where `usual` is the normal time between acknowledgements.
+/// Returns `None` if an even earlier gap lasted for the whole interval.
 fn longest(times: &[Micros], usual: Micros, from: Micros, until: Micros) -> Option<Micros> {
     let gaps = times.windows(2).filter_map(|pair| {
         let [begins, ends] = pair else { return None };

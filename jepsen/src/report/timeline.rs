@@ -140,7 +140,7 @@ pub(super) fn picture(history: &History) -> String {
     svg
 }
 
-/// One value per second, or `None` if there was nothing to measure.
+/// A series with one value for each second. A value is `None` if there was nothing to measure in that second.
 type Values = Vec<Option<f64>>;
 
 /// The metrics for each second.

@@ -4,14 +4,14 @@ use crate::history::{Arrival, Attempt, Micros};
 use crate::judge::{Evidence, Finding, Violation};
 use crate::rules::Rule;
 
-/// The fraction by which a retry delay may appear too short on the receivers' clock. The tolerance is needed because
-/// the cluster adjusts the speed of its own clock if the nodes' wall clocks differ.
+/// A retry delay that is measured on the receivers' clock may be shorter than required by this fraction. The tolerance
+/// is needed because the cluster adjusts the speed of its own clock if the nodes' wall clocks differ.
 const TOLERANCE: f64 = 0.2;
 /// An extra tolerance for retry delays, which covers the time between a receiver's response and the recording of the
 /// attempt.
 const SLACK: Micros = 100_000;
 
-/// The maximum delay before a leader change appears in the history.
+/// The longest time that can pass between a leader change and its appearance in the history.
 const SEEN_WITHIN: Micros = 2_000_000;
 
 /// The rule that retries wait for their full delay.
@@ -31,9 +31,9 @@ impl Rule for NotBeforeDue {
             let arrivals: Vec<_> = arrivals
                 .filter(|arrival| !arrival.is_refused_together())
                 .collect();
-            // Compare the batch sizes of the receiver's requests and of the recorded attempts in order, to check that
-            // the two lists correspond one to one. Lists of equal length may still differ: one attempt may have been
-            // sent twice over a broken connection, while another attempt never got the response that rejected its
+            // Check that the receiver's requests and the recorded attempts correspond one to one, by comparing their
+            // batch sizes in order. Comparing only the lengths of the two lists is not enough. One attempt may have
+            // been sent twice over a broken connection, while another attempt never got the response that rejected its
             // batch.
             let sizes = arrivals.iter().map(|arrival| arrival.together.max(1));
             let are_paired = sizes.eq(attempts.iter().map(|attempt| attempt.together.max(1)));
@@ -61,9 +61,9 @@ impl Rule for NotBeforeDue {
     }
 }
 
-/// Whether the run had a clock fault and the leader changed in or near this interval. The cluster's time may then have
-/// jumped ahead. A new leader that has not followed another leader since it started takes the time from the nodes' wall
-/// clocks, and the fault may have set those ahead.
+/// Returns whether the run had a clock fault and the leader changed in or near this interval. In that case the
+/// cluster's time may have jumped ahead. A node that becomes leader without having followed another leader since it
+/// started takes its time from the nodes' wall clocks, and the fault may have set those clocks ahead.
 fn has_new_leader(evidence: &Evidence<'_>, from: Micros, to: Micros) -> bool {
     if !evidence.history.faults.iter().any(|fault| fault.fault == "clock") {
         return false;

@@ -1,11 +1,12 @@
-//! Checks that receivers get only published events, at the destinations they were routed to, with valid signatures.
+//! Checks that every event that a receiver gets was published, was routed to that destination, and has a valid
+//! signature.
 
 use crate::history::{Answer, Arrival};
 use crate::judge::{Evidence, Finding, IN_FLIGHT, Violation};
 use crate::plan::is_routed;
 use crate::rules::Rule;
 
-/// The rule that a receiver gets no event that was not published.
+/// The rule that receivers get only events that were published.
 pub(super) struct NothingForeign;
 
 impl Rule for NothingForeign {

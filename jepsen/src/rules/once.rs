@@ -27,8 +27,8 @@ impl Rule for Once {
                 keys.entry((&publish.tenant, key)).or_default().insert(event);
             }
         }
-        // Also check the events that reached a receiver, because a key may have created an event whose ID no publish
-        // response returned.
+        // Also check the events that reached a receiver. An idempotency key may have created an event whose ID never
+        // appeared in a publish response.
         for arrival in &evidence.history.arrivals {
             let calls = evidence.bodies.get(arrival.body.as_str()).into_iter().flatten();
             for key in calls.filter_map(|call| call.key.as_deref()) {

@@ -4,7 +4,7 @@ use crate::history::{Level, Read, Saw, What};
 use crate::judge::{Evidence, Finding, Violation};
 use crate::rules::Rule;
 
-/// The rule that a read sees what was acknowledged before it.
+/// The rule that a read sees the writes that were acknowledged before it began.
 pub(super) struct Reads;
 
 impl Rule for Reads {

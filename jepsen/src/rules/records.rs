@@ -4,7 +4,8 @@ use crate::history::{Arrival, Attempt};
 use crate::judge::{Evidence, Finding, Violation, Way, count};
 use crate::rules::Rule;
 
-/// The rule that each request has a recorded attempt, and each recorded success has a request.
+/// The rule that the cluster recorded an attempt for each request that a receiver got, and that a receiver got a
+/// request for each attempt that is recorded as successful.
 pub(super) struct Records;
 
 impl Rule for Records {
@@ -61,9 +62,9 @@ impl Rule for Records {
     }
 }
 
-/// Whether the cluster may legitimately have no record of the rejected batch `refused`. The shard's owner records a
-/// rejected batch together with each event's next attempt. The record is therefore lost if another node makes that
-/// attempt, or has already delivered the event.
+/// Returns whether it is acceptable that the cluster has no record of the rejected batch `refused`. The shard's owner
+/// does not record a rejected batch until it records the event's next attempt. The record is therefore lost if another
+/// node makes that attempt, or has already delivered the event.
 fn went_with_its_owner(refused: &Arrival, arrivals: &[&Arrival]) -> bool {
     let later = arrivals.iter().filter(|arrival| arrival.at > refused.at);
     let mut until_attempt = later.scan(false, |over, arrival| {
@@ -77,8 +78,8 @@ fn went_with_its_owner(refused: &Arrival, arrivals: &[&Arrival]) -> bool {
             || taken.any(|arrival| arrival.at < refused.at && arrival.sender != refused.sender))
 }
 
-/// Returns a description of a batch that the event's recorded attempts mention but that the receiver never got, if
-/// there is one.
+/// Checks that the receiver really got each batch that the event's recorded attempts mention. If it did not get one,
+/// returns a description of that batch.
 fn untrue((_, destination, event): Way<'_>, attempts: &[&Attempt], arrivals: &[&Arrival]) -> Option<String> {
     let recorded: usize = attempts.iter().map(|attempt| attempt.refusals).sum();
     let refused = arrivals.iter().filter(|arrival| arrival.is_refused_together());

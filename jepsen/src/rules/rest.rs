@@ -103,7 +103,7 @@ mod tests {
         breaks(&super::Rest, doctor).join("\n")
     }
 
-    /// Returns the reason that the verdict is inconclusive after `doctor` modifies the history.
+    /// Applies `doctor` to a valid history, and returns the reason why the verdict is then inconclusive.
     fn untold(doctor: impl FnOnce(&mut History)) -> String {
         let mut history = sound();
         doctor(&mut history);

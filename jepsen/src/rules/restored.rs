@@ -4,8 +4,8 @@ use crate::history::{Micros, NotRestored, RESTORED_NODE, Restored};
 use crate::judge::{Evidence, Finding, Violation, count};
 use crate::rules::Rule;
 
-/// The rule that each restore succeeds, that the restored cluster has every event from before the backup byte for byte,
-/// and that it contacts no receiver.
+/// The rule that each restore succeeds, and that the restored cluster contacts no receiver. The restored cluster must
+/// also have an exact copy of every event from before the backup.
 pub(super) struct Restores;
 
 impl Rule for Restores {
@@ -76,7 +76,7 @@ mod tests {
     use crate::judge::{Verdict, judge};
     use crate::rules::sound_history::{breaks, sound};
 
-    /// Returns the restore of a backup that began while the third event was being published.
+    /// Returns a `Restore` record with the result `found`. Its backup began while the third event was being published.
     fn restore(found: Result<Restored, NotRestored>) -> Restore {
         Restore {
             backup_began: sound().publishes[2].began + 1,

@@ -91,8 +91,8 @@ pub(crate) fn sound() -> History {
     history
 }
 
-/// Adds an earlier request in which the first event was part of a batch that was rejected because of another event. The
-/// event's attempt record includes that batch.
+/// Adds an earlier request that sent the first event in a batch. The receiver rejected that batch because of another
+/// event. Also adds the batch to the first event's recorded attempt.
 pub(super) fn refused_before(history: &mut History) {
     let mut batch = history.arrivals[0].clone();
     batch.at -= 2_000;
@@ -101,7 +101,8 @@ pub(super) fn refused_before(history: &mut History) {
     history.attempts[0].refusals = 1;
 }
 
-/// Returns a rule's violations after `doctor` modifies the history. Asserts that the unmodified history is valid.
+/// Applies `doctor` to a valid history, and returns the violations that `rule` then finds. Asserts that the history was
+/// valid before the change.
 pub(super) fn breaks(rule: &dyn Rule, doctor: impl FnOnce(&mut History)) -> Vec<String> {
     let mut history = sound();
     assert_eq!(judge(&history).verdict, crate::judge::Verdict::Valid);

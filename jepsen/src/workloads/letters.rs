@@ -63,7 +63,7 @@ impl Workload for Letters {
 }
 
 /// Replays or discards one page of dead letters. Returns the affected deliveries, and whether the command was
-/// acknowledged. Without an acknowledgement, any delivery of the page may have been affected, so all of them are
+/// acknowledged. If it was not acknowledged, it may have affected any delivery on the page, so all of them are
 /// returned.
 async fn order(client: &Client, tenant: &str, destination: &str, what: What) -> (Vec<String>, bool) {
     let request = v1::ListDeadLettersRequest {

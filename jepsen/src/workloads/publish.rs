@@ -19,11 +19,11 @@ use crate::world::{Known, World};
 
 /// The maximum number of calls in flight. Calls accumulate while there is no leader.
 const OPEN_MAX: usize = 2_000;
-/// How long the publishing of one event is retried.
+/// How long the workload keeps trying to publish one event before it gives up.
 const GIVES_UP: Duration = Duration::from_secs(120);
 /// The delay before a failed publish call is retried.
 const PAUSE: Duration = Duration::from_millis(200);
-/// One in this many events has the event type that the table receivers reject. The share is small, so that most batches
+/// One in this many events has the type `UNFIT`, which table receivers reject. The share is small, so that most batches
 /// contain at most one such event.
 const UNFIT_IN: u32 = 50;
 
@@ -86,8 +86,8 @@ fn event(number: u64, chance: &mut Chance) -> v1::NewEvent {
     }
 }
 
-/// Publishes an event, and retries until it is accepted. An event without an idempotency key is not retried after an
-/// unknown outcome, because the retry could create a duplicate.
+/// Publishes an event, and retries until it is accepted. However, if the event has no idempotency key and a call may or
+/// may not have succeeded, the call is not retried, because that could create a duplicate.
 async fn publish(world: Arc<World>, event: v1::NewEvent, mut chance: Chance) {
     let keyed = !event.idempotency_key.is_empty();
     let began = Instant::now();

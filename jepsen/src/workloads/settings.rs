@@ -16,10 +16,10 @@ use crate::world::World;
 
 /// The delay before an unacknowledged command is retried.
 const PAUSE: Duration = Duration::from_millis(200);
-/// How long a command is retried, which is longer than the cluster is ever without a majority.
+/// How long a command is retried. This is longer than any period in which the cluster has no majority.
 const GIVES_UP: Duration = Duration::from_secs(120);
-/// How long Pushrail keeps signing with the previous secret after a rotation. The receiver learns the new secret from
-/// the rotation's response, so the overlap must be longer than that response can take.
+/// How long Pushrail keeps signing with the previous secret after a rotation. The receiver only learns the new secret
+/// from the response to the rotation, so this time must be longer than that response can take to arrive.
 const OVERLAP_SECONDS: i64 = 60;
 
 /// Pauses and resumes destinations, and rotates their secrets.
