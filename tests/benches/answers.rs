@@ -26,11 +26,11 @@ const QUESTIONS: usize = 200;
 /// The number of requests for each console page.
 const PAGES: usize = 20;
 const FEW: usize = 10_000;
-/// The number of destinations that receive each event. One destination is a webhook. The others accept batches, so that
-/// millions of attempts take only minutes.
+/// The number of destinations that receive each event. One of them is a webhook. The others accept batches, so
+/// generating millions of attempts takes only minutes.
 const DESTINATIONS: usize = 20;
-/// The number of event types. Each event type has 19 destinations of its own, and all event types share one webhook,
-/// which makes 210 destinations.
+/// The number of event types. Each event type has 19 destinations of its own, and all event types share one webhook.
+/// That makes 210 destinations in total.
 const TYPES: usize = 11;
 /// The number of attempts generated per round, which limits the memory that the publishers and the receiver use.
 const PART: usize = 250_000;

@@ -114,8 +114,8 @@ async fn copying(api: &ApiClient, away: u64) -> bool {
     })
 }
 
-/// Returns the acknowledged events per second and the reads per second. Measures until [`SPAN`] has passed and
-/// `goes_on` returns false.
+/// Returns the acknowledged events per second and the reads per second. The measurement lasts for at least [`SPAN`],
+/// and then continues until `goes_on` returns false.
 async fn rate<F: Future<Output = bool>>(
     load: &Load,
     reads: &AtomicU64,

@@ -1,5 +1,6 @@
-//! Compares how fast a backlog of 10,000 events of 1 KiB drains with one ordering key, and without a key at
-//! concurrency 1. The destinations are a real PostgreSQL server, and `s3` with a receiver that accepts every object.
+//! Measures how fast a backlog of 10,000 events of 1 KiB is delivered. It compares events that share one ordering key
+//! with events that have no key and are sent at concurrency 1. One destination is a real PostgreSQL server. The other
+//! is an `s3` destination whose receiver accepts every object.
 
 #![allow(
     clippy::print_stdout,

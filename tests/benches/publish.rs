@@ -1,8 +1,9 @@
 //! Measures publishing single events in several variants: plain, with a filter, with a transform, with private
-//! payloads, and plain on the binary at the path `OTHER`. In each of `ROUNDS` (default: 31) rounds, every variant
-//! publishes `EVENTS` (default: 2,000) events, so that a busy machine slows them all. `WAYS=plain,filter` selects
-//! variants, and the first is the baseline. Destinations are paused unless `DELIVER` is set, in which case the time
-//! includes delivery.
+//! payloads, and plain on the binary at the path `OTHER`.
+//!
+//! There are `ROUNDS` rounds (default: 31). Every variant publishes `EVENTS` events (default: 2,000) in each round, so
+//! a busy machine slows all variants alike. `WAYS=plain,filter` selects variants, and the first is the baseline.
+//! Destinations are paused unless `DELIVER` is set. If it is set, the time includes delivery.
 
 #![allow(
     clippy::print_stdout,

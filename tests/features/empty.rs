@@ -1,5 +1,5 @@
-//! Cargo enables a dependency's features according to which packages are selected, so testing a single crate would
-//! recompile many dependencies. To prevent that, `tests/run NAME` also selects this package, which depends on
-//! everything and has no tests.
+//! An empty package that depends on everything and has no tests. `tests/run NAME` always selects it too. Cargo enables
+//! a dependency's features according to which packages are selected, so without this package, testing a single crate
+//! would recompile many dependencies.
 
 fn main() {}

@@ -10,8 +10,8 @@ use tokio_util::sync::CancellationToken;
 
 use crate::behaviour::Answer;
 
-/// Responds to a request. A held request completes when it is released, and all requests complete when the receiver
-/// stops.
+/// Responds to a request. If the answer is to hold the request, the response waits until the test releases it. When the
+/// receiver stops, all waiting requests complete.
 pub(crate) async fn respond(
     answer: Answer,
     mut released: watch::Receiver<bool>,

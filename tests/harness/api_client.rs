@@ -25,7 +25,7 @@ pub struct ApiClient {
     channel: Channel,
 }
 
-/// A webhook to create, with short retry delays.
+/// The settings for creating a webhook destination with short retry delays.
 #[derive(Clone, Debug)]
 pub struct Webhook {
     /// The tenant.
@@ -73,7 +73,8 @@ impl ApiClient {
         Self::over(node, endpoint)
     }
 
-    /// Creates a client that uses TLS, for a node whose certificate this authority has signed.
+    /// Creates a client that uses TLS. `authority` is the PEM file of the certificate authority that signed the node's
+    /// certificate.
     pub fn with_tls(node: u64, address: SocketAddr, authority: &Path) -> Self {
         let pem = std::fs::read(authority).expect("an authority");
         let tls = ClientTlsConfig::new().ca_certificate(Certificate::from_pem(pem));
@@ -291,7 +292,7 @@ impl ApiClient {
             .into_inner())
     }
 
-    /// Reads a dead-letter job from the latest state.
+    /// Returns a dead-letter job, read from the latest state.
     pub async fn job(&self, tenant: &str, job: &str) -> Result<v1::DeadLetterJob, Status> {
         let request = v1::GetDeadLetterJobRequest {
             tenant: tenant.to_owned(),

@@ -1,5 +1,5 @@
-//! Compares acknowledged events with a node's explanations and with the requests that the receiver recorded, and lists
-//! every mismatch.
+//! Checks that acknowledged events were delivered as the cluster claims. It compares each event's explanation (a node's
+//! record of what happened to the event) with the requests that the receiver recorded, and lists every mismatch.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,9 +35,9 @@ pub struct Audit {
     pub delivered: usize,
     /// Deliveries with more than one attempt.
     pub retried: usize,
-    /// Dead letters by reason, such as `permanent, auth (401)`.
+    /// The number of dead letters for each reason, such as `permanent, auth (401)`.
     pub dead: BTreeMap<String, usize>,
-    /// The number of accepted requests that repeated an event that the receiver already had.
+    /// The number of duplicates: requests that the receiver accepted for an event that it already had.
     pub duplicates: usize,
     /// All mismatches, each as a sentence.
     pub faults: Vec<String>,

@@ -1,5 +1,5 @@
-//! Stops one thread of a real process while the other threads run. Tests stop the thread that applies entries, so that
-//! a node's Raft log grows but its state does not advance.
+//! Stops one thread of a real process while its other threads keep running. Tests use this to stop the thread that
+//! applies log entries. The node's Raft log then grows, but its state does not advance.
 
 use std::cell::Cell;
 use std::fs;
@@ -24,8 +24,8 @@ pub struct Brake {
 }
 
 impl Brake {
-    /// Stops the thread with this name. The thread stops when it next wakes up, so it must be idle now, or it could
-    /// stop while holding a lock.
+    /// Stops the thread named `thread` in the process `pid`. The thread stops the next time it wakes up. Call this only
+    /// while the thread is idle, or it could stop while holding a lock.
     ///
     /// # Panics
     /// If there is no such thread, or if `strace` is missing. `tests/run` installs `strace`.

@@ -36,7 +36,7 @@ pub struct Shape {
 }
 
 impl Shape {
-    /// Uses three nodes that may deliver to loopback.
+    /// Returns the options for three nodes that are allowed to deliver to loopback addresses.
     pub fn three() -> Self {
         Self {
             nodes: 3,
@@ -56,7 +56,7 @@ impl Shape {
         self
     }
 
-    /// Lets the test cut the links between nodes.
+    /// Lets the test cut the network connections between nodes.
     pub fn cuttable(mut self) -> Self {
         self.cuttable = true;
         self
@@ -274,7 +274,8 @@ impl Cluster {
         .await;
     }
 
-    /// Waits until a node owns about as many shards as the others. A restarted node gets its shards after it is ready.
+    /// Waits until a node owns about as many shards as the others. A restarted node is ready first, and gets its shards
+    /// only later.
     pub async fn has_its_share(&self, id: u64) {
         let apis = self.apis();
         let share = 1024 / (u32::try_from(apis.len()).expect("a few nodes") + 1);

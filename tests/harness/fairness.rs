@@ -1,6 +1,6 @@
-//! Measures one tenant's latency from the publish call to the receiver, with and without another tenant whose
-//! destination hangs and has a backlog. The two cases alternate in one cluster, so that other load on the machine
-//! affects both. The fairness test and the fairness benchmark both use this.
+//! Measures one tenant's latency from the publish call to the receiver. It compares two cases: with and without a
+//! second tenant that has a backlog at a destination that never responds. The cases alternate in one cluster, so that
+//! other load on the machine affects both. The fairness test and the fairness benchmark both use this module.
 
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
@@ -101,8 +101,8 @@ pub async fn measure(trial: Trial) -> Measured {
     measured
 }
 
-/// Creates a tenant, a webhook and a route to the webhook. The webhook is in a shard that the node `owner` owns.
-/// Returns the webhook's name.
+/// Creates a tenant, a webhook and a route to the webhook, and returns the webhook's name. The name is chosen so that
+/// the node `owner` owns the webhook's shard.
 async fn made(api: &ApiClient, owner: u64, tenant: &str, url: &str, concurrency: u32) -> String {
     api.create_tenant(tenant).await.expect("a tenant");
     for number in 0..64 {

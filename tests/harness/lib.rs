@@ -1,5 +1,5 @@
-//! The test harness for whole clusters: real processes on real disks, a scripted receiver, links that can be cut, and
-//! helpers that wait for conditions. The tests in `it/` and the demo use it.
+//! The harness for tests of whole clusters. It provides real processes on real disks, a scripted receiver, network
+//! connections that can be cut, and helpers that wait for conditions. The tests in `it/` and the demo use it.
 
 #![allow(clippy::unwrap_used, reason = "a test may fail loudly")]
 

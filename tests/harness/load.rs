@@ -1,5 +1,5 @@
-//! Publishes a load in batches through every node. Each event has its own idempotency key and is retried until it is
-//! acknowledged. The load records which events were acknowledged, and when.
+//! Generates load by publishing batches of events through every node. Each event has its own idempotency key and is
+//! retried until it is acknowledged. The generator records which events were acknowledged, and when.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -63,7 +63,8 @@ struct Shared {
     plan: Plan,
     apis: Vec<ApiClient>,
     next: AtomicUsize,
-    // Callers start a batch only if its first event number is below this limit. Lowering the limit stops the load.
+    // The publishing tasks start a batch only if the number of its first event is below this limit. Lowering the limit
+    // stops the load.
     end: AtomicUsize,
     record: Mutex<Record>,
 }
@@ -177,7 +178,7 @@ impl Shared {
     }
 }
 
-/// The longest time between two acknowledgements, including the time before the first one.
+/// Returns the longest time without an acknowledgement, including the time from `began` to the first one.
 pub fn longest_pause(began: Instant, acknowledged: &[Acknowledged]) -> Duration {
     let mut times: Vec<Instant> = acknowledged.iter().map(|one| one.at).collect();
     times.push(began);

@@ -37,7 +37,7 @@ impl Node {
         Self::at(id, ports, directory, settings)
     }
 
-    /// Like [`Node::new`], with these ports for clients, peers and HTTP.
+    /// Like [`Node::new`], but uses the given ports for clients, peers and HTTP.
     pub fn at(id: u64, [client, peer, http]: [Port; 3], directory: &Path, settings: &[String]) -> Self {
         Self {
             id,
@@ -60,18 +60,19 @@ impl Node {
         self.outlives = outlives;
     }
 
-    /// Uses another binary from the next start on.
+    /// Makes the node run `program` from its next start on.
     pub fn run_with(&mut self, program: &Path) {
         program.clone_into(&mut self.program);
     }
 
-    /// Makes the node's wall clock settable from its next start.
+    /// Lets the test set the node's wall clock. This takes effect at the node's next start.
     pub fn settable_wall(&mut self) {
         let file = self.directory.join(format!("node-{}.wall", self.id));
         self.wall = Some(WallClock::new(file));
     }
 
-    /// Makes the node's wall clock and monotonic clock settable from its next start, to simulate a suspended machine.
+    /// Lets the test set both the node's wall clock and its monotonic clock, to simulate a suspended machine. This
+    /// takes effect at the node's next start.
     pub fn suspendable(&mut self) {
         let file = self.directory.join(format!("node-{}.wall", self.id));
         self.wall = Some(WallClock::with_counting(file));
@@ -266,7 +267,8 @@ impl Node {
     }
 }
 
-/// Returns a command with its stderr redirected. The shell uses `exec`, so the process id stays the same.
+/// Wraps a command in a shell that appends the command's stderr to `path`. The shell uses `exec`, so the program keeps
+/// the shell's process id.
 fn to_stderr(path: &Path, program: &Path, args: Vec<String>) -> (PathBuf, Vec<String>) {
     let script = format!("exec \"$0\" \"$@\" 2>>'{}'", path.display());
     let mut all = vec!["-c".to_owned(), script, program.display().to_string()];

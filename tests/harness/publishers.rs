@@ -1,5 +1,5 @@
-//! Clients that know all nodes and publish one event at a time at a steady rate. They never retry a call themselves,
-//! and half of them use no idempotency key, so that failures are visible.
+//! Publishers that know all nodes and publish one event at a time at a steady rate. To keep failures visible, the
+//! publishers add no retries of their own, and half of them use no idempotency key.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,5 +1,6 @@
-//! A scripted webhook receiver. Each path responds according to its [`Behaviour`], every request is recorded, and the
-//! reference implementation verifies signatures. The receiver can stop and restart on the same port.
+//! A scripted webhook receiver. It responds on each path according to that path's [`Behaviour`], and records every
+//! request. It verifies signatures with the Standard Webhooks reference library. The receiver can stop and restart on
+//! the same port.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::SocketAddr;
@@ -141,8 +142,8 @@ impl Receiver {
             .secret = Some(secret.to_owned());
     }
 
-    /// Looks up the sending process of each request from now on. This reads /proc for each new connection, so
-    /// measurements should not use it.
+    /// From now on, records which process sent each request. Do not use this in measurements, because it reads `/proc`
+    /// for each new connection.
     pub fn name_senders(&self) {
         self.shared.names_senders.store(true, Ordering::Relaxed);
     }

@@ -7,10 +7,16 @@ use std::process::Command;
 /// The commits of all releases, oldest first.
 pub const RELEASES: [&str; 2] = ["2d739e8", "9aaaee1"];
 
-/// Unpacks the files of a release: its nodes' data directories (`1`, `2` and `3`), the keys for their credentials
-/// (`keys`), the time when they stopped (`at`), their responses (`expected.jsonl`), the commands and flags (`cli.txt`),
-/// the configuration (`node.toml`) and the API (`descriptor.bin`). Since 9aaaee1, there are also `openapi.json` and the
-/// metric names (`metrics.txt`).
+/// Unpacks the files of a release:
+///
+/// - `1`, `2` and `3`: the nodes' data directories;
+/// - `keys`: the keys that encrypt the credentials;
+/// - `at`: the time when the nodes stopped;
+/// - `expected.jsonl`: the nodes' responses;
+/// - `cli.txt`: the commands and flags;
+/// - `node.toml`: the configuration;
+/// - `descriptor.bin`: the API;
+/// - `openapi.json` and `metrics.txt` (the metric names), in releases since 9aaaee1.
 ///
 /// # Panics
 /// If there is no such release.

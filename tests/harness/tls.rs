@@ -18,7 +18,7 @@ use tokio_rustls::client::TlsStream;
 use crate::http;
 use crate::process::pushrail;
 
-/// The preface of an HTTP/2 connection, with empty settings.
+/// The bytes with which a client starts an HTTP/2 connection: the preface and an empty SETTINGS frame.
 const HTTP_2: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 /// The certificates of a cluster on loopback.
@@ -104,10 +104,11 @@ impl Certificates {
         http::send(client.get(format!("https://{address}{path}"))).await
     }
 
-    /// Opens an HTTP/2 connection to a peer port, and returns whether the port responds. `identity` selects the client
-    /// certificate by its authority and node.
+    /// Opens an HTTP/2 connection to a peer port, and returns whether the port responds. If `identity` is given, the
+    /// client presents the certificate that this authority issued for this node.
     pub async fn is_answered(&self, peer: SocketAddr, identity: Option<(&Self, u64)>) -> bool {
-        // With TLS 1.3, the rejection may arrive only after the handshake.
+        // With TLS 1.3, the server's rejection of a client certificate may arrive only after the handshake, so a
+        // successful connection proves nothing yet.
         let Ok(mut stream) = self.connect(peer, identity).await else {
             return false;
         };

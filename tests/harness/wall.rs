@@ -1,6 +1,8 @@
-//! Changes the wall clocks of running processes. `libfaketime` is loaded into the process and reads the offset from a
-//! file. The monotonic clock is changed only to simulate a suspended machine. During a suspend, the monotonic clock
-//! stops while the time since boot keeps advancing.
+//! Changes the wall clocks of running processes. Each process loads `libfaketime`, which reads the clock's offset from
+//! a file.
+//!
+//! A test can also change the monotonic clock, but only to simulate a suspended machine. On such a machine, the
+//! monotonic clock stops while the time since boot keeps advancing.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -23,8 +25,8 @@ impl WallClock {
         clock
     }
 
-    /// Creates a clock that also changes `CLOCK_MONOTONIC`. `CLOCK_BOOTTIME` is not affected, because a node reads it
-    /// from the kernel and not through the library.
+    /// Creates a clock whose offset also applies to `CLOCK_MONOTONIC`. `CLOCK_BOOTTIME` is not affected, because a node
+    /// reads it directly from the kernel and not through `libfaketime`.
     pub fn with_counting(file: PathBuf) -> Self {
         Self {
             counting_too: true,

@@ -1,4 +1,5 @@
-//! Runs the applications of the README and of the page on publishing, exactly as they are written there.
+//! Runs the example applications from the README and from the manual's page on publishing, exactly as they are written
+//! there.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -12,8 +13,8 @@ use harness::process::{Outlives, Process, tail};
 use crate::over_http::{node_packages, run};
 use crate::world::{SOON, World};
 
-/// A Python script that imports the README's program, which publishes one event on import. The script then publishes
-/// more events until the file in its argument exists, and prints the number of published events.
+/// A Python script that imports the README's program, which publishes one event on import. The script then keeps
+/// publishing until the file named by its argument exists. Finally, it prints the number of published events.
 const MORE: &str = "
 import itertools, os, sys
 from publish import api, publish

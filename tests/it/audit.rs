@@ -1,6 +1,8 @@
-//! Tests following and exporting the attempt log and the change log. `attempts tail` shows each attempt once even if
-//! the node that it reads from dies, an interrupted export resumes where it stopped, and an export of the change log
-//! can be verified.
+//! Tests following and exporting the attempt log and the change log:
+//!
+//! - `attempts tail` shows each attempt once, even if the node that it reads from dies.
+//! - An interrupted export resumes where it stopped.
+//! - An export of the change log can be verified.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -13,7 +15,8 @@ use harness::process::{Outlives, Process, Signal, pushrail};
 
 use crate::world::{SOON, World};
 
-/// A directory for exports, and the cluster's addresses. Commands try the given node first.
+/// A directory for exports, and the cluster's addresses. Commands try the addresses in order, starting with a node that
+/// the test chooses.
 struct Workspace {
     home: PathBuf,
     servers: String,

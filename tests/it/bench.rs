@@ -25,8 +25,8 @@ async fn every_mode_measures_a_running_cluster_and_removes_its_tenant() {
         matches!(counts("published")[..], [(1..), (7..), (1..), (7..), 0, 15]),
         "{report}"
     );
-    // Besides the reported events, each of the 6 modes first publishes one event to each of the 2 destinations, and the
-    // mode `drain` publishes a backlog of 30.
+    // The cluster also counts events that the report leaves out. Each of the 6 modes first publishes one event to each
+    // of the 2 destinations, and the mode `drain` publishes a backlog of 30.
     let all = counts("published").iter().sum::<u64>() + 6 * 2 + 30;
     let (_, metrics) = harness::http::get(world.cluster.node(1).http_address(), "/metrics")
         .await

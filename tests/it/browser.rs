@@ -65,7 +65,7 @@ impl Browser {
         http::send(request.header("cookie", &self.cookie)).await.unwrap()
     }
 
-    /// Submits a form of the tenant `acme`. Of two fields with the same name, the later one applies.
+    /// Submits a console form for the tenant `acme`. If two fields have the same name, the later one is used.
     pub(crate) async fn post(&self, page: &str, fields: &[(String, String)]) -> (u16, String) {
         let mut encoder = reqwest::Url::parse("http://localhost/").unwrap();
         encoder.query_pairs_mut().extend_pairs(fields);

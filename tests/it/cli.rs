@@ -195,8 +195,8 @@ async fn a_destination_is_tested_from_a_shell_and_a_failure_is_an_exit_code() {
 
     let text = String::from_utf8(shell.exits("destinations test orders", 0).stdout).unwrap();
     let data = shell.json("destinations test orders -o json");
-    // The receiver takes longer to respond than the timeout of any other command. `destinations test` must still wait,
-    // and not treat the node as unresponsive.
+    // The receiver responds so slowly that any other command would time out. `destinations test` must keep waiting, and
+    // must not treat the node as unresponsive.
     world
         .receiver
         .script(&hook.path, Behaviour::slow(Duration::from_secs(11)));

@@ -32,9 +32,11 @@ async fn goes_through(world: &World, live: &Endpoint, arrived: &mut usize) {
     world.arrived(live, *arrived).await;
 }
 
-/// Waits until the leader knows every node's clock offset. If `all_right` is true, all offsets must be correct, and
-/// otherwise at least one must be wrong. Nodes report their time only every 300 ms. Without this wait, the next clock
-/// that the test sets wrong could agree with another node's outdated report.
+/// Waits until the leader knows every node's clock offset. If `all_right` is true, all clocks must be correct.
+/// Otherwise, at least one must be wrong.
+///
+/// The wait is needed because nodes report their time only every 300 ms. The leader could still hold an outdated report
+/// of a wrong clock. If the test then set another clock wrong, the two would appear to agree.
 async fn heard(world: &World, what: &str, all_right: bool) {
     eventually(what, SOON, || async {
         let status = world.api().status().await.map_err(|status| status.to_string())?;

@@ -49,7 +49,8 @@ pub(crate) fn secret_of(credential: &str) -> String {
     credential["secret"].as_str().unwrap().to_owned()
 }
 
-/// Publishes one event; returns its number of signatures and the verifier's result.
+/// Publishes one event. Returns the number of signatures on the webhook request, and the result of verifying the
+/// request with `secret`.
 async fn signed(world: &World, path: &str, secret: &str) -> (usize, Signature) {
     world.receiver.check(path, secret);
     let receipt = world
@@ -195,7 +196,8 @@ async fn a_request_id_that_comes_again_with_another_credential_is_refused() {
 async fn once_a_rotation_is_acknowledged_every_attempt_that_starts_is_signed_by_both() {
     let mut world = World::three().await;
     let owner = world.cluster.follower().await;
-    // Allow one attempt at a time, so that at most one request is still in flight when a rotation is acknowledged.
+    // Allow one attempt at a time, so that at most one request is still in flight when the call that rotates the
+    // credential returns.
     let hook = world
         .webhook_owned_by(owner, "acme", Behaviour::default(), |hook| hook.concurrency = 1)
         .await;

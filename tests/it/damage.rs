@@ -1,5 +1,6 @@
-//! A node with damaged data reports the file and the remedy, exits with the code for damaged data, and serves nothing.
-//! A test in the `raft` crate covers every kind of damage to every file. These tests check how the process behaves.
+//! Tests how the process behaves when a node's data is damaged. The node reports the file and the remedy, serves
+//! nothing, and exits with the exit code for damaged data. A separate test in the `raft` crate covers every kind of
+//! damage to every file.
 
 use std::fs;
 use std::path::{Path, PathBuf};

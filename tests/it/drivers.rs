@@ -1,4 +1,5 @@
-//! No database or broker server can stop a node, reach its secrets or sockets, or use up another destination's attempts.
+//! Tests that a hostile database or broker server cannot stop a node, reach the node's secrets or sockets, or use up
+//! another destination's attempts.
 
 use std::fs;
 use std::os::unix::net::UnixListener;
@@ -139,7 +140,7 @@ async fn a_crash_costs_only_its_own_destination_an_attempt_and_isolates_it_until
     let inserts = || hostile.counts().inserts.load(Relaxed);
     assert_eq!(inserts(), 2, "one in the shared process, and one alone");
     // Each step gives the server's behaviour and the expected total number of inserts. Destinations share one driver
-    // process, and an insert is repeated only if it crashed that shared process.
+    // process. If an insert crashes that shared process, the insert is repeated. No other insert is repeated.
     let steps = [
         (Behavior::MongoNested, 3),
         (Behavior::MongoSound, 4),
@@ -199,8 +200,8 @@ async fn mongodb_reaches_neither_the_nodes_identity_nor_a_unix_socket_and_opens_
     let path = directory.path().join("private.sock");
     let socket = UnixListener::bind(&path).unwrap();
     socket.set_nonblocking(true).unwrap();
-    // Percent-encode the whole socket path, because the MongoDB driver converts the name of a replica set member to
-    // lower case before decoding it.
+    // Percent-encode every byte of the socket path to preserve its upper-case letters. The MongoDB driver converts the
+    // name of a replica set member to lower case before it decodes the name.
     let path = path.to_str().unwrap().strip_suffix(".sock").unwrap();
     let member: String = path.bytes().map(|byte| format!("%{byte:02x}")).collect();
 

@@ -141,8 +141,8 @@ struct Published {
     payload: Vec<u8>,
 }
 
-/// Publishes four events, and checks that they are in every node's log and state. Returns them as two pairs, each with
-/// a small event and an event that is large enough for a RocksDB blob file.
+/// Publishes four events, and checks that they are in every node's log and state. Returns them as two pairs. Each pair
+/// has one small event, and one event that is large enough to be stored in a RocksDB blob file.
 async fn stored_events(cluster: &mut Cluster) -> (Vec<Published>, Vec<Published>) {
     let api = cluster.api(cluster.leader().await);
     api.create_tenant("acme").await.unwrap();
@@ -234,7 +234,8 @@ async fn reports(cluster: &mut Cluster, id: u64, sample: &str) {
     .await;
 }
 
-/// Counts, for each node, how often its process log reports that erased data was removed from the disk.
+/// Returns the number of erasure passes that each node has completed. The count comes from the lines in the node's
+/// process log that report erased data as removed from the disk.
 fn passes(cluster: &mut Cluster) -> Vec<usize> {
     let logs = cluster
         .ids()

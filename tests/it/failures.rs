@@ -341,7 +341,7 @@ async fn a_receiver_s_wish_to_wait_is_honoured_in_full() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_address_that_is_not_public_is_never_dialled() {
-    // This cluster may not connect to loopback, where the receiver listens.
+    // This cluster is not allowed to connect to loopback addresses, and the receiver listens on one.
     let receiver = Receiver::start().await;
     let mut world = World::of(Shape::three().set("delivery.allowed_networks=192.0.2.0/24")).await;
     world.cluster.check();

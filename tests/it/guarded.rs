@@ -1,4 +1,4 @@
-//! One node that requires API keys, with the tenants `acme` and `globex`, for tests of hostile callers.
+//! A fixture for tests of hostile callers: one node that requires API keys and has the tenants `acme` and `globex`.
 
 use std::net::SocketAddr;
 

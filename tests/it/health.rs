@@ -28,7 +28,7 @@ const ALONE: [&str; 3] = [
     "pushrail.v1.Cluster",
 ];
 
-/// An observation period that is longer than a restarted node needs to rejoin the cluster.
+/// How long a test watches a node. This is longer than a restarted node needs to rejoin the cluster.
 const A_WHILE: Duration = Duration::from_secs(5);
 
 async fn says(api: &ApiClient, service: &str) -> Result<ServingStatus, String> {

@@ -21,8 +21,8 @@ fn refused_once() -> Behaviour {
     Behaviour::first(1, 401)
 }
 
-/// Creates a destination with this many dead letters. The destination's concurrency is high, so that a job's steps have
-/// their full size even if the receiver has been slow.
+/// Creates a destination that has `events` dead letters. The destination's concurrency is high, so that each step of a
+/// job can process the maximum number of dead letters even if the receiver has been slow.
 async fn dead(world: &mut World, events: usize) -> Endpoint {
     let hook = world
         .webhook_with("acme", "orders", refused_once(), |webhook| {
@@ -116,8 +116,9 @@ async fn a_replay_of_five_thousand_goes_on_over_the_leader_s_death_and_takes_no_
     assert!(total >= 5000 && job.taken == total, "{job:?}");
     let counts = counts(&world.api()).await;
     assert_eq!(counts.delivered + counts.dead, 5300);
-    // More events may be delivered than the job replayed. If the leader died before recording a new event's first
-    // attempt, that attempt is repeated, and the receiver accepts the repeat.
+    // The number of delivered events may exceed the number that the job replayed. The leader may have died before it
+    // recorded a new event's first attempt. That attempt is then repeated, and the receiver accepts it as the event's
+    // second request.
     assert!(
         counts.delivered >= total && counts.dead > 0,
         "{counts:?} of {total}"

@@ -12,7 +12,7 @@ use pushrail_api::v1;
 
 use crate::world::{SOON, World};
 
-/// An observation period that is longer than the leader waits before it rebalances shards.
+/// How long a test watches the cluster. This is longer than the leader waits before it rebalances shards.
 const A_WHILE: Duration = Duration::from_secs(5);
 
 /// Returns a member's status as the node behind `api` sees it.
@@ -114,8 +114,8 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     let others = world.cluster.ids().into_iter().filter(|id| *id != leader);
     let [level, slow]: [u64; 2] = others.collect::<Vec<_>>().try_into().unwrap();
     let _brake = held_back(&mut world, slow).await;
-    // Cut the link from the up-to-date node to the slow node, so that the up-to-date node cannot win an election. It
-    // still receives messages.
+    // Block messages from the up-to-date node to the slow node, so that the up-to-date node cannot win an election.
+    // Messages in the other direction still arrive.
     world.cluster.network().cut(level, slow);
     world.cluster.kill(leader);
     let behind = world.cluster.api(slow);
@@ -130,7 +130,8 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     world.cluster.network().heal();
 
     let api = world.cluster.api(level);
-    // Accept any later term. On a slow machine, the first election can begin before the network has healed, and fail.
+    // Accept any later term. On a slow machine, the first election may start before the network has healed, and then
+    // fail.
     let term = eventually("the level one leads", SOON, || async {
         let status = api.status().await.map_err(|status| status.to_string())?;
         (status.leader_node == level && status.term > term)

@@ -1,5 +1,5 @@
-//! Input of ten times each limit in `node/docs/limits.md` is rejected quickly and with little memory, while another
-//! tenant is unaffected.
+//! Tests input that is ten times larger than each limit in `node/docs/limits.md`. The node must reject it quickly and
+//! with little memory, and another tenant must not be affected.
 
 use std::io::Write as _;
 use std::process::Command;
@@ -50,8 +50,8 @@ fn cap_memory(node: &Guarded) -> u64 {
     status_kib(node.pid, "VmHWM")
 }
 
-/// Repeats a call up to ten times, and returns the result of the first call that takes less than a second. A single
-/// call can be slow because of other tests.
+/// Makes a call up to ten times, and returns the result of the first try that takes less than a second. One slow try is
+/// not a failure, because other tests may be loading the machine.
 async fn within_a_second<T>(case: &str, call: impl AsyncFn() -> T) -> T {
     for _ in 0..10 {
         let began = Instant::now();

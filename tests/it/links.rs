@@ -21,7 +21,7 @@ fn relative_links(page: &str) -> impl Iterator<Item = &str> {
     links.filter(|link| !link.contains("://"))
 }
 
-/// Whether a heading of the page has this anchor, as GitHub derives it.
+/// Whether `page` has a heading with this anchor. Anchors are derived from headings in the same way as on GitHub.
 fn has_anchor(page: &str, anchor: &str) -> bool {
     let headings = prose(page).filter(|line| line.starts_with('#'));
     let mut anchors = headings.map(|heading| {

@@ -278,7 +278,8 @@ async fn a_node_that_stops_sends_whoever_waits_to_another_one() {
     let (mut waits, mut looks) = (api.events(), api.events());
 
     let (refused, ()) = tokio::join!(waits.list(waiting(15)), async {
-        // Both calls share a connection, so once this immediate call returns, the node has received the long poll too.
+        // This second call returns immediately. It shares a connection with the long poll, so once it has returned, the
+        // node must have received the long poll too.
         looks.list(waiting(0)).await.unwrap();
         world.cluster.node(node).process().signal(Signal::Term);
     });

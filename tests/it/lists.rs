@@ -1,5 +1,9 @@
-//! Tests lists. Filters work, pages neither skip nor repeat rows during writes, a page token is valid only with its
-//! filter, and a filter without matches is as fast as any other.
+//! Tests the API's list calls:
+//!
+//! - Filters work.
+//! - Pages neither skip nor repeat rows during writes.
+//! - A page token is valid only with the filter that it was issued for.
+//! - A filter without matches is as fast as any other.
 
 use std::collections::BTreeSet;
 

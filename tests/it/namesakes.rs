@@ -1,4 +1,4 @@
-//! A tenant's keys and sessions see nothing of an earlier tenant that had the same name.
+//! Tests that a tenant's API keys and sessions cannot see any data of an earlier tenant that had the same name.
 
 use harness::cluster::Shape;
 use harness::eventually::eventually;
@@ -73,7 +73,7 @@ async fn a_tenant_sees_nothing_of_an_earlier_one_with_its_name() {
     assert!(status == 200 && !page.contains("earlier") && !without_tenant.contains("earlier"));
     assert_eq!(earlier_portal.get("changes").await.0, 401);
 
-    // The earlier tenant's request ids can be reused, and retries are still recognised.
+    // The new tenant can reuse the earlier tenant's request ids, and its own repeated requests are still recognised.
     let created = tenant
         .ok("POST tenants/acme/destinations", hook("hook", "new"))
         .await;

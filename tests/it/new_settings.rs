@@ -8,7 +8,8 @@ use serde_json::{Value, json};
 use crate::terminal::{Terminal, has};
 use crate::world::SOON;
 
-/// Returns each field that needs format 3, with a destination type, settings and a credential that use it.
+/// Returns an example for each field that needs data format 3: the field, a destination type, and settings and a
+/// credential that use the field.
 fn examples() -> Vec<(&'static str, &'static str, Value, Value)> {
     let key = json!({"access_key_id": "a", "secret_access_key": "b"});
     let user = json!({"user": "pushrail", "password": "secret"});

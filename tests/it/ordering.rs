@@ -80,7 +80,7 @@ fn numbered(key: &str, numbers: Range<u64>) -> Vec<v1::NewEvent> {
     numbers.map(keyed).collect()
 }
 
-/// Returns the payload numbers of each request to `/batches` that got this status.
+/// Returns the numbers in the event payloads of each request to `/batches` that was answered with `status`.
 fn requests(world: &World, status: u16) -> Vec<Vec<u64>> {
     let requests = world.receiver.requests_to("/batches");
     let requests = requests.iter().filter(|request| request.answered == Some(status));
@@ -171,8 +171,8 @@ async fn the_wait_of_a_batch_counts_from_acceptance() {
     });
     let key = r#"{"access_key_id":"id","secret_access_key":"secret"}"#;
     destination(&api, "s3", settings.to_string(), key).await;
-    // Alternating event types put each event in a separate stored object. If the 8 s wait for a batch to fill restarted
-    // for each object, delivery would take 160 s.
+    // Alternate the event types, so that each event is written to a separate object in the object store. A batch waits
+    // up to 8 s to fill. If that wait restarted for each object, delivery would take 160 s.
     let mut events = numbered("a", 0..20);
     for event in events.iter_mut().step_by(2) {
         "order.sent".clone_into(&mut event.event_type);

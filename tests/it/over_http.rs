@@ -88,8 +88,8 @@ async fn no_input_makes_a_node_fail_or_answer_otherwise_than_documented() {
     let log = folder.path().join("log");
     let python = python("fuzz-packages.txt").join("python");
     let is_root = fs::metadata("/proc/self").unwrap().uid() == 0;
-    // The fuzzer creates destinations, so it runs in a network namespace that has only loopback. It also gets a PID
-    // namespace, so that all its processes exit when the first one does.
+    // The fuzzer creates destinations, so run it in a network namespace with only loopback, where they cannot reach
+    // other hosts. Also give it a PID namespace, so that all its processes exit when the first one does.
     let alone = if is_root { "--net" } else { "--map-root-user --net" };
     let inside = "setpriv --pdeathsig KILL -- unshare --pid --fork --kill-child --";
     let words = [alone, inside].into_iter().flat_map(str::split_whitespace);

@@ -1,5 +1,5 @@
-//! A partitioned node stops sending before its lease expires, even if it was the leader. The other nodes continue, and
-//! nothing that they settled is sent again.
+//! Tests a network partition. The isolated node stops sending before its lease expires, even if it was the leader. The
+//! other nodes continue, and no delivery that they completed is sent again.
 
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -18,7 +18,8 @@ use crate::health::readyz;
 use crate::replicas::same_state_everywhere;
 use crate::world::{SOON, World};
 
-/// The sum of a lease, one attempt (the receiver takes 40 ms), and a margin for a loaded machine.
+/// How long an isolated node may keep sending: the duration of a lease, plus one attempt (the receiver takes 40 ms),
+/// plus a margin for a loaded machine.
 const LEASE_AND_SLACK: Duration = Duration::from_millis(2600);
 
 #[tokio::test(flavor = "multi_thread")]
@@ -178,8 +179,9 @@ async fn cut_off(mut world: World, lonely: u64) -> CutOff {
         "sent again without need: {:?}",
         twice.difference(&unrecorded)
     );
-    // Deliveries that were settled during the partition were not sent again. At most one new event may appear: the one
-    // that was published to the isolated node, if that node reported its acceptance as unknown.
+    // Deliveries that were completed during the partition were not sent again. At most one new event may appear at the
+    // receiver. That is the event that was published to the isolated node, and only if that node reported that it might
+    // have been accepted.
     let mut taken = world.receiver.taken(&hook.path);
     let surfaced = taken.keys().filter(|id| !taken_before.contains_key(*id)).count();
     let may = usize::from(accepted(&refused) == Some(Accepted::Unknown));

@@ -1,4 +1,4 @@
-//! After a pause is acknowledged, no node starts an attempt.
+//! Tests that no node starts an attempt after the call that pauses the destination has returned.
 
 use std::time::{Duration, Instant};
 
@@ -15,7 +15,8 @@ use crate::world::{SOON, World};
 async fn a_pause_acknowledged_by_one_node_holds_while_another_delivers() {
     let mut world = World::three().await;
     let owner = world.cluster.follower().await;
-    // Allow one attempt at a time, so that at most one request is still in flight when a pause is acknowledged.
+    // Allow one attempt at a time, so that at most one request is still in flight when the call that pauses the
+    // destination returns.
     let hook = world
         .webhook_owned_by(owner, "acme", Behaviour::default(), |hook| hook.concurrency = 1)
         .await;
@@ -108,8 +109,8 @@ async fn a_pause_waits_for_an_owner_that_stands_still_until_its_lease_is_over() 
         .await;
     marked(&world, &marker, 0).await;
 
-    // The pause must wait for the frozen owner's lease of two seconds to expire, because only then has the owner
-    // certainly stopped. The owner last renewed its lease at most a little over 300 ms before it was frozen.
+    // The pause must wait until the frozen owner's two-second lease expires, because only then has the owner certainly
+    // stopped. Leases are renewed about every 300 ms, so most of the lease was left when the owner was frozen.
     assert!(
         waited > Duration::from_millis(1200),
         "acknowledged after {waited:?}"
@@ -163,8 +164,8 @@ async fn a_pause_while_an_attempt_is_under_way_stops_its_window_too() {
     assert_eq!(taken.get(&receipt.event), Some(&1));
 }
 
-/// Delivers twenty events to the destination `marker`. Their arrival shows that the node that owns `marker` is
-/// delivering. If that node ignored the pause, it would also have sent the paused destination's events by then.
+/// Delivers twenty events to a second destination, `marker`. Their arrival shows that the node that owns `marker` is
+/// delivering. If that node had ignored the pause, it would also have sent the paused destination's events by then.
 async fn marked(world: &World, marker: &Endpoint, round: usize) {
     let name = format!("marker-{round}");
     let load = Load::start(

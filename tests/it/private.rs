@@ -1,5 +1,5 @@
-//! The cluster delivers private payloads, but never stores them in plaintext. The real `age` decrypts the payloads that
-//! the API returns.
+//! Tests that the cluster delivers private payloads, but never stores them in plaintext. The tests use the real `age`
+//! program to decrypt the payloads that the API returns.
 
 use std::ops::ControlFlow;
 use std::path::Path;

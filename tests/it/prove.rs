@@ -60,8 +60,8 @@ fn is_valid(args: &[&str]) {
     assert!(said.contains("kept    A restored backup"), "{said}");
 }
 
-/// Checks that the suite detects a restored cluster that sends too early. A wrapper script around `pushrail` turns
-/// `--dry-run` into `--yes`, so that a preview really resumes the cluster.
+/// Checks that the suite notices if a restored cluster starts delivering too early. To cause that, a wrapper script
+/// around `pushrail` replaces `--dry-run` with `--yes`, so that previewing the resume really resumes the cluster.
 #[test]
 fn a_restored_cluster_that_sends_is_found() {
     let directory = tempfile::tempdir().unwrap();
@@ -84,8 +84,8 @@ fn a_restored_cluster_that_sends_is_found() {
     assert!(judged.contains("a restored cluster sent"), "{judged}");
 }
 
-/// Checks that the suite finds a deliberate bug of `pushrail-faulty` under these faults, and that its report contains
-/// one of the strings in `said`.
+/// Runs the suite with these faults against `pushrail-faulty`, a build with deliberate bugs. Checks that the suite
+/// finds `bug`, and that its report contains one of the strings in `said`.
 fn finds(bug: &str, faults: &str, time: &str, said: &[&str]) {
     let faulty = beside("pushrail-faulty").expect("`pushrail` with bugs; `tests/run` builds it");
     let began = Instant::now();

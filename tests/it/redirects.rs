@@ -67,8 +67,9 @@ fn fields(prefix: &str, object: &Value) -> Vec<(String, String)> {
         .collect()
 }
 
-/// Returns, for each destination type, its name, settings, credential, and changes of settings that would send the
-/// credential to another address. These destinations have no routes, so nothing is sent to them.
+/// Returns a test case for each destination type: the type's name, settings, a credential, and the changes to the
+/// settings that would send the credential to another address. These destinations have no routes, so nothing is sent to
+/// them.
 fn types() -> Vec<(&'static str, Value, Value, Value)> {
     let (url, other) = ("https://127.0.0.1:1/", "https://127.0.0.1:2/");
     let password = json!({ "user": "ann", "password": "typed-secret" });

@@ -74,7 +74,8 @@ fn nothing_of_a_released_api_is_gone_or_means_something_else() {
     }
 }
 
-/// Returns each field, value and method by its full name, with the properties that callers depend on.
+/// Returns each field, enum value and method of a protobuf descriptor, keyed by its full name. Each entry lists the
+/// properties that callers depend on.
 fn parts(descriptor: &[u8]) -> BTreeMap<String, String> {
     let mut parts = BTreeMap::new();
     for file in FileDescriptorSet::decode(descriptor).unwrap().file {

@@ -128,8 +128,8 @@ fn told(servers: &str) -> BTreeMap<String, Vec<Value>> {
     all
 }
 
-/// Returns the API keys, events and jobs that data format 2 added, and the tenants' lists over HTTP. The results are
-/// keyed by the headings in `expected.jsonl`.
+/// Reads the API keys, events and jobs, which are new in data format 2. Also reads the tenants' lists over HTTP. The
+/// results are keyed by the headings in `expected.jsonl`.
 async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, Vec<Value>> {
     let over_http = async |path: String| get(http, &format!("/v1/tenants/{path}")).await.unwrap().1;
     let mut all = BTreeMap::from([("(all)".to_owned(), values(&run(servers, "keys list -o json")))]);
@@ -153,7 +153,7 @@ async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, V
     all
 }
 
-/// Checks that each metric in `released`, a list of lines with a name and a type, is still exported by some node.
+/// Checks that some node still exports each metric of a release. Each line of `released` has a metric's name and type.
 async fn has_metrics(cluster: &mut Cluster, released: &str) {
     let addresses = cluster.http_addresses();
     eventually("every released metric is there", SOON, || async {

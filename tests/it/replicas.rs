@@ -1,5 +1,5 @@
-//! After any faults, all nodes have the same consistent state, row for row. The test reads the stopped nodes' disks, so
-//! the nodes' own responses cannot hide a difference.
+//! Tests that all nodes have the same consistent state after any faults, row for row. The test stops the nodes and
+//! reads their disks directly, because their API responses could hide a difference.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -38,7 +38,7 @@ pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
     let mut digests = Vec::new();
     for id in cluster.ids() {
         let state = state_of(&cluster.node(id).data_dir());
-        // Retry, because the kernel may release RocksDB's file lock only shortly after the process has exited.
+        // Retry, because the kernel may hold RocksDB's file lock for a moment after the process has exited.
         let store = eventually("the state can be opened", SOON, || async {
             RocksStore::open(&state, &RocksOptions::default()).map_err(|error| error.to_string())
         })
@@ -55,7 +55,7 @@ pub(crate) async fn same_state_everywhere(cluster: &mut Cluster) {
     );
 }
 
-/// Returns the directory of the current database, whose name is stored in a file next to it.
+/// Returns the directory of the node's current database. A file next to that directory stores its name.
 pub(crate) fn state_of(data: &Path) -> PathBuf {
     let state = data.join("state");
     let text = fs::read_to_string(state.join("CURRENT")).unwrap();

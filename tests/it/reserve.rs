@@ -241,7 +241,8 @@ async fn a_snapshot_that_does_not_fit_is_rejected_and_offered_again_later() {
     metric_rises(&mut world.cluster, 3, "pushrail_snapshots_installed_total").await;
 }
 
-/// Whether this machine lets a test mount a file system; reports a skipped test if not.
+/// Whether this machine lets a test mount a file system. If it does not, this function reports that the test is
+/// skipped.
 fn can_mount() -> bool {
     let status = Command::new("unshare").args(["-rm", "true"]).status();
     let works = status.is_ok_and(|status| status.success());

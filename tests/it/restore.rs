@@ -100,8 +100,8 @@ async fn a_drill_beside_the_live_cluster_reaches_nobody_and_delivers_everything_
         .unwrap();
     assert_eq!(terminal.json("pushrail cluster status")["shards_unowned"], 1024);
     assert_eq!(world.receiver.requests().len(), 0);
-    // Force an election in the original cluster, and publish an event there. Its id is higher than the ids that the
-    // restored copy would assign if it simply continued from the backup.
+    // Force an election in the original cluster, and publish an event there. If the restored cluster simply continued
+    // from the backup, it would assign lower ids than this event's, and could later reuse its id.
     let leader = world.cluster.leader().await;
     world.cluster.check();
     world.cluster.kill(leader);
@@ -185,8 +185,8 @@ async fn lose_the_majority_under_a_publish(cluster: &mut Cluster, terminal: &Ter
             .publish(event("acme", &event_type, "{}"))
             .await
             .unwrap_err();
-        // Check that the event reached the leader's log. On a slow machine, the leader may have noticed the loss of its
-        // followers first, and the loop then tries again.
+        // Check that the event reached the leader's log. On a slow machine, the leader may notice that its followers
+        // are gone before it appends the event. In that case, the loop tries again.
         if terminal
             .output(&format!("grep -rq {event_type} node-{leader}/log"))
             .status
@@ -227,8 +227,8 @@ async fn an_old_backup_keeps_its_retry_windows_and_its_dead_letters_until_it_is_
     restored.node(1).wall().set(40 * 24 * 3600);
     live.runs(&restore_line(&mut restored, "backup"));
     let terminal = start_restored(&mut restored).await;
-    // Wait until the node has verified its state once. By then, retention would have deleted any data that it was going
-    // to delete.
+    // Wait until the node has verified its state once. This gives retention enough time to delete anything that it is
+    // going to delete.
     metric_rises(&mut restored, 1, "pushrail_state_verified_timestamp_seconds").await;
     terminal.runs("pushrail destinations pause hook; pushrail destinations resume hook");
     let preview = terminal.json("pushrail cluster resume --yes");

@@ -58,7 +58,8 @@ async fn attempts(api: &ApiClient, destination: &str) -> Vec<v1::Attempt> {
     api.attempts().list(request).await.unwrap().into_inner().attempts
 }
 
-/// Returns the actor, the destination and the count of each expiry in the change log.
+/// Returns the actor, the destination and the number of expired dead letters for each expiry that the change log
+/// records.
 async fn expired(api: &ApiClient) -> Vec<(String, String, u64)> {
     let request = v1::ListChangesRequest {
         tenant: "acme".to_owned(),

@@ -19,7 +19,7 @@ async fn nodes_stopped_and_restarted_one_by_one_fail_no_publish_and_repeat_nothi
     roll(async |_, _| {}).await;
 }
 
-/// Restarts all nodes in turn, and calls `first` for each before its restart.
+/// Restarts the nodes one after another. Before a node is restarted, `first` is called for that node.
 async fn roll(first: impl AsyncFn(&mut World, u64)) {
     let mut world = World::three().await;
     for tenant in ["acme", "globex", "initech"] {

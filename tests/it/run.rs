@@ -6,8 +6,8 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::Path;
 use std::process::{Command, Output};
 
-/// Runs a copy of `tests/run` with stubs in place of all tools. The arguments `cargo` and `rustup` are the shell code
-/// of the stubs with those names.
+/// Runs a copy of `tests/run` with stubs in place of all tools. The parameters `cargo` and `rustup` contain the shell
+/// code for those two stubs.
 fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
     let checkout = tempfile::tempdir().unwrap();
     let from = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();

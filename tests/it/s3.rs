@@ -16,9 +16,9 @@ use pushrail_api::v1;
 
 use crate::world::SOON;
 
-/// A Python script whose first argument is the S3 server's URL. Without other arguments, it creates a bucket and a
-/// user, turns on authentication, and prints the user's access key. Given that key, it prints each object's name and
-/// lines.
+/// A Python script whose first argument is the S3 server's URL. With no other arguments, the script creates a bucket
+/// and a user, turns on authentication, and prints the user's access key. If that key is passed too, the script prints
+/// the name and the lines of each object.
 const CLIENT: &str = r#"
 import boto3, gzip, json, sys, urllib.request
 url, key = sys.argv[1], sys.argv[2:] or ['id', 'secret']

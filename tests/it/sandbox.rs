@@ -1,5 +1,5 @@
-//! Tests that `pushrail sandbox` starts, shows deliveries on its receiver's page, responds with the status selected
-//! there, and leaves no files behind.
+//! Tests that `pushrail sandbox` starts and leaves no files behind. Its receiver must show deliveries on its web page,
+//! and respond with the status that is selected on that page.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -159,8 +159,8 @@ async fn the_page_chooses_how_the_receiver_answers_and_nobody_elses_page_does() 
     assert_eq!(chosen.0, 204);
     assert_eq!(of_a_form.0, 415);
     assert_eq!(rebound.0, 421);
-    // The receiver still responds with 401, and the rejected event is a dead letter. A delivery's ID starts with the
-    // same characters as its event's.
+    // The receiver still responds with 401, and the event that it rejected earlier is a dead letter. A delivery's id
+    // begins like its event's id, but with `dlv_` in place of `evt_`.
     let again = sandbox.publish("3");
     sandbox.arrives(&again, 401).await;
     eventually("the rejected event is a dead letter", SOON, || async {

@@ -187,7 +187,8 @@ async fn work(world: &mut World) {
     .await;
     world.cluster.restart(leader);
     world.cluster.ready().await;
-    // Release the requests that the receiver still holds. Those of the killed leader were already interrupted.
+    // Release the requests that the receiver still holds. The requests that the killed leader sent have already been
+    // interrupted.
     world.receiver.release();
     for id in world.cluster.ids() {
         world.cluster.node(id).terminate(Duration::from_secs(60)).await;

@@ -157,7 +157,8 @@ async fn a_removal_under_load_goes_on_after_its_leader_was_killed() {
     world.cluster.restart(leader);
     world.cluster.ready().await;
 
-    // Retrying the request through any node is safe, and a different request finds no destination.
+    // Repeating the delete request through any node is safe. A delete request with a different request id finds no
+    // destination.
     for api in world.cluster.apis() {
         delete(&api, "orders", "gone").await.unwrap();
         let again = delete(&api, "orders", "another").await.unwrap_err();

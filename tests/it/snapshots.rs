@@ -1,5 +1,5 @@
-//! A node that missed more entries than the log retains receives a snapshot. This also works under load, and if the
-//! sender or the receiver is killed.
+//! Tests that a node receives a snapshot if it has missed more entries than the log retains. This must also work under
+//! load, and if the node that sends or receives the snapshot is killed.
 
 use std::fs;
 use std::net::SocketAddr;
@@ -30,12 +30,12 @@ const QUARTER: usize = 256 * 1024;
 pub(crate) async fn figure(node: SocketAddr, name: &str) -> Result<u64, String> {
     let (_, text) = get(node, "/metrics").await?;
     let line = text.lines().find_map(|line| line.strip_prefix(name));
-    // A metric without samples is absent from the page, so treat a missing metric as 0.
+    // A metric without samples is missing from the metrics page, so treat a missing metric as 0.
     let value = line.map_or("0", str::trim);
     value.parse().map_err(|error| format!("{name} {value}: {error}"))
 }
 
-/// Appends entries until these nodes have removed every entry that is in their logs now.
+/// Appends new log entries until each of `nodes` has purged all the entries that its log contains now.
 pub(crate) async fn outlast_the_log(api: &ApiClient, nodes: &[SocketAddr]) {
     let status = api.status().await.unwrap();
     eventually("the logs begin anew", SOON, || async {
@@ -250,7 +250,8 @@ async fn a_node_that_is_sent_the_state_again_and_again_under_full_load_stays_who
     );
 
     for round in 1..=2 {
-        // Isolate the node under load, so that it has entries that are not committed, not on disk, or not applied.
+        // Isolate the node while the cluster is under load. The node is then left with entries that are not yet
+        // committed, written to disk or applied.
         world.cluster.network().isolate(away);
         outlast_the_log(&api, &others(&mut world, &[away])).await;
         world.cluster.network().heal();

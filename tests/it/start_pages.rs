@@ -122,7 +122,7 @@ async fn fail_and_replay(shell: &Shell, sandbox: &Sandbox, page: &mut Page) {
     let receipt = shell.run(&page.command("pushrail publish"));
     let event = word_starting_with(&receipt, "evt_");
     let rejected = received(sandbox.receiver, event, 401).await;
-    // A delivery's ID starts with the same characters as its event's.
+    // A delivery's id begins like its event's id, but with `dlv_` in place of `evt_`.
     let delivery = event.replace("evt_", "dlv_");
     shell
         .run_until(&page.command("pushrail dlq list"), &delivery)

@@ -1,5 +1,8 @@
-//! A node refuses to start if its data belongs to another node, is incomplete or is in use, if its configuration is
-//! invalid, or if it would listen on an address other than loopback without `insecure_listen`.
+//! Tests that a node refuses to start in these cases:
+//!
+//! - Its data belongs to another node, is incomplete, or is in use.
+//! - Its configuration is invalid.
+//! - It would listen on an address other than loopback without `insecure_listen`.
 
 use std::fs;
 use std::path::Path;

@@ -1,5 +1,5 @@
-//! A machine is suspended for longer than a lease. When it resumes, the node's lease has expired even though the
-//! monotonic clock was stopped, and the node repeats no delivery.
+//! Tests a machine that is suspended for longer than a lease. When the machine resumes, the node must treat its lease
+//! as expired, even though the monotonic clock was stopped. It must not repeat any delivery.
 
 use std::time::{Duration, Instant};
 

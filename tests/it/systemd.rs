@@ -1,4 +1,5 @@
-//! A node notifies systemd when it is ready, even without a leader, and when it is stopping.
+//! Tests that a node notifies systemd when it is ready and when it is stopping. It reports that it is ready even if
+//! there is no leader.
 
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};

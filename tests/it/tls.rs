@@ -1,5 +1,5 @@
-//! Tests TLS on all ports. A running cluster can switch to TLS and to another authority, and a misconfigured client
-//! gets an error that explains what to do.
+//! Tests TLS on all ports. A running cluster can switch to TLS, and later to another certificate authority. A
+//! misconfigured client gets an error that explains what to do.
 
 use std::fs;
 use std::path::Path;
@@ -254,7 +254,7 @@ async fn a_node_keeps_its_certificate_if_its_peers_would_reject_the_new_one() {
     }
     assert!(!world.cluster.node(1).tail().contains("certificates reloaded"));
 
-    // The running node still has its old certificate, but it could not start with these files.
+    // The running node keeps using its old certificate, but a restart with these files would fail.
     let arguments = world.cluster.node(1).args()[1..].join(" ");
     let checked = terminal.exits(2, &format!("pushrail config check {arguments}"));
     has(&checked, "it is not signed by any CA in tls.peer_ca_file");

@@ -1,5 +1,5 @@
-//! Testing a destination sends one signed request from the node that received the call. The result shows the request
-//! and the response, but no secrets. The test is not recorded anywhere.
+//! Tests the call that sends a test request to a destination. The node that receives the call sends one signed request.
+//! The result shows the request and the response, but no secrets. The test request is not recorded anywhere.
 
 use harness::behaviour::{Answer, Behaviour};
 use harness::cluster::Shape;

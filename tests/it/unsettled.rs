@@ -1,5 +1,5 @@
-//! Tests configuration changes without a majority. Every call returns in time, and reports correctly whether the change
-//! was accepted.
+//! Tests configuration changes while the cluster has no majority. Every call returns in time, and reports correctly
+//! whether the change was accepted.
 
 use std::time::{Duration, Instant};
 

@@ -10,7 +10,8 @@ use crate::replicas::state_of;
 use crate::terminal::{Terminal, has};
 use crate::world::{SOON, World, metric_rises};
 
-/// Restarts a node with a row that no other node has. All checksums of its files are valid.
+/// Makes a node's state differ from the others: stops the node, adds a row that no other node has, and restarts it. The
+/// checksums of its files remain valid.
 async fn diverge(cluster: &mut Cluster, id: u64) {
     cluster.node(id).terminate(SOON).await;
     let store = RocksStore::open(&state_of(&cluster.node(id).data_dir()), &RocksOptions::default()).unwrap();

@@ -1,4 +1,4 @@
-//! The usual setup: a cluster, a receiver, and destinations with a route each.
+//! The usual test setup: a cluster, a receiver, and destinations that each have one route.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -85,7 +85,7 @@ impl World {
         endpoint
     }
 
-    /// Creates a destination whose shard this node owns.
+    /// Creates a webhook destination in a shard that the given node owns.
     pub(crate) async fn webhook_owned_by(
         &mut self,
         node: u64,

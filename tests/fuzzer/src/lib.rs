@@ -1,7 +1,8 @@
-//! Tests a parser with generated and mutated input. A case fails if it panics, overflows the stack of a tokio worker,
-//! or uses more CPU time or memory than the size of its input allows.
+//! Tests a parser with generated and mutated input. A case fails if it panics, needs more stack than a tokio worker
+//! has, or exceeds a limit on CPU time or memory. The limits grow with the size of the input.
 //!
-//! Invariant: a case depends only on its seed. The first seed is `FUZZ_SEED`, or 0, and the others follow it.
+//! Invariant: a case depends only on its seed. The first case's seed is `FUZZ_SEED` (default: 0), and later cases use
+//! the following seeds.
 
 #![allow(
     clippy::print_stderr,
@@ -63,7 +64,7 @@ impl<'a> Fuzzer<'a> {
         self
     }
 
-    /// Adds a generator of structured input, which half of the cases start from.
+    /// Adds a generator of structured input. Half of the cases start from the generator's output.
     #[must_use]
     pub fn generator(mut self, generator: impl Fn(&mut Random) -> Vec<u8> + 'a) -> Self {
         self.generator = Some(Box::new(generator));
@@ -105,8 +106,8 @@ impl<'a> Fuzzer<'a> {
 
     fn run_on<T: AsRef<[u8]> + Sync>(&self, convert: impl Fn(Vec<u8>) -> T, parse: impl Fn(&T) + Sync) {
         let first = std::env::var("FUZZ_SEED").map_or(0, |seed| seed.parse().expect("FUZZ_SEED is a number"));
-        // Print the first seed in advance. Other failures show their seed in the thread's name, but a failed allocation
-        // aborts the process without printing that name.
+        // Print the first seed before any case runs. Most failures show their seed in the thread's name, but a failed
+        // allocation aborts the process without printing that name.
         eprintln!("the cases start at FUZZ_SEED={first}");
         let samples = self.mutator.samples.iter();
         let samples = samples.map(|sample| ("a sample".to_owned(), sample.clone()));
@@ -150,7 +151,7 @@ impl<'a> Fuzzer<'a> {
 pub struct Random(StdRng);
 
 impl Random {
-    /// Returns a number below `end`, which is not 0.
+    /// Returns a random number below `end`. `end` must not be 0.
     pub fn below(&mut self, end: usize) -> usize {
         self.0.random_range(0..end)
     }

@@ -1,5 +1,5 @@
-//! Derives inputs from samples: changes bytes and tokens, repeats parts to great length and depth, and writes extreme
-//! numbers and length prefixes.
+//! Derives fuzz inputs from samples. A mutation changes bytes or tokens, repeats a part to make the input very long or
+//! deeply nested, or writes an extreme number or length prefix.
 
 use std::ops::Range;
 
