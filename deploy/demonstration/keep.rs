@@ -1,5 +1,5 @@
-//! `--keep`: leaves the nodes running, moves the endpoints to separate receiver processes, and prints commands to try.
-//! Each receiver writes its requests to a log file.
+//! Implements `--keep`, which leaves the nodes running after the demo and prints commands to try. The simulated
+//! customer endpoints move to separate receiver processes, each of which writes its requests to a log file.
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt as _;
@@ -16,7 +16,7 @@ use harness::receiver::Receiver;
 use crate::out::{bold, say};
 use crate::scene::Scene;
 
-/// Detaches the nodes and receivers, and prints how to use and stop them.
+/// Lets the nodes and receivers keep running after the demo exits, and prints how to use and stop them.
 pub(crate) async fn keep(mut cluster: Cluster, scene: Scene) -> Result<(), String> {
     let leader = cluster.leader().await;
     let servers: Vec<String> = cluster

@@ -75,7 +75,7 @@ impl Progress {
     pub(crate) fn at(&mut self, count: usize) {
         match &self.bar {
             Some(bar) => bar.set_position(u64::try_from(count).unwrap_or(u64::MAX)),
-            // Without a terminal, print a line after every 25%.
+            // If the output is not a terminal, print a line each time another 25% is done.
             None => {
                 let quarter = count * 4 / self.total.max(1);
                 if quarter > self.said {

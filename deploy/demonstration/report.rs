@@ -64,7 +64,7 @@ fn rate(count: usize, took: Duration) -> f64 {
     count as f64 / took.as_secs_f64().max(0.001)
 }
 
-/// Returns the highest number of timestamps within any one second.
+/// Returns the largest number of `times` that fall within any period of one second.
 fn best_second(mut times: Vec<Instant>) -> f64 {
     times.sort_unstable();
     let within = |first: &Instant| times.partition_point(|at| *at < *first + Duration::from_secs(1));

@@ -15,7 +15,7 @@ use crate::out::{Progress, bold, dim, green, red, say};
 use crate::report::{Figures, report};
 use crate::scene::{EVENTS, Scene};
 
-/// The time limit of each step, far above its usual duration.
+/// The time limit for each step of the demo. It is far longer than a step usually takes.
 const PATIENCE: Duration = Duration::from_secs(120);
 
 pub(crate) async fn show(after: After) -> ExitCode {
