@@ -114,8 +114,8 @@ async fn a_leader_whose_state_is_behind_gives_way_to_a_level_one_and_once_only()
     let others = world.cluster.ids().into_iter().filter(|id| *id != leader);
     let [level, slow]: [u64; 2] = others.collect::<Vec<_>>().try_into().unwrap();
     let _brake = held_back(&mut world, slow).await;
-    // Block messages from the up-to-date node to the slow node, so that the up-to-date node cannot win an election.
-    // Messages in the other direction still arrive.
+    // Block the up-to-date node's connections to the slow node, so that the up-to-date node cannot win an election. It
+    // can still answer the slow node's requests.
     world.cluster.network().cut(level, slow);
     world.cluster.kill(leader);
     let behind = world.cluster.api(slow);

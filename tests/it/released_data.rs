@@ -128,8 +128,8 @@ fn told(servers: &str) -> BTreeMap<String, Vec<Value>> {
     all
 }
 
-/// Reads the API keys, events and jobs, which are new in data format 2. Also reads the tenants' lists over HTTP. The
-/// results are keyed by the headings in `expected.jsonl`.
+/// Reads the extra responses that are saved for releases with data format 2: the lists of API keys, events and jobs,
+/// and the tenants' lists over HTTP. The results are keyed by the headings in `expected.jsonl`.
 async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, Vec<Value>> {
     let over_http = async |path: String| get(http, &format!("/v1/tenants/{path}")).await.unwrap().1;
     let mut all = BTreeMap::from([("(all)".to_owned(), values(&run(servers, "keys list -o json")))]);

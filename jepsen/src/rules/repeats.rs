@@ -7,7 +7,7 @@ use crate::rules::Rule;
 /// How long a node that is cut off from the majority may still start attempts: the length of its lease, plus a margin
 /// for a loaded machine.
 const LEASE: Micros = 3_000_000;
-/// A fault explains a duplicate delivery if the delivery first arrived no more than this long after the fault ended.
+/// A fault can explain a duplicate only if the previous copy arrived no later than this long after the fault ended.
 const IN_FLIGHT: Micros = 10_000_000;
 
 /// The maximum delay before a leader change appears in the history.
