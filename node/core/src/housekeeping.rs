@@ -67,8 +67,8 @@ fn update_store_metrics(replica: &Replica) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Totals over all destinations. All destinations are read once. After that, only the destinations that change are read
-/// again.
+/// Totals over all destinations. All destinations are read at the start, and whenever hints were missed. Otherwise,
+/// only the destinations that change are read again.
 struct Totals {
     changes: Changes,
     dead_letters: HashMap<DestinationRef, u64>,

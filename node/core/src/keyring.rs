@@ -81,7 +81,7 @@ pub enum Locked {
         /// The key's id.
         key: String,
     },
-    /// This node has no encryption key, although the cluster has encrypted credentials.
+    /// This node has no encryption key, but needs one: the cluster has encrypted credentials, or an event is private.
     #[error(
         "this node has no encryption key, but the cluster has encrypted credentials; copy the other nodes' keys to \
          credentials.keys_file, or if the keys are lost, give all nodes a new key with a new id"

@@ -1,5 +1,6 @@
 //! Spawns exchanges. An exchange is a task that sends one request to a destination. Until an exchange starts, the fence
-//! cannot advance. When the exchange finishes, it notifies the delivery loop, even if it panics.
+//! cannot advance past the log index at which the exchange was scheduled. When the exchange finishes, it notifies the
+//! delivery loop, even if it panics.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -25,7 +25,7 @@ struct Content {
     reason: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     violations: Vec<Violation>,
-    /// Whether a failed write was accepted: `no` or `unknown`. It is omitted if the answer is obvious.
+    /// Whether a failed write was accepted: `no` or `unknown`. It is omitted for reads, and if neither applies.
     #[serde(skip_serializing_if = "Option::is_none")]
     accepted: Option<String>,
     /// The value of the `Retry-After` header, in seconds.
