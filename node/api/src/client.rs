@@ -140,8 +140,8 @@ impl Client {
     }
 
     /// Returns a client with longer timeouts, for calls in which the called node has to wait for other nodes. The
-    /// client waits at least `answer` for each node's response. With [`Patience::Brief`], it allows at least twice
-    /// `answer` for the whole call.
+    /// timeout for one node's response is raised to at least `answer`. With [`Patience::Brief`], the deadline of the
+    /// whole call is also raised, to at least twice `answer`.
     #[must_use]
     pub fn waiting(&self, answer: Duration) -> Self {
         let mut options = self.options;

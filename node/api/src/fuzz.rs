@@ -166,7 +166,7 @@ fn any_stored_settings_are_shown_within_limits() {
 }
 
 /// Converting JSON to a message recurses once for each nested message. The request types must therefore have a bounded
-/// nesting depth, or a request could overflow the stack.
+/// nesting depth.
 #[test]
 fn requests_nest_less_deeply_than_a_query_may() {
     fn check(message: &MessageDescriptor, depth: usize) {

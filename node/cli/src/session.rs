@@ -91,8 +91,8 @@ impl Session {
         self.set_pending(Some(Pending::Write { flag, value }));
     }
 
-    /// Returns a command line that the user can run to see the full result of the pending write, because `-o name`
-    /// prints only IDs. Returns `None` for the other output formats.
+    /// With `-o name`, which prints only IDs, returns advice on how to see the full result of the pending write.
+    /// Returns `None` for the other output formats, or if no write is pending.
     pub(crate) fn unseen(&self) -> Option<String> {
         match &*self.pending.borrow() {
             Some(Pending::Write { flag, value }) if self.format == Format::Name => {

@@ -99,7 +99,7 @@ impl Child {
     }
 
     /// Returns `true` if an external signal killed the child, for example one from a service manager. Returns `false`
-    /// if the child crashed.
+    /// if the child crashed, exited by itself or is still running.
     async fn was_killed(&mut self) -> bool {
         let Ok(Ok(status)) = timeout(REPLY_TIMEOUT, self.process.wait()).await else {
             return false;

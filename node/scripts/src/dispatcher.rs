@@ -225,7 +225,7 @@ impl Queue {
     }
 
     /// Handles a job that hit a time, memory or stack limit. The job is retried once, and all waiting jobs of the same
-    /// script move to the back of the tenant's queue. If the script is a filter that keeps hitting limits, the waiting
+    /// script move to the back of the tenant's queue. If the script is a filter that keeps hitting limits, its waiting
     /// jobs fail without being run.
     fn settle_limit(&mut self, pending: Pending, failure: Failure) {
         let source = Arc::clone(&pending.job.source);
