@@ -159,8 +159,8 @@ pub(crate) enum ApiError {
     DiskReserve,
     /// The cluster was restored, and is not resumed yet.
     Restored,
-    /// The cluster was restored from a backup and has not been resumed. Until it is resumed, it accepts only the bootstrap
-    /// key and API keys that were created after the restore.
+    /// The cluster was restored from a backup and has not been resumed. Until it is resumed, it accepts only the
+    /// bootstrap key and API keys that were created after the restore.
     KeyBeforeRestore,
     /// The call needs an API key.
     KeyRequired,
