@@ -110,7 +110,7 @@ pub(crate) fn members(
 /// Returns the event position of the first delivery in an ordering group.
 ///
 /// If the group has already been scanned while applying this log entry, the scan resumes where the previous one ended.
-/// Otherwise every attempt in a batch would scan past the same deleted rows again, which would take quadratic time.
+/// Without this, every attempt in a batch would scan past the same deleted rows again, which would take quadratic time.
 fn first(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,

@@ -83,7 +83,7 @@ pub enum Table {
     /// hour, partition, tenant, destination, minute → attempt counters.
     MinuteCounts,
     /// partition, tenant, destination, hash of ordering key, seq → nothing. The row exists while the delivery is
-    /// scheduled or is a dead letter.
+    /// scheduled, or is a dead letter that blocks later deliveries (`hold_behind_dead`).
     Ordered,
     /// partition, tenant, hash of search term, seq → nothing. This is the search index of `Events`.
     EventIndex,

@@ -78,11 +78,10 @@ pub const COMMAND_CANCELS_MAX: usize = 256;
 pub const PREVIOUS_CREDENTIALS_MAX: usize = 3;
 /// The default time for which a credential stays valid after it is rotated.
 pub const CREDENTIAL_OVERLAP_DEFAULT: Span = Span::DAY;
+/// The maximum time for which a credential stays valid after it is rotated.
+pub const CREDENTIAL_OVERLAP_MAX: Span = Span(7 * Span::DAY.0);
 /// Maximum change log rows that are examined for one page of results. If a filter matches few rows, the call returns a
 /// short page instead of taking a long time.
-pub const CREDENTIAL_OVERLAP_MAX: Span = Span(7 * Span::DAY.0);
-/// Maximum change log rows that are examined for one page of results. With this limit, a filter that matches few rows
-/// returns short pages instead of responding slowly.
 pub const CHANGES_LOOKED_AT_MAX: usize = 10_000;
 /// The target size of a log entry in bytes, when several batches of commands are combined into one entry.
 pub const ENTRY_BYTES_WANTED: usize = 1024 * 1024;

@@ -33,7 +33,7 @@ const BLOB_REFERENCE_BYTES: usize = 32;
 pub enum Reclaimed {
     /// Files were rewritten.
     Done,
-    /// Nothing is worth rewriting, or the same files are already being rewritten to erase payloads.
+    /// Nothing is worth rewriting, or the same files are already being rewritten to erase data.
     Skipped,
     /// The step needs more free space than the caller allowed.
     NoRoom,

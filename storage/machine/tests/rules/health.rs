@@ -163,8 +163,8 @@ fn destinations_are_judged_together_as_each_is_alone() {
         let key = publish(&mut world);
         let to = |destination| DeliveryKey { destination, ..key };
         // The destination `flaky` fails in three bursts, each at a different second of the minute. A success follows
-        // each burst, so the destination can be degraded only because of its failure rate, and not because its latest
-        // attempt failed.
+        // each burst, so the destination can be degraded only because of its failure rate, and not because of
+        // consecutive failures.
         for _ in 0..if step % 70 == 30 { 5 } else { 0 } {
             let failed = samples::failed(FailureClass::Transient, Cause::Server);
             attempt(&mut world, to(flaky.number), failed, RETRY);

@@ -14,8 +14,8 @@ use crate::query::stats::{self, Scope};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// The number of intervals into which the time since a destination began failing is split. The destination is disabled
-/// only if each interval contains a failure, so that two failures far apart are not mistaken for a continuous outage.
+/// The number of intervals into which the latest `disable_after` period is split. A destination is disabled only if
+/// each interval contains a failure, so that two failures far apart are not mistaken for a continuous outage.
 const PARTS: u64 = 5;
 
 /// A destination to disable.
