@@ -107,8 +107,8 @@ impl Default for ScrubPolicy {
     }
 }
 
-/// The log size above which the oldest entries are purged. A purge still keeps enough entries to fill three quarters of
-/// each limit, so that nodes that were offline can catch up from the log.
+/// The log size above which the oldest entries are purged. A purge shrinks the log only to about three quarters of the
+/// limit that it exceeded, so that nodes that were offline can still catch up from the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogLimits {
     /// The maximum size on disk.

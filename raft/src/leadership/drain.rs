@@ -1,6 +1,6 @@
 //! Keeps a drained node out of elections as long as another node can be elected.
 //!
-//! If there has been no leader for a few seconds, the other nodes may be unelectable because they lack an entry that
+//! If no leader has responded for a few seconds, the other nodes may be unelectable because they lack an entry that
 //! only the drained node has. The drained node then stands for election too, and transfers leadership once another node
 //! has caught up (see `handover`).
 

@@ -88,8 +88,8 @@ impl LeaderClient {
         let question = self.peers.request(node, question_to(self.me, report));
         let asking = async {
             let answer = client.lease(question).await;
-            // Check whether the error says that this process is a duplicate (it runs on an outdated copy of the data
-            // directory) and must exit. The check is here because lease requests are the only calls that every node
+            // Check whether the error says that this process is a duplicate (another process is or was running as
+            // this node) and must exit. The check is here because lease requests are the only calls that every node
             // sends continuously.
             answer.inspect_err(|status| self.peers.heard(status))
         };

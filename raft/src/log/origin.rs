@@ -41,8 +41,8 @@ impl Origin {
         self.directory.wrapping_add(self.now)
     }
 
-    /// Checks that a file was written after the node last started successfully and opened the log. This includes later
-    /// starts that did not complete. `found` is the value of `Origin::mark` that is stored in the file.
+    /// Checks that a file was written by the last run of the node that started successfully, or by a later run that
+    /// failed to start. `found` is the value of `Origin::mark` that is stored in the file.
     pub(crate) fn check(&self, found: u64) -> Result<(), Stranger> {
         let start = found.wrapping_sub(self.directory);
         if (self.completed..=self.begun).contains(&start) {

@@ -50,7 +50,7 @@ pub(crate) struct LogExtent {
 /// A full file of the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct LogFile {
-    /// The index of the last entry in this file or an earlier one, or `None` if the log had no entry yet.
+    /// The index of the log's last entry when this file was closed, or `None` if the log had no entry yet.
     pub(crate) last: Option<u64>,
     /// The file's size.
     pub(crate) bytes: u64,

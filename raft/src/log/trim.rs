@@ -1,8 +1,8 @@
 //! Bounds the size of the log. When the log exceeds its limits, the oldest entries covered by a snapshot are purged.
 //!
 //! A large part of the log is always kept, so that a node that was offline for minutes can catch up without a snapshot.
-//! If a node is receiving a snapshot, the entries that it needs next are also kept until the transfer ends. Otherwise
-//! the node would have to start over.
+//! If a node is receiving a snapshot, the entries that it needs next are also kept, unless the transfer is stuck.
+//! Without those entries, the node would have to start over.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;

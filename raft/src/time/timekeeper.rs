@@ -17,7 +17,7 @@ use crate::time::clock::Clock;
 use crate::time::state_clock::{self, StateClock};
 
 /// A new leader keeps the members' clock readings that it received up to this long before its election. They are still
-/// accurate, because a clock's offset changes only when the clock is adjusted.
+/// usable, because each is stored as an offset from this node's monotonic clock, which keeps advancing.
 const HEARD_LATELY: Duration = Duration::from_secs(3);
 
 /// The leader's source of time. Every node has a `Timekeeper`, but it provides the time only while the node is the

@@ -31,8 +31,8 @@ pub(crate) struct LogOptions {
     /// The maximum number of records in one file. A file of small entries reaches this limit before the size limit, so
     /// the file is closed sooner and can be purged sooner.
     pub(crate) chunk_records: usize,
-    /// The size of the entry cache. The entries of the newest file are kept in memory too, and do not count towards
-    /// this size.
+    /// The size of the entry cache. The entries of the newest file always stay in the cache, even if it then
+    /// exceeds this size.
     pub(crate) cache_bytes: usize,
     pub(crate) mark_sync_every: Duration,
     pub(crate) after_flush: Option<FlushHook>,
