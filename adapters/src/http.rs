@@ -107,9 +107,9 @@ impl<K: HttpKind> Link for HttpLink<K> {
 }
 
 impl<K: HttpKind> HttpLink<K> {
-    /// Sends a request and returns the reply. `began` is the attempt's start time. It is used as the current time when
-    /// authenticating the request, because this machine's clock may be wrong. `began` is `None` if the request is not
-    /// an attempt, such as a probe.
+    /// Sends a request and returns the reply. `began` is the attempt's start time. It is used instead of this machine's
+    /// clock, which may be wrong, to authenticate the request and to interpret the response. `began` is `None` if the
+    /// request is not an attempt, such as a probe.
     pub(crate) async fn exchange(&self, request: Request, began: Option<Timestamp>, events: usize) -> Reply {
         self.fetch(request, began, events).await.0
     }

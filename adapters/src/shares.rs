@@ -1,7 +1,7 @@
 //! Divides a limited resource, such as connections or bytes, among the tenants (the *holders*) that compete for it.
 //!
-//! Invariant: a holder can grow its share to at most half of the capacity that other holders are not using, so some is
-//! left for them.
+//! Invariant: a holder that already has a share can grow it to at most half of the capacity that other holders are not
+//! using. Only a holder that has nothing yet may take all that is left.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

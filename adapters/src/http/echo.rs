@@ -25,7 +25,7 @@ const LAYERS_MAX: usize = 3;
 /// The length of the longest escape, `&#x10FFFF;`.
 const ESCAPE_BYTES_MAX: usize = 10;
 
-/// The secrets to mask, each in every form in which a response might repeat it.
+/// The secrets to mask, each in all the forms that are searched for in a response.
 pub(crate) struct Echo {
     hidden: BTreeSet<Vec<u8>>,
 }

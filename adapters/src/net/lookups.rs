@@ -17,9 +17,9 @@ use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, watch};
 const PROMPT_LOOKUPS_MAX: usize = 48;
 const SLOW_LOOKUPS_MAX: usize = 16;
 /// The maximum number of concurrent lookups in one zone, which here means the last two labels of a name. Without this
-/// limit, a zone's owner could occupy all lookup threads with new names that are not yet known to be slow. Unrelated
-/// domains under a suffix such as `co.uk` share this limit, but a slow name counts against it only for its first
-/// lookup.
+/// limit, a zone's owner could use up `PROMPT_LOOKUPS_MAX` with new names that are not yet known to be slow. Unrelated
+/// domains under a suffix such as `co.uk` share this limit, but a name that is known to be slow does not count against
+/// it.
 const ZONE_LOOKUPS_MAX: usize = 12;
 /// A lookup that takes longer than this is slow. A working resolver responds faster, even for names that do not exist.
 const SLOW_AFTER: Duration = Duration::from_secs(1);

@@ -165,9 +165,9 @@ impl ServerCertVerifier for Verifier {
             self.by_authority
                 .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now);
         match verified {
-            // Trust a certificate that is itself in `listed`, even if normal verification fails with one of these
-            // errors. `Other` is the error for a server that presents a CA certificate, which `openssl req -x509`
-            // creates by default.
+            // A certificate that is itself in `listed` needs no trusted issuer, so after these errors only its name
+            // remains to be checked. `Other` is the error for a server that presents a CA certificate, which `openssl
+            // req -x509` creates by default.
             //
             // Order: normal verification checks the validity period before any of these errors can occur, so an expired
             // certificate is still rejected.

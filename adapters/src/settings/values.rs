@@ -21,8 +21,8 @@ pub struct Given {
     pub(crate) settings: Values,
     /// The current credential.
     pub(crate) credential: Values,
-    /// The previous credentials that are still valid, newest first. A destination type that can send only one
-    /// credential per request ignores this field.
+    /// The previous credentials that are still valid, newest first. This is empty for a destination type that can send
+    /// only one credential per request.
     pub(crate) previous: Vec<Values>,
 }
 

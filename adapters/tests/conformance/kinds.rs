@@ -276,7 +276,8 @@ pub(crate) fn object(fields: &[Field], value: &str) -> String {
     format!("{{{}}}", pairs.join(","))
 }
 
-/// Returns a complete test key if `example` is a private key, because such an example has only the key's first line.
+/// Returns the complete test file if `example` is only the first line of a private key, a certificate or NATS
+/// credentials. Other examples are returned unchanged.
 fn whole(example: &'static str) -> &'static str {
     match example {
         "-----BEGIN PRIVATE KEY-----" => include_str!("../keys/rsa.pem"),

@@ -45,9 +45,9 @@ pub(super) struct Shape {
 enum Repeats {
     /// The insert uses `ON CONFLICT` on the unique key with these columns.
     OnConflict(Vec<String>),
-    /// The insert looks up the events' ids after a unique violation. This is used if the user lacks the `SELECT`
-    /// privilege on a column of the key, so that `ON CONFLICT` cannot name the key. `ON CONFLICT` without a key is not
-    /// an option, because it would also skip rows that conflict with other events.
+    /// The insert looks up the events' ids after a unique violation. This is used if `ON CONFLICT` cannot name the key,
+    /// because the key is deferrable or the user lacks the `SELECT` privilege on one of its columns. `ON CONFLICT`
+    /// without a key is not an option, because it would also skip rows that conflict with other events.
     LookUpOnViolation,
     /// The insert looks up the events' ids first. The unique key cannot detect a duplicate, because the key's other
     /// columns can differ when an event is sent again.
@@ -147,8 +147,8 @@ impl<'a> Insert<'a> {
         keys.retain(|(key, _)| key.iter().any(|column| Some(column.as_str()) == id));
         let has_keys = !keys.is_empty();
         // A unique key detects duplicates only if each of its columns stores a part of the event that is always set and
-        // never changes. The other parts of an event can be changed by a transform or can be null. A duplicate would
-        // then not conflict with the first row, because two nulls count as different values.
+        // never changes. The other parts of an event can be changed by a transform, or can be null, and two nulls count
+        // as different values. In both cases, a duplicate would not conflict with the first row.
         let is_stable = |column: &String| {
             let part = self.columns.get(column);
             matches!(

@@ -27,7 +27,7 @@ const HEAD_START: Duration = Duration::from_secs(1);
 /// librdkafka's `topic.metadata.propagation.max.ms`.
 const GRACE_IF_SEEN: Duration = Duration::from_secs(30);
 /// How long brokers may report a topic as unknown before it counts as missing, if this node has never seen the topic.
-/// The first attempt waits out this period, so that a wrong topic name fails permanently without needing retries.
+/// An attempt waits out this period if its time limit allows, so that a wrong topic name fails without retries.
 const GRACE_IF_UNSEEN: Duration = Duration::from_secs(6);
 /// The pause between metadata requests while an attempt waits for an unknown topic to appear.
 const POLL_PAUSE: Duration = Duration::from_millis(500);
