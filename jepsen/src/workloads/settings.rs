@@ -56,7 +56,7 @@ async fn rest(chance: &mut Chance, stop: &CancellationToken, least: u64, most: u
     timeout(rest, stop.cancelled()).await.ok();
 }
 
-/// Retries a command until it is acknowledged, and records it.
+/// Retries a command until it is acknowledged or rejected, or `GIVES_UP` elapses. Then records the result.
 async fn order(world: &World, tenant: &str, what: What) {
     let began = world.recorder.now();
     let request_id = random_id("order");
