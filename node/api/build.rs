@@ -11,7 +11,7 @@ use std::{env, fs};
 
 use prost_types::{DescriptorProto, FileDescriptorProto, FileDescriptorSet};
 
-const FILES: [&str; 21] = [
+const FILES: [&str; 22] = [
     "google/api/http.proto",
     "google/api/annotations.proto",
     "pushrail/v1/json.proto",
@@ -30,6 +30,7 @@ const FILES: [&str; 21] = [
     "pushrail/v1/kinds.proto",
     "pushrail/v1/cluster.proto",
     "pushrail/v1/nodes.proto",
+    "pushrail/v1/portal.proto",
     "pushrail/v1/api_keys.proto",
     "pushrail/v1/stats.proto",
     "pushrail/v1/maintenance.proto",

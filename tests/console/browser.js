@@ -6,9 +6,9 @@ import { test } from "node:test";
 import { PATIENCE_MS } from "./cluster.js";
 
 const require = createRequire(`${process.env.CONSOLE_PACKAGES}/`);
-const axe = require("node:fs").readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
+export const axe = require("node:fs").readFileSync(require.resolve("axe-core/axe.min.js"), "utf8");
 const RULES = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa", "best-practice"];
-const SIZES = { narrow: { width: 340, height: 740 }, wide: { width: 1280, height: 760 } };
+export const SIZES = { narrow: { width: 340, height: 740 }, wide: { width: 1280, height: 760 } };
 
 export const browser = await require("playwright-core").chromium.launch({
   executablePath: process.env.CHROMIUM,
@@ -67,16 +67,25 @@ export async function inspect(page, name) {
     await page.emulateMedia({ colorScheme });
     const folder = process.env.SCREENSHOTS;
     if (folder) await page.screenshot({ path: `${folder}/${name}-${size}.png`, fullPage: true, caret: "initial" });
-    const findings = await page.evaluate(async (runOnly) => {
+    const findings = await audit(page);
+    assert.equal(findings.join("\n"), "", `${name}, ${size}: ${findings}`);
+  }
+}
+
+/** Returns the faults of a page or frame. The slow accessibility rules run only if `thorough` is true. */
+export function audit(page, thorough = true) {
+  return page.evaluate(
+    async (runOnly) => {
       await document.fonts.ready;
-      const { violations } = await window.axe.run({ runOnly, preload: false, resultTypes: ["violations"] });
+      const options = { runOnly, preload: false, iframes: false, resultTypes: ["violations"] };
+      const { violations } = runOnly ? await window.axe.run(options) : { violations: [] };
       const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
       if (document.documentElement.scrollWidth > innerWidth) found.push("wider than the window");
       if (document.getElementById("injected")) found.push("text became an element");
       return found;
-    }, RULES);
-    assert.equal(findings.join("\n"), "", `${name}, ${size}: ${findings}`);
-  }
+    },
+    thorough && RULES,
+  );
 }
 
 export const field = (page, label) => page.getByLabel(label, { exact: true });

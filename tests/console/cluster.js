@@ -109,6 +109,7 @@ export async function tenant(id, fields = {}) {
   const call = (path, ...rest) => api(`tenants/${id}/${path}`, ...rest);
   const destination = async (name) => (await call(`destinations/${name}`)).destination;
   return {
+    id,
     base: `${nodes[0]}/console/t/${id}`,
     key: (await api("api-keys", { api_key: id, role: "tenant", tenant: id })).secret,
     call,

@@ -6,6 +6,7 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use bytes::Bytes;
+use pushrail_api::v1::PortalSettings;
 use tonic::Status;
 
 /// A visitor's valid session.
@@ -37,6 +38,9 @@ pub enum Visitor<'a> {
 pub trait Backend: Send + Sync {
     /// Whether callers need an API key.
     fn requires_key(&self) -> bool;
+
+    /// Returns the portal's settings from this node's state. Visitors without a session may see them.
+    fn portal_settings(&self) -> Result<PortalSettings, Status>;
 
     /// Exchanges an API key for a session token.
     fn sign_in(&self, key: &str, from: &Parts) -> Result<String, Status>;

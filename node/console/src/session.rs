@@ -31,6 +31,9 @@ pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
     {
         if let Some(session) = visit.console.backend.session(&token)? {
             visit.ancestors.clone_from(&session.origins);
+            if session.is_portal {
+                visit.portal = Some(visit.console.backend.portal_settings()?);
+            }
             visit.session = Some(session);
             visit.is_admitted = true;
             return Ok(true);

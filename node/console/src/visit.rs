@@ -4,7 +4,7 @@ use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method};
 use prost::Message as _;
-use pushrail_api::v1::{Consistency, consistency};
+use pushrail_api::v1::{Consistency, PortalSettings, consistency};
 use pushrail_api::{ACTOR, ACTOR_BIN};
 use pushrail_model::ids::TenantId;
 use tonic::Status;
@@ -27,6 +27,8 @@ pub(super) struct Visit {
     pub(super) session: Option<Session>,
     /// The origins that may embed the response.
     pub(super) ancestors: Vec<String>,
+    /// The portal's settings if the page is shown in the portal, and `None` in the console.
+    pub(super) portal: Option<PortalSettings>,
 }
 
 impl Visit {
@@ -44,6 +46,7 @@ impl Visit {
             is_admitted: false,
             session: None,
             ancestors: Vec::new(),
+            portal: None,
         };
         visit.set_params(params);
         visit
@@ -89,6 +92,34 @@ impl Visit {
     /// Returns whether to show the controls that make changes. The node still authorizes every call.
     pub(super) fn writes(&self) -> bool {
         self.session.as_ref().is_none_or(|session| session.writes)
+    }
+
+    /// Returns whether the page is shown in the portal. Its reader is then a customer, who must not see Pushrail's
+    /// name, the tenant's id, node numbers, staff names or commands of the CLI.
+    pub(super) fn is_portal(&self) -> bool {
+        self.portal.is_some()
+    }
+
+    /// Returns the name by which the visitor knows the sender of the events.
+    pub(super) fn product(&self) -> &str {
+        let name = self.portal.as_ref().map(|portal| portal.name.as_str());
+        name.filter(|name| !name.is_empty()).unwrap_or("Pushrail")
+    }
+
+    /// Returns whether the visitor may add destinations of this type. The node enforces this too.
+    pub(super) fn offers_kind(&self, kind: &str) -> bool {
+        let kinds = self.portal.as_ref().map_or(&[][..], |portal| &portal.kinds);
+        kinds.is_empty() || kinds.iter().any(|offered| offered == kind)
+    }
+
+    /// Returns whether the visitor may add and change filters. The node enforces this too.
+    pub(super) fn offers_filters(&self) -> bool {
+        self.portal.as_ref().is_none_or(|portal| portal.filters)
+    }
+
+    /// Returns whether the visitor may add and change transforms. The node enforces this too.
+    pub(super) fn offers_transforms(&self) -> bool {
+        self.portal.as_ref().is_none_or(|portal| portal.transforms)
     }
 
     /// Returns the only tenant that the visitor may see. `None` means all tenants.
