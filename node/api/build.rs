@@ -11,7 +11,7 @@ use std::{env, fs};
 
 use prost_types::{DescriptorProto, FileDescriptorProto, FileDescriptorSet};
 
-const FILES: [&str; 22] = [
+const FILES: &[&str] = [
     "google/api/http.proto",
     "google/api/annotations.proto",
     "pushrail/v1/json.proto",
@@ -22,6 +22,7 @@ const FILES: [&str; 22] = [
     "pushrail/v1/tenants.proto",
     "pushrail/v1/destinations.proto",
     "pushrail/v1/routes.proto",
+    "pushrail/v1/event_types.proto",
     "pushrail/v1/events.proto",
     "pushrail/v1/deliveries.proto",
     "pushrail/v1/attempts.proto",

@@ -38,6 +38,7 @@ calls! {
     "Deliveries/List": ListDeliveriesRequest -> ListDeliveriesResponse;
     "Destinations/Get": GetDestinationRequest -> GetDestinationResponse;
     "Destinations/List": ListDestinationsRequest -> ListDestinationsResponse;
+    "EventTypes/List": ListEventTypesRequest -> ListEventTypesResponse;
     "Events/Explain": ExplainEventRequest -> ExplainEventResponse;
     "Events/Get": GetEventRequest -> GetEventResponse;
     "Events/List": ListEventsRequest -> ListEventsResponse;
@@ -72,6 +73,7 @@ calls! {
 calls! {
     |_, _, _| ();
     "Cluster/Status": ClusterStatusRequest -> ClusterStatusResponse;
+    "EventTypes/Get": GetEventTypeRequest -> GetEventTypeResponse;
     "Kinds/Get": GetKindRequest -> GetKindResponse;
     "Kinds/List": ListKindsRequest -> ListKindsResponse;
     "Tenants/List": ListTenantsRequest -> ListTenantsResponse;
