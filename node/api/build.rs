@@ -11,7 +11,7 @@ use std::{env, fs};
 
 use prost_types::{DescriptorProto, FileDescriptorProto, FileDescriptorSet};
 
-const FILES: &[&str] = [
+const FILES: &[&str] = &[
     "google/api/http.proto",
     "google/api/annotations.proto",
     "pushrail/v1/json.proto",
