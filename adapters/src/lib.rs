@@ -30,6 +30,7 @@ pub mod registry;
 pub mod rules;
 pub mod send;
 pub mod settings;
+pub mod setup;
 pub mod shares;
 pub mod spec;
 #[cfg(feature = "storage")]
@@ -40,5 +41,6 @@ pub mod webhooks;
 
 mod envelope;
 mod masked;
+mod quote;
 #[cfg(test)]
 mod samples;

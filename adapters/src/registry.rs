@@ -254,7 +254,7 @@ pub fn made_fields(kind: &str, credential: &[u8]) -> Option<Bytes> {
     (!is_empty).then(|| kept.to_json().into())
 }
 
-fn percent_decoded(text: &str) -> String {
+pub(crate) fn percent_decoded(text: &str) -> String {
     percent_encoding::percent_decode_str(text)
         .decode_utf8_lossy()
         .into_owned()
@@ -314,7 +314,7 @@ fn filled(adapter: &dyn Adapter, credential: &[u8]) -> Result<Credential, Vec<In
     Ok(adapter.fill_credential(credential))
 }
 
-fn known(kind: &str) -> Result<&'static dyn Adapter, Vec<Invalid>> {
+pub(crate) fn known(kind: &str) -> Result<&'static dyn Adapter, Vec<Invalid>> {
     adapter(kind).ok_or_else(|| {
         let kinds: Vec<&str> = ALL.iter().map(|adapter| adapter.spec().kind).collect();
         vec![Invalid {

@@ -16,6 +16,7 @@ use crate::databases::mysql::server::{Connection, Server};
 use crate::http::shown::ShownRequest;
 use crate::net::idle::Idle;
 use crate::net::{Failed, Net, trust};
+use crate::quote::mysql as quoted;
 use crate::settings::Invalid;
 use crate::settings::columns::{Columns, Part};
 use crate::settings::form::Form;
@@ -118,10 +119,6 @@ impl Adapter for MySql {
             idle: Arc::default(),
         }))
     }
-}
-
-fn quoted(name: &str) -> String {
-    format!("`{}`", name.replace('`', "``"))
 }
 
 /// A configured destination.

@@ -16,14 +16,14 @@ use crate::settings::form::{Form, Members};
 use crate::spec::{Field, Presence};
 
 const COLUMNS_MAX: usize = 32;
-/// The default columns, which match the example tables in the documentation of the destination types.
+/// The default columns.
 pub(crate) const USUAL: &str =
     r#"{"event_id":"id","event_type":"type","accepted_at":"accepted","payload":"payload"}"#;
 /// The prefix of an attribute's name.
 const ATTRIBUTE: &str = "attribute.";
 
 /// The part of an event that a column stores.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Part {
     Id,
     Type,

@@ -13,6 +13,7 @@ use crate::adapter::{Adapter, Dispatch, Fault, Link};
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::trust;
 use crate::net::{Answer, Net, Request};
+use crate::quote::backticks as quoted;
 use crate::rules::OTHER_CODE;
 use crate::settings::Invalid;
 use crate::settings::columns::Columns;
@@ -157,10 +158,6 @@ const HEADER: Text = Text {
         visible.then_some(()).ok_or_else(wrong)
     },
 };
-
-fn quoted(name: &str) -> String {
-    format!("`{}`", name.replace('\\', "\\\\").replace('`', "\\`"))
-}
 
 fn with_query(mut url: Url, query: &str) -> Url {
     url.query_pairs_mut().append_pair("query", query);

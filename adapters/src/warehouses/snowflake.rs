@@ -17,6 +17,7 @@ use crate::auth::sign::jwt::Key;
 use crate::http::endpoint;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::{Answer, Failed, Net, Request};
+use crate::quote::{snowflake as quoted, snowflake_stored as stored_name};
 use crate::rules::{OTHER_CODE, On};
 use crate::settings::Invalid;
 use crate::settings::columns::{Columns, Part};
@@ -214,25 +215,6 @@ fn headers() -> HeaderMap {
     headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     headers
-}
-
-/// Returns a name as Snowflake stores it: in upper case, unless it is quoted or needs quotes.
-fn stored_name(name: &str) -> String {
-    if let Some(exact) = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')) {
-        return exact.to_owned();
-    }
-    let plain = name
-        .bytes()
-        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'$');
-    match plain {
-        true => name.to_uppercase(),
-        false => name.to_owned(),
-    }
-}
-
-/// Quotes a name for a statement.
-fn quoted(name: &str) -> String {
-    format!("\"{}\"", stored_name(name).replace('"', "\"\""))
 }
 
 /// Returns the `requestId`, a UUID, for one attempt. [`Net`] may send the same request twice. With `retry=true`,

@@ -17,6 +17,7 @@ mod oauth;
 mod odd_answers;
 mod pages;
 mod proxy;
+mod setup;
 mod stale;
 #[cfg(feature = "storage")]
 mod stores;

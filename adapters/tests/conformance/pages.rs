@@ -58,10 +58,15 @@ fn read(path: &str) -> String {
 }
 
 fn check_generated(path: &str, generated: &str) {
+    check_between(path, (BEGIN, END), generated);
+}
+
+/// Checks that the part of a page between two markers is the generated text.
+pub(crate) fn check_between(path: &str, (begin, end): (&str, &str), generated: &str) {
     let page = read(path);
-    let (before, rest) = page.split_once(BEGIN).unwrap();
-    let (_, after) = rest.split_once(END).unwrap();
-    golden(path, &format!("{before}{BEGIN}{generated}{END}{after}"));
+    let (before, rest) = page.split_once(begin).unwrap();
+    let (_, after) = rest.split_once(end).unwrap();
+    golden(path, &format!("{before}{begin}{generated}{end}{after}"));
 }
 
 fn tables(spec: &Spec) -> String {

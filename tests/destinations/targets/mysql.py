@@ -39,7 +39,7 @@ class Server(Target):
         self.server, self.client = self.install(cache)
         self.up()
         self.query("CREATE DATABASE shop", "mysql")
-        self.query(page.block("mysql", "CREATE TABLE events"))
+        self.query(page.block("mysql", "CREATE USER"))
         self.query("ALTER TABLE events ADD arrival SERIAL")
         self.table("parts", "ADD attributes LONGTEXT, ADD happened_at TIMESTAMP(6) NULL")
         self.table("picky", "ADD voucher VARCHAR(40) AS (JSON_VALUE(payload, '$.voucher')) STORED UNIQUE")
@@ -56,7 +56,7 @@ class Server(Target):
 
     def table(self, name: str, changes: str = "") -> dict[str, Any]:
         """Creates the documented table and its grants under `name`, alters the table, and returns settings for it."""
-        commands = page.block("mysql", "CREATE TABLE events").replace("events", name).splitlines()
+        commands = page.block("mysql", "CREATE USER").replace("events", name).splitlines()
         commands += [f"ALTER TABLE {name} {changes};"] if changes else []
         self.query("\n".join(line for line in commands if not line.startswith("CREATE USER")))
         return {**self.settings(self.address), "table": name}

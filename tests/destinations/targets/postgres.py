@@ -116,7 +116,7 @@ class Server(Target):
         self.address = ("127.0.0.1", self.primary.port)
         self.query = self.primary.query
         self.query("CREATE DATABASE shop", "postgres")
-        self.query(page.block("postgres", "CREATE TABLE events"))
+        self.query(page.block("postgres", "CREATE USER"))
         self.query("ALTER TABLE events ADD arrival int GENERATED ALWAYS AS IDENTITY")
         self.table("parts", "ADD attributes json, ADD happened_at timestamptz")
         self.table("small", "ALTER payload TYPE varchar(100)")
@@ -130,7 +130,7 @@ class Server(Target):
 
     def table(self, name: str, changes: str = "") -> dict[str, Any]:
         """Creates the documented table and its grants under `name`, alters the table, and returns settings for it."""
-        commands = page.block("postgres", "CREATE TABLE events").replace("events", name).splitlines()
+        commands = page.block("postgres", "CREATE USER").replace("events", name).splitlines()
         commands += [f"ALTER TABLE {name} {changes};"] if changes else []
         self.query("\n".join(line for line in commands if not line.startswith("CREATE USER")))
         return {**self.settings(self.address), "table": name}

@@ -12,6 +12,7 @@ use tokio_postgres::{Client, Error, Row};
 
 use super::parameter::{Encoding, Parameter, typed};
 use crate::adapter::{Dispatch, Fault};
+use crate::quote::postgres as quoted;
 use crate::settings::columns::{self, Columns, Part};
 use crate::settings::template;
 
@@ -302,10 +303,6 @@ pub(super) fn quoted_path(name: &str) -> String {
 fn quoted_list<'a>(names: impl IntoIterator<Item = &'a String>) -> String {
     let names: Vec<String> = names.into_iter().map(|name| quoted(name)).collect();
     names.join(", ")
-}
-
-fn quoted(name: &str) -> String {
-    format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 /// Returns a list such as `($3, $4)`.

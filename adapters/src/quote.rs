@@ -1,0 +1,71 @@
+//! Quotes names for SQL dialects, JSON and the shell. Statements and setup steps use the same functions, so the table
+//! that the steps create is the one that Pushrail writes to.
+
+/// Quotes a PostgreSQL identifier.
+pub(crate) fn postgres(name: &str) -> String {
+    format!("\"{}\"", name.replace('"', "\"\""))
+}
+
+/// Quotes a MySQL identifier.
+pub(crate) fn mysql(name: &str) -> String {
+    format!("`{}`", name.replace('`', "``"))
+}
+
+/// Quotes an identifier of ClickHouse or BigQuery, which both escape with a backslash.
+pub(crate) fn backticks(name: &str) -> String {
+    format!("`{}`", name.replace('\\', "\\\\").replace('`', "\\`"))
+}
+
+/// Quotes a Snowflake identifier.
+pub(crate) fn snowflake(name: &str) -> String {
+    postgres(&snowflake_stored(name))
+}
+
+/// Returns a name as Snowflake stores it: in upper case, unless it is quoted or needs quotes.
+pub(crate) fn snowflake_stored(name: &str) -> String {
+    if let Some(exact) = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')) {
+        return exact.to_owned();
+    }
+    let plain = name
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_' || byte == b'$');
+    match plain {
+        true => name.to_uppercase(),
+        false => name.to_owned(),
+    }
+}
+
+/// Quotes each part of a name such as `schema.table`.
+pub(crate) fn path(name: &str, quote: fn(&str) -> String) -> String {
+    name.split('.').map(quote).collect::<Vec<_>>().join(".")
+}
+
+/// Quotes a string for JSON or JavaScript.
+pub(crate) fn json(text: &str) -> String {
+    serde_json::Value::from(text).to_string()
+}
+
+/// Quotes an argument for a POSIX shell, unless it contains only characters without a special meaning.
+pub(crate) fn shell(argument: &str) -> String {
+    let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:@,".contains(&byte);
+    match !argument.is_empty() && argument.bytes().all(is_plain) {
+        true => argument.to_owned(),
+        false => format!("'{}'", argument.replace('\'', r"'\''")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shell_reads_a_quoted_argument_unchanged() {
+        for argument in ["plain", "", "two words", "it's", "$HOME `id` \\ \" * ~ ä"] {
+            let script = format!("printf '[%s]' {}", shell(argument));
+
+            let output = std::process::Command::new("sh").args(["-c", &script]).output();
+
+            assert_eq!(output.unwrap().stdout, format!("[{argument}]").as_bytes());
+        }
+    }
+}

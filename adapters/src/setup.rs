@@ -1,0 +1,274 @@
+//! The steps that prepare a receiving system, with the customer's names filled in. The API and the portal show these
+//! steps. The types' pages are generated from them, and `tests/destinations` runs the pages' blocks on real servers.
+//!
+//! Invariant: a step never contains a secret. It has a placeholder instead, which fails unless it is replaced.
+
+mod queues;
+mod services;
+mod tables;
+
+use serde_json::{Map, Value};
+
+use crate::registry;
+use crate::settings::columns::{self, Part};
+use crate::settings::form::Form;
+use crate::settings::{Credential, Invalid, Settings, values};
+use crate::spec::{Field, Spec};
+
+/// The placeholder for a new user's password. It is a syntax error in every language, so that nobody creates a user
+/// with a publicly known password by accident.
+const PASSWORD: &str = "<password in quotes>";
+/// The instruction that follows the text of a step with [`PASSWORD`].
+const CHOOSE_PASSWORD: &str = "Replace the placeholder with a new password, which is also the destination's password.";
+/// The name of the new user, unless the credential names one.
+const USER: &str = "event_writer";
+
+/// What is known about a destination before it is created.
+#[derive(Clone, Copy)]
+pub struct Draft<'a> {
+    /// The destination type.
+    pub kind: &'a str,
+    /// The settings as a JSON object, which may be incomplete.
+    pub settings: &'a str,
+    /// The credential as a JSON object, which may be incomplete. Only its fields that are not secret are read.
+    pub credential: &'a str,
+    /// The value of `{tenant}` in names.
+    pub tenant: &'a str,
+    /// The value of `{type}` in names.
+    pub event_type: &'a str,
+}
+
+/// The steps for one destination.
+#[derive(Debug)]
+pub struct Setup {
+    /// The steps, in order.
+    pub steps: Vec<Step>,
+    /// The invalid fields, for which the steps use an example.
+    pub warnings: Vec<Invalid>,
+}
+
+/// One instruction, with the code that carries it out.
+#[derive(Debug)]
+pub struct Step {
+    /// What to do. Text between backticks is code.
+    pub text: String,
+    /// The language of `code`, or an empty string if there is no code.
+    pub language: &'static str,
+    /// The statements, commands or policy to copy.
+    pub code: String,
+}
+
+/// Returns the steps for a destination. Fails only if its type is unknown, or its JSON cannot be parsed.
+pub fn steps(draft: Draft<'_>) -> Result<Setup, Vec<Invalid>> {
+    let spec = registry::known(draft.kind)?.spec();
+    let (settings, credential) = registry::separate(draft.kind, draft.settings, draft.credential)
+        .unwrap_or_else(|| (draft.settings.to_owned(), draft.credential.to_owned()));
+    let mut names = Names {
+        spec,
+        settings: Settings::parse(settings.as_bytes()).map_err(|invalid| vec![invalid])?,
+        credential: Credential::parse(credential.as_bytes()).map_err(|invalid| vec![invalid])?,
+        tenant: draft.tenant,
+        event_type: draft.event_type,
+        warnings: Vec::new(),
+    };
+    let steps = match spec.kind {
+        "amplitude" => services::amplitude(),
+        "azure_blob" => services::azure_blob(&mut names),
+        "bigquery" => tables::bigquery(&mut names),
+        "clickhouse" => tables::clickhouse(&mut names),
+        "cloudevents" => services::cloudevents(),
+        "gcs" => services::gcs(&mut names),
+        "kafka" => queues::kafka(&mut names),
+        "mixpanel" => services::mixpanel(),
+        "mongodb" => services::mongodb(&mut names),
+        "mysql" => tables::mysql(&mut names),
+        "nats" => queues::nats(&mut names),
+        "postgres" => tables::postgres(&mut names),
+        "rabbitmq" => queues::rabbitmq(&mut names),
+        "s3" => services::s3(&mut names),
+        "segment" => services::segment(),
+        "snowflake" => tables::snowflake(&mut names),
+        "sqs" => queues::sqs(&mut names),
+        "webhook" => services::webhook(&mut names),
+        _ => Vec::new(),
+    };
+    Ok(Setup {
+        steps,
+        warnings: names.warnings,
+    })
+}
+
+impl Step {
+    fn text(text: impl Into<String>) -> Self {
+        Self::code(text, "", String::new())
+    }
+
+    fn code(text: impl Into<String>, language: &'static str, code: String) -> Self {
+        Self {
+            text: text.into(),
+            language,
+            code,
+        }
+    }
+}
+
+/// Reads names from incomplete settings. Each field is validated on its own, and an invalid one counts as missing.
+struct Names<'a> {
+    spec: &'static Spec,
+    settings: Settings,
+    credential: Credential,
+    tenant: &'a str,
+    event_type: &'a str,
+    warnings: Vec<Invalid>,
+}
+
+impl Names<'_> {
+    /// Returns a string setting.
+    fn setting(&mut self, name: &str) -> Option<String> {
+        let value = checked("settings", self.spec.settings, self.settings.object(), name);
+        self.accept(value)?.as_str().map(str::to_owned)
+    }
+
+    /// Returns a string setting, or `fallback` if it is missing.
+    fn setting_or(&mut self, name: &str, fallback: &str) -> String {
+        self.setting(name).unwrap_or_else(|| fallback.to_owned())
+    }
+
+    /// Returns a field of the credential that is not secret.
+    fn identity(&mut self, name: &str) -> Option<String> {
+        let value = checked("credential", self.spec.credential, self.credential.object(), name);
+        self.accept(value)?.as_str().map(str::to_owned)
+    }
+
+    fn user(&mut self) -> String {
+        self.identity("user").unwrap_or_else(|| USER.to_owned())
+    }
+
+    fn accept(&mut self, value: Result<Option<Value>, Vec<Invalid>>) -> Option<Value> {
+        for invalid in value.as_ref().err().into_iter().flatten() {
+            if !self.warnings.contains(invalid) {
+                self.warnings.push(invalid.clone());
+            }
+        }
+        value.ok().flatten()
+    }
+
+    /// Returns the path of the setting `url` without its first slash, and the query. Both are still percent-encoded.
+    fn url_parts(&mut self) -> (String, String) {
+        let url = self.setting("url").unwrap_or_default();
+        let rest = url.split_once("://").map_or("", |(_, rest)| rest);
+        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+        // If the URL has an `@` after its host, the path may be part of a password with an unescaped `/`.
+        let path = place.split_once('/').filter(|_| !place.contains('@'));
+        (path.map_or("", |(_, path)| path).to_owned(), query.to_owned())
+    }
+
+    /// Returns the decoded path of the setting `url`, which names a database or a virtual host.
+    fn url_path(&mut self) -> Option<String> {
+        let path = registry::percent_decoded(&self.url_parts().0);
+        (!path.is_empty() && !path.contains(char::is_control)).then_some(path)
+    }
+
+    /// Returns the table's name, and a sentence to add to the step if each event type has its own table.
+    fn table(&mut self) -> (String, &'static str) {
+        let template = self.setting_or("table", "events");
+        let note = match template.contains("{type}") {
+            true => " Each event type has its own table, so repeat this for every type that you receive.",
+            false => "",
+        };
+        let name = template.replace("{type}", &self.event_type.replace('.', "_"));
+        (name.replace("{tenant}", self.tenant), note)
+    }
+
+    /// Expands the template of a topic or routing key.
+    fn expand(&self, template: &str) -> String {
+        template
+            .replace("{type}", self.event_type)
+            .replace("{tenant}", self.tenant)
+    }
+
+    /// Returns the table's columns. The column of the event's id comes first.
+    fn columns(&mut self) -> Vec<(String, Part)> {
+        let given = checked("settings", self.spec.settings, self.settings.object(), "columns");
+        let members = match self.accept(given) {
+            Some(Value::Object(members)) => members,
+            Some(Value::String(text)) => pushrail_model::json::parse_object(text).unwrap_or_default(),
+            Some(_) | None => registry::default_members(self.spec.kind, "columns"),
+        };
+        let mut columns: Vec<_> = columns::read(&members).unwrap_or_default().into_iter().collect();
+        columns.sort_by(|one, other| one.1.cmp(&other.1));
+        columns
+    }
+}
+
+/// Validates one field. Returns `None` if the field is missing, empty or secret.
+fn checked(
+    section: &str,
+    fields: &'static [Field],
+    given: &Map<String, Value>,
+    name: &str,
+) -> Result<Option<Value>, Vec<Invalid>> {
+    let field = fields
+        .iter()
+        .find(|field| field.name == name && !matches!(field.form, Form::Secret(_)));
+    let value = given
+        .get(name)
+        .filter(|value| !value.is_null() && value.as_str() != Some(""));
+    let (Some(field), Some(value)) = (field, value) else {
+        return Ok(None);
+    };
+    let alone = Map::from_iter([(name.to_owned(), value.clone())]);
+    values::read(section, std::slice::from_ref(field), &alone)?;
+    Ok(Some(value.clone()))
+}
+
+/// Returns the partition in the ARNs of an AWS region.
+fn aws_partition(region: &str) -> &'static str {
+    let partitions = [("cn-", "aws-cn"), ("us-gov-", "aws-us-gov"), ("eusc-", "aws-eusc")];
+    let found = partitions.iter().find(|(prefix, _)| region.starts_with(prefix));
+    found.map_or("aws", |(_, partition)| partition)
+}
+
+/// Returns the steps that allow these actions, each on one resource, to an IAM user or to the role that it assumes.
+fn aws_policy(names: &mut Names<'_>, allowed: &[(&str, String)]) -> Vec<Step> {
+    let policy = |allowed: &[(&str, String)]| {
+        let statements = allowed.iter().map(|(action, resource)| {
+            let resource = crate::quote::json(resource);
+            format!(r#"  {{"Effect": "Allow", "Action": "{action}", "Resource": {resource}}}"#)
+        });
+        let statements = statements.collect::<Vec<_>>().join(",\n");
+        format!("{{\"Version\": \"2012-10-17\", \"Statement\": [\n{statements}]}}")
+    };
+    let user = "Create an IAM user with this policy, and create an access key for that user.";
+    match names.setting("role") {
+        None => vec![Step::code(user, "json", policy(allowed))],
+        Some(role) => vec![
+            Step::code("Attach this policy to the role.", "json", policy(allowed)),
+            Step::code(
+                format!("{user} The role's trust policy must name the user."),
+                "json",
+                policy(&[("sts:AssumeRole", role)]),
+            ),
+        ],
+    }
+}
+
+/// Returns the email address of a Google service account, and the commands that create the account and its key file.
+fn google_account(names: &mut Names<'_>, project: Option<&str>) -> (String, String) {
+    let email = names.identity("client_email");
+    let name = email.as_deref().and_then(|email| email.split('@').next());
+    let name = crate::quote::shell(name.unwrap_or("event-writer"));
+    let email = match (email, project) {
+        (Some(email), _) => crate::quote::shell(&email),
+        (None, Some(project)) => crate::quote::shell(&format!("{name}@{project}.iam.gserviceaccount.com")),
+        (None, None) => format!("\"{name}@$(gcloud config get-value project).iam.gserviceaccount.com\""),
+    };
+    let project = project.map_or_else(String::new, |project| {
+        format!(" --project {}", crate::quote::shell(project))
+    });
+    let commands = format!(
+        "gcloud iam service-accounts create {name}{project}\n\
+         gcloud iam service-accounts keys create key.json --iam-account {email}"
+    );
+    (email, commands)
+}

@@ -1,0 +1,187 @@
+//! The setup steps of the queues and streams.
+
+use crate::quote::{json, shell};
+use crate::setup::{CHOOSE_PASSWORD, Names, PASSWORD, Step, aws_partition, aws_policy};
+
+pub(super) fn kafka(names: &mut Names<'_>) -> Vec<Step> {
+    let brokers = shell(&names.setting_or("brokers", "kafka-1:9092").replace(' ', ""));
+    let template = names.setting_or("topic", "events");
+    let (topic, user) = (shell(&names.expand(&template)), names.user());
+    let note = match template.contains("{type}") {
+        true => " Each event type has its own topic, so repeat this for every type that you receive.",
+        false => "",
+    };
+    let account = match names.setting("sasl").filter(|sasl| sasl.starts_with("scram")) {
+        Some(sasl) => Step::code(
+            format!("Create a user. {CHOOSE_PASSWORD}"),
+            "sh",
+            format!(
+                "PASSWORD={PASSWORD} &&\n\
+                 kafka-configs.sh --bootstrap-server {brokers} --alter --entity-type users --entity-name {} \\\n  \
+                 --add-config \"{}=[password=$PASSWORD]\"",
+                shell(&user),
+                sasl.to_uppercase()
+            ),
+        ),
+        None => Step::text(
+            "Create a user. In Confluent Cloud, create an API key: the key is the user, and its secret is the password.",
+        ),
+    };
+    vec![
+        Step::code(
+            format!("Create the topic.{note}"),
+            "sh",
+            format!("kafka-topics.sh --bootstrap-server {brokers} --create --topic {topic} --partitions 12"),
+        ),
+        account,
+        Step::code(
+            "Allow the user to write to the topic.",
+            "sh",
+            format!(
+                "kafka-acls.sh --bootstrap-server {brokers} --add --allow-principal {} \\\n  \
+                 --operation Write --operation Describe --topic {topic}",
+                shell(&format!("User:{user}"))
+            ),
+        ),
+    ]
+}
+
+/// Returns a pattern for the subjects or routing keys of a template, and whether it matches those of all event types.
+/// `rest` is the wildcard for any number of segments.
+fn pattern(names: &Names<'_>, template: &str, rest: &str) -> (String, bool) {
+    let Some((before, _)) = template.split_once("{type}") else {
+        return (names.expand(template), true);
+    };
+    if let Some((prefix, _)) = before.rsplit_once('.') {
+        return (format!("{}.{rest}", names.expand(prefix)), true);
+    }
+    // A pattern that starts with a wildcard would also capture other publishers' messages.
+    let name = names.expand(template);
+    match name.split_once('.') {
+        Some((first, _)) => (format!("{first}.{rest}"), false),
+        None => (name, false),
+    }
+}
+
+pub(super) fn nats(names: &mut Names<'_>) -> Vec<Step> {
+    let template = names.setting_or("subject", "{type}");
+    let (subjects, is_complete) = pattern(names, &template, ">");
+    let note = match is_complete {
+        true => "",
+        false => " Add the subjects of the other event types that you receive, or use a subject with a prefix, such as \
+                  `events.{type}`.",
+    };
+    vec![
+        Step::code(
+            format!("Create a stream for the subjects. In a cluster, add `--replicas 3`.{note}"),
+            "sh",
+            format!(
+                "nats stream add EVENTS --subjects {} --storage file --dupe-window 24h --defaults",
+                shell(&subjects)
+            ),
+        ),
+        Step::code(
+            "If you restrict the destination's user, give it these permissions.",
+            "text",
+            format!(
+                "permissions: {{\n  publish: [{}, \"$JS.API.STREAM.NAMES\"]\n  subscribe: \"_INBOX.>\"\n}}",
+                json(&subjects)
+            ),
+        ),
+    ]
+}
+
+pub(super) fn rabbitmq(names: &mut Names<'_>) -> Vec<Step> {
+    let host = names.url_path().unwrap_or_else(|| "/".to_owned());
+    let (vhost, user) = (json(&host), shell(&names.user()));
+    let queue = |name: &str| {
+        format!(
+            r#"  "queues": [{{"vhost": {vhost}, "name": {}, "durable": true, "auto_delete": false,
+              "arguments": {{"x-queue-type": "quorum"}}}}]"#,
+            json(name)
+        )
+    };
+    let (text, definitions, exchange) = match (names.setting("exchange"), names.setting("routing_key")) {
+        (None, Some(key)) => (
+            "Create the queue that the routing key names, and a user that can only write to the default exchange."
+                .to_owned(),
+            queue(&names.expand(&key)),
+            "amq.default".to_owned(),
+        ),
+        (exchange, key) => {
+            let exchange = exchange.unwrap_or_else(|| "events".to_owned());
+            let (binding, is_complete) = pattern(names, key.as_deref().unwrap_or("{type}"), "#");
+            let note = match is_complete {
+                true => "",
+                false => " Add bindings for the other event types that you receive, or bind `#` to get all of them.",
+            };
+            let (name, binding, queue) = (json(&exchange), json(&binding), queue("orders"));
+            let definitions = format!(
+                r#"  "exchanges": [{{"vhost": {vhost}, "name": {name}, "type": "topic", "durable": true,
+                 "auto_delete": false, "arguments": {{}}}}],
+{queue},
+  "bindings": [{{"vhost": {vhost}, "source": {name}, "routing_key": {binding},
+                "destination_type": "queue", "destination": "orders", "arguments": {{}}}}]"#
+            );
+            let text = format!(
+                "Create an exchange, a queue that is bound to it, and a user that can only write to that exchange.{note}"
+            );
+            (text, definitions, exchange)
+        }
+    };
+    vec![Step::code(
+        format!("{text} {CHOOSE_PASSWORD}"),
+        "sh",
+        format!(
+            "rabbitmqctl import_definitions <<'EOF'\n{{\n{definitions}\n}}\nEOF\n\
+             rabbitmqctl add_user {user} {PASSWORD}\n\
+             rabbitmqctl set_permissions -p {} {user} '^$' {} '^$'",
+            shell(&host),
+            shell(&exactly(&exchange))
+        ),
+    )]
+}
+
+/// Returns a regular expression that matches only this name.
+fn exactly(name: &str) -> String {
+    let mut expression = "^".to_owned();
+    for character in name.chars() {
+        if r"\.+*?()|[]{}^$".contains(character) {
+            expression.push('\\');
+        }
+        expression.push(character);
+    }
+    expression + "$"
+}
+
+pub(super) fn sqs(names: &mut Names<'_>) -> Vec<Step> {
+    let url = names.setting("url").unwrap_or_default();
+    let mut labels = url.split(['/', '.']).skip_while(|label| !matches!(*label, "sqs" | "sqs-fips"));
+    let region = names.setting("region").or_else(|| labels.nth(1).map(str::to_owned));
+    let command = |name: &str| {
+        let fifo = match name.ends_with(".fifo") {
+            true => " --attributes FifoQueue=true",
+            false => "",
+        };
+        let region = region
+            .as_ref()
+            .map_or_else(String::new, |region| format!(" --region {}", shell(region)));
+        format!("aws sqs create-queue --queue-name {}{fifo}{region}", shell(name))
+    };
+    let path = names.url_path().unwrap_or_default();
+    let queue = path.split_once('/').filter(|(_, name)| !name.is_empty());
+    let create = match queue {
+        Some((_, name)) => Step::code("Create the queue, unless it exists.", "sh", command(name)),
+        None => Step::code(
+            "Create a standard queue, or a FIFO queue if order matters. Either command prints the queue's URL.",
+            "sh",
+            format!("{}\n{}", command("events"), command("events.fifo")),
+        ),
+    };
+    let (account, name) = queue.unwrap_or(("123456789012", "events"));
+    let region = region.as_deref().unwrap_or("*");
+    let arn = format!("arn:{}:sqs:{region}:{account}:{name}", aws_partition(region));
+    let mut steps = vec![create];
+    steps.extend(aws_policy(names, &[("sqs:SendMessage", arn)]));
+    steps
+}

@@ -1,0 +1,150 @@
+//! The setup steps of webhooks, object stores, MongoDB and analytics services.
+
+use crate::quote::{json, shell};
+use crate::setup::{CHOOSE_PASSWORD, Names, PASSWORD, Step, aws_partition, aws_policy, google_account};
+
+const ENDPOINT: &str = "Respond with a 2xx status as soon as you have stored the event, and process it afterwards.";
+
+pub(super) fn webhook(names: &mut Names<'_>) -> Vec<Step> {
+    let method = names.setting_or("method", "POST");
+    let prefix = names.setting_or("header_prefix", "webhook-").to_lowercase();
+    let [id, timestamp, signature] = ["id", "timestamp", "signature"].map(|name| json(&format!("{prefix}{name}")));
+    vec![
+        Step::text(format!(
+            "Add an endpoint to your server that accepts `{method}` requests. {ENDPOINT}"
+        )),
+        Step::code(
+            "Verify each request with the signing secret, which is shown once when the destination is created. Use any \
+             Standard Webhooks library, or this function for Node.js. Pass it the body exactly as it arrived.",
+            "js",
+            format!(
+                r#"import {{ createHmac, timingSafeEqual }} from "node:crypto";
+
+export function verify(secret, headers, body) {{
+  const id = headers[{id}];
+  const time = headers[{timestamp}];
+  const signatures = headers[{signature}] ?? "";
+  const key = Buffer.from(secret.replace("whsec_", ""), "base64");
+  const mac = createHmac("sha256", key).update(`${{id}}.${{time}}.`);
+  const expected = Buffer.from(`v1,${{mac.update(body).digest("base64")}}`);
+  const isRecent = Math.abs(Date.now() / 1000 - Number(time)) < 300;
+  return isRecent && signatures.split(" ").some((signature) => {{
+    const given = Buffer.from(signature);
+    return given.length === expected.length && timingSafeEqual(given, expected);
+  }});
+}}"#
+            ),
+        ),
+    ]
+}
+
+pub(super) fn cloudevents() -> Vec<Step> {
+    vec![Step::text(format!(
+        "Get the URL of your event broker, or add an endpoint to your server that reads `POST` requests with a \
+         CloudEvents library. {ENDPOINT}"
+    ))]
+}
+
+pub(super) fn s3(names: &mut Names<'_>) -> Vec<Step> {
+    let partition = aws_partition(&names.setting_or("region", ""));
+    let bucket = names.setting_or("bucket", "acme-events");
+    let mut allowed = vec![("s3:PutObject", format!("arn:{partition}:s3:::{bucket}/*"))];
+    let mut text = "Create the bucket. The destination needs no permission to read or list it.".to_owned();
+    match names.setting("kms_key_id") {
+        Some(key) if key.starts_with("arn:") && key.contains(":key/") => {
+            allowed.push(("kms:GenerateDataKey", key));
+        }
+        Some(_) => text.push_str(" It does need `kms:GenerateDataKey` on your KMS key."),
+        None => {}
+    }
+    let mut steps = vec![Step::text(text)];
+    steps.extend(aws_policy(names, &allowed));
+    steps
+}
+
+pub(super) fn gcs(names: &mut Names<'_>) -> Vec<Step> {
+    let bucket = shell(&format!("gs://{}", names.setting_or("bucket", "acme-events")));
+    let project = names.identity("project_id");
+    let (email, account) = google_account(names, project.as_deref());
+    vec![
+        Step::code(
+            "Create the bucket. To choose where it is stored, add `--location`.",
+            "sh",
+            format!("gcloud storage buckets create {bucket}"),
+        ),
+        Step::code(
+            "Create a service account that can only create objects in it. The file `key.json` is the destination's \
+             credential.",
+            "sh",
+            format!(
+                "{account}\ngcloud storage buckets add-iam-policy-binding {bucket} --role roles/storage.objectCreator \
+                 \\\n  --member serviceAccount:{email}"
+            ),
+        ),
+    ]
+}
+
+pub(super) fn azure_blob(names: &mut Names<'_>) -> Vec<Step> {
+    let container = shell(&names.setting_or("container", "events"));
+    vec![Step::code(
+        "Create the container, and print the connection string. Replace the placeholder with the name of your storage \
+         account. To grant less access, use the container's SAS URL with the permission to create blobs instead.",
+        "sh",
+        format!(
+            "ACCOUNT=<storage account> &&\n\
+             az storage container create --account-name \"$ACCOUNT\" --name {container} &&\n\
+             az storage account show-connection-string --name \"$ACCOUNT\" --output tsv"
+        ),
+    )]
+}
+
+pub(super) fn mongodb(names: &mut Names<'_>) -> Vec<Step> {
+    let (path, query) = names.url_parts();
+    let database = json(if path.is_empty() { "shop" } else { &path });
+    let source = url::form_urlencoded::parse(query.as_bytes())
+        .find(|(name, _)| name.eq_ignore_ascii_case("authSource"))
+        .map_or_else(|| database.clone(), |(_, source)| json(&source));
+    let user = json(&names.user());
+    vec![
+        Step::code(
+            format!("In `mongosh`, create a user that can only insert. {CHOOSE_PASSWORD}"),
+            "js",
+            format!(
+                r#"db.getSiblingDB({database}).runCommand({{"createRole": {user}, "roles": [],
+  "privileges": [{{"resource": {{"db": {database}, "collection": ""}}, "actions": ["insert"]}}]}})
+db.getSiblingDB({source}).runCommand({{"createUser": {user}, "pwd": {PASSWORD},
+  "roles": [{{"role": {user}, "db": {database}}}]}})"#
+            ),
+        ),
+        Step::text(
+            "In Atlas, create the user in the Atlas console instead, with the role `readWrite`. Then add \
+             `authSource=admin` to the connection string.",
+        ),
+    ]
+}
+
+pub(super) fn segment() -> Vec<Step> {
+    vec![
+        Step::text("In Segment, create a source of the type HTTP API, and copy its write key."),
+        Step::text(
+            "After you send a test event, check that it appears in the source's debugger. Segment responds with 200 \
+             even if it does not know the write key, and then drops the events.",
+        ),
+    ]
+}
+
+pub(super) fn mixpanel() -> Vec<Step> {
+    vec![
+        Step::text(
+            "In the settings of your Mixpanel project, create a service account with the role admin or owner. Copy its \
+             user name and secret.",
+        ),
+        Step::text("Copy the project's ID from the same settings, and note the region in which its data is stored."),
+    ]
+}
+
+pub(super) fn amplitude() -> Vec<Step> {
+    vec![Step::text(
+        "In the settings of your Amplitude project, copy the API key, and note the region in which its data is stored.",
+    )]
+}

@@ -1,0 +1,220 @@
+//! The setup steps of the destination types that write rows to a SQL table.
+
+use crate::quote;
+use crate::settings::columns::Part;
+use crate::setup::{CHOOSE_PASSWORD, Names, PASSWORD, Step, google_account};
+
+/// A dialect's column types.
+struct Types {
+    /// The type of the first column that stores the event's id.
+    key: &'static str,
+    /// The type of a short string that every event has.
+    name: &'static str,
+    time: &'static str,
+    json: &'static str,
+    /// The type of a string that an event may lack.
+    optional: &'static str,
+}
+
+/// Returns the column definitions of a `CREATE TABLE` statement, one on each line.
+fn definitions(columns: &[(String, Part)], quote: fn(&str) -> String, types: &Types) -> String {
+    let widths = columns.iter().map(|(name, _)| quote(name).chars().count());
+    let width = widths.max().unwrap_or_default();
+    let lines = columns.iter().enumerate().map(|(index, (name, part))| {
+        let column_type = match part {
+            Part::Id if index == 0 => types.key,
+            Part::Id | Part::Type | Part::Tenant => types.name,
+            Part::Time | Part::Accepted => types.time,
+            Part::Payload | Part::Attributes => types.json,
+            Part::ContentType | Part::OrderingKey | Part::Attribute(_) => types.optional,
+        };
+        format!("  {:width$} {column_type}", quote(name))
+    });
+    lines.collect::<Vec<_>>().join(",\n")
+}
+
+fn column_of<'a>(columns: &'a [(String, Part)], wanted: &Part) -> Option<&'a str> {
+    let found = columns.iter().find(|(_, part)| part == wanted);
+    found.map(|(name, _)| name.as_str())
+}
+
+pub(super) fn postgres(names: &mut Names<'_>) -> Vec<Step> {
+    let types = Types {
+        key: "text PRIMARY KEY",
+        name: "text NOT NULL",
+        time: "timestamptz NOT NULL",
+        json: "json",
+        optional: "text",
+    };
+    let ((name, note), columns) = (names.table(), names.columns());
+    let (table, user) = (quote::path(&name, quote::postgres), quote::postgres(&names.user()));
+    let schema = name.rsplit('.').nth(1).filter(|schema| *schema != "public");
+    let schema = schema.map(quote::postgres);
+    let definitions = definitions(&columns, quote::postgres, &types);
+    let statements = [
+        schema
+            .as_ref()
+            .map(|schema| format!("CREATE SCHEMA IF NOT EXISTS {schema};")),
+        Some(format!("CREATE TABLE {table} (\n{definitions}\n);")),
+        Some(format!("CREATE USER {user} PASSWORD {PASSWORD};")),
+        schema.map(|schema| format!("GRANT USAGE ON SCHEMA {schema} TO {user};")),
+        Some(format!("GRANT INSERT ON {table} TO {user};")),
+        column_of(&columns, &Part::Id)
+            .map(|id| format!("GRANT SELECT ({}) ON {table} TO {user};", quote::postgres(id))),
+    ];
+    let text = format!(
+        "In your database, create the table, and a user that can only insert rows and read their IDs. \
+         {CHOOSE_PASSWORD}{note}"
+    );
+    let statements: Vec<String> = statements.into_iter().flatten().collect();
+    vec![Step::code(text, "sql", statements.join("\n"))]
+}
+
+pub(super) fn mysql(names: &mut Names<'_>) -> Vec<Step> {
+    let types = Types {
+        key: "VARCHAR(40) PRIMARY KEY",
+        name: "VARCHAR(256) NOT NULL",
+        time: "DATETIME(6) NOT NULL",
+        json: "LONGTEXT",
+        optional: "TEXT",
+    };
+    let (name, note) = names.table();
+    let table = match names.url_path().filter(|_| !name.contains('.')) {
+        Some(database) => format!("{}.{}", quote::mysql(&database), quote::mysql(&name)),
+        None => quote::path(&name, quote::mysql),
+    };
+    let user = quote::mysql(&names.user());
+    let definitions = definitions(&names.columns(), quote::mysql, &types);
+    vec![Step::code(
+        format!(
+            "In your database, create the table, and a user that can use only this table. {CHOOSE_PASSWORD}{note}"
+        ),
+        "sql",
+        format!(
+            "CREATE TABLE {table} (\n{definitions}\n) CHARACTER SET utf8mb4;\n\
+             CREATE USER {user} IDENTIFIED BY {PASSWORD};\n\
+             GRANT SELECT, INSERT, UPDATE ON {table} TO {user};"
+        ),
+    )]
+}
+
+pub(super) fn clickhouse(names: &mut Names<'_>) -> Vec<Step> {
+    let types = Types {
+        key: "String",
+        name: "LowCardinality(String)",
+        time: "DateTime64(6, 'UTC')",
+        json: "String",
+        optional: "Nullable(String)",
+    };
+    let ((name, note), columns) = (names.table(), names.columns());
+    let database = quote::backticks(&names.setting_or("database", "default"));
+    let table = format!("{database}.{}", quote::backticks(&name));
+    let user = quote::backticks(&names.user());
+    let engine = match column_of(&columns, &Part::Id) {
+        Some(id) => format!("ReplacingMergeTree ORDER BY {}", quote::backticks(id)),
+        None => "MergeTree ORDER BY tuple()".to_owned(),
+    };
+    let definitions = definitions(&columns, quote::backticks, &types);
+    vec![Step::code(
+        format!("Create the table, and a user that can only insert into it. {CHOOSE_PASSWORD}{note}"),
+        "sql",
+        format!(
+            "CREATE TABLE {table} (\n{definitions}\n) ENGINE = {engine};\n\
+             CREATE USER {user} IDENTIFIED BY {PASSWORD};\n\
+             GRANT INSERT ON {table} TO {user};"
+        ),
+    )]
+}
+
+pub(super) fn bigquery(names: &mut Names<'_>) -> Vec<Step> {
+    let types = Types {
+        key: "STRING NOT NULL",
+        name: "STRING NOT NULL",
+        time: "TIMESTAMP NOT NULL",
+        json: "STRING",
+        optional: "STRING",
+    };
+    let ((name, note), columns) = (names.table(), names.columns());
+    let home = names.identity("project_id");
+    let project = names.setting("project").or_else(|| home.clone());
+    let path = format!("{}.{name}", names.setting_or("dataset", "shop"));
+    let qualified = |separator: char| match &project {
+        Some(project) => format!("{project}{separator}{path}"),
+        None => path.clone(),
+    };
+    let partition = column_of(&columns, &Part::Accepted).map_or_else(String::new, |accepted| {
+        format!(" PARTITION BY DATE({})", quote::backticks(accepted))
+    });
+    let definitions = definitions(&columns, quote::backticks, &types);
+    let (email, account) = google_account(names, home.as_deref().or(project.as_deref()));
+    vec![
+        Step::code(
+            format!("Create the table in an existing dataset. The project needs a billing account.{note}"),
+            "sql",
+            format!(
+                "CREATE TABLE {} (\n{definitions}\n){partition};",
+                quote::backticks(&qualified('.'))
+            ),
+        ),
+        Step::code(
+            "Create a service account with access to this table only. The file `key.json` is the destination's \
+             credential.",
+            "sh",
+            format!(
+                "{account}\nbq add-iam-policy-binding --member=serviceAccount:{email} \\\n  \
+                 --role=roles/bigquery.dataEditor {}",
+                quote::shell(&qualified(':'))
+            ),
+        ),
+    ]
+}
+
+pub(super) fn snowflake(names: &mut Names<'_>) -> Vec<Step> {
+    let types = Types {
+        key: "VARCHAR NOT NULL",
+        name: "VARCHAR NOT NULL",
+        time: "TIMESTAMP_TZ NOT NULL",
+        json: "VARCHAR",
+        optional: "VARCHAR",
+    };
+    let ((name, note), user) = (names.table(), names.user());
+    let [database, schema, warehouse, role] = [
+        ("database", "shop"),
+        ("schema", "PUBLIC"),
+        ("warehouse", "COMPUTE_WH"),
+        ("role", user.as_str()),
+    ]
+    .map(|(setting, fallback)| quote::snowflake(&names.setting_or(setting, fallback)));
+    let table = format!("{database}.{schema}.{}", quote::snowflake(&name));
+    let user = quote::snowflake(&user);
+    let definitions = definitions(&names.columns(), quote::snowflake, &types);
+    vec![
+        Step::code(
+            "Create a key pair. The file `key.pem` is the destination's private key, and the second command prints \
+             the public key.",
+            "sh",
+            "openssl genrsa 2048 | openssl pkcs8 -topk8 -nocrypt -out key.pem\nopenssl rsa -in key.pem -pubout"
+                .to_owned(),
+        ),
+        Step::code(
+            format!("Create the table.{note}"),
+            "sql",
+            format!("CREATE TABLE {table} (\n{definitions}\n);"),
+        ),
+        Step::code(
+            "Create a user with access to this table only. Replace the placeholder with the public key, without its \
+             first and last line.",
+            "sql",
+            format!(
+                "CREATE ROLE IF NOT EXISTS {role};\n\
+                 GRANT USAGE ON WAREHOUSE {warehouse} TO ROLE {role};\n\
+                 GRANT USAGE ON DATABASE {database} TO ROLE {role};\n\
+                 GRANT USAGE ON SCHEMA {database}.{schema} TO ROLE {role};\n\
+                 GRANT SELECT, INSERT ON TABLE {table} TO ROLE {role};\n\
+                 CREATE USER {user} TYPE = SERVICE DEFAULT_ROLE = {role} DEFAULT_WAREHOUSE = {warehouse}\n  \
+                 RSA_PUBLIC_KEY = <public key in quotes>;\n\
+                 GRANT ROLE {role} TO USER {user};"
+            ),
+        ),
+    ]
+}
