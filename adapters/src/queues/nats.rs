@@ -77,7 +77,7 @@ static SPEC: Spec = Spec {
                 },
             }),
             presence: Presence::Default(""),
-            docs: "The content of the user's `.creds` file. Without it, Pushrail logs in with `seed`, `token` or \
+            docs: "The content of the user's `.creds` file. Without it, the login uses `seed`, `token` or \
                    `user`.",
             example: "-----BEGIN NATS USER JWT-----",
         },
@@ -105,9 +105,8 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The user's name. The user must be allowed to subscribe to `_INBOX.>` and to publish to the \
-                   subject. If the user may also publish to `$JS.API.STREAM.NAMES`, Pushrail can tell a missing \
-                   stream from an unavailable one.",
+            docs: "The user's name. The user must be allowed to subscribe to `_INBOX.>` and to publish to the subject. With \
+                   `$JS.API.STREAM.NAMES` too, a missing stream can be told from an unavailable one.",
             example: "pushrail",
         },
         Field {

@@ -55,7 +55,7 @@ static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Headers for every request. Names that Pushrail sets are rejected. Put `authorization` and `cookie` in the \
+            docs: "Headers for every request. Names that are set automatically are rejected. Put `authorization` and `cookie` in the \
                    credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },

@@ -19,6 +19,7 @@ mod field_args;
 mod health;
 mod retry;
 mod send_test;
+pub(crate) mod setting_args;
 mod show;
 
 pub(crate) use show::target;
@@ -26,6 +27,7 @@ pub(crate) use show::target;
 const CREATE_EXAMPLES: &str = "\
 Examples:
   pushrail destinations create shop --tenant acme --url https://example.com/hooks
+  pushrail destinations create --tenant acme --url https://example.com/hooks --test-only
   pushrail destinations create orders --tenant acme --kind postgres --set table=events \\
     --url postgres://db.example.com/shop --credential-file credential.json";
 const LIST_EXAMPLES: &str = "\
@@ -123,6 +125,7 @@ pub(crate) enum Verb {
 pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
     let client = &session.client;
     match verb {
+        Verb::Create(create) if create.test_only => send_test::draft(session, &create).await,
         Verb::Create(create) => make(session, &create).await,
         Verb::Get {
             destination,

@@ -1,11 +1,12 @@
-//! `pushrail kinds`: shows the settings of each destination type and the rules that classify its responses.
+//! `pushrail kinds`: shows the settings, setup steps and response rules of each destination type.
 
 use clap::{Args, Subcommand};
 use pushrail_api::json::of;
-use pushrail_api::v1::{GetKindRequest, Kind, KindField, ListKindsRequest, Presence, RuleClass};
+use pushrail_api::v1::{GetKindRequest, Kind, KindField, ListKindsRequest, Presence, RuleClass, SetupKindRequest, SetupStep};
 use serde_json::json;
 
-use crate::connection_args::{ConnectionArgs, text};
+use crate::connection_args::{ConnectionArgs, bare, text};
+use crate::destinations::setting_args::SettingArgs;
 use crate::error::CliError;
 use crate::format;
 use crate::session::{Output, Session, Trying as _};
@@ -32,6 +33,33 @@ pub(crate) enum Verb {
     },
     /// List all destination types
     List,
+    /// Show what to create in the receiving system, with the names from your settings filled in
+    #[command(after_help = SETUP_EXAMPLES)]
+    Setup(Box<Setup>),
+}
+
+const SETUP_EXAMPLES: &str = "\
+Examples:
+  pushrail kinds setup postgres --set table=audit.events --user loader
+  pushrail kinds setup s3 --set bucket=acme-events";
+
+/// The arguments of `kinds setup`.
+#[derive(Debug, Args)]
+pub(crate) struct Setup {
+    /// The destination type, such as postgres
+    #[arg(value_parser = text)]
+    kind: String,
+    #[command(flatten)]
+    given: SettingArgs,
+    /// Name of the user to create, in place of a credential
+    #[arg(long, value_parser = text, conflicts_with_all = ["credential_file", "secret_file"])]
+    user: Option<String>,
+    /// ID of the tenant, if a name in the settings depends on it
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    tenant: Option<String>,
+    /// An event type, if a name in the settings depends on it [default: order.paid]
+    #[arg(long = "type", value_name = "TYPE", value_parser = text)]
+    event_type: Option<String>,
 }
 
 pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
@@ -47,6 +75,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 names: vec![kind.kind],
             })
         }
+        Verb::Setup(arguments) => setup(session, *arguments).await,
         Verb::List => {
             let answer = session.client.list_kinds(ListKindsRequest {}).await;
             let kinds = answer.trying(|| "list destination types".to_owned())?.kinds;
@@ -60,6 +89,33 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             })
         }
     }
+}
+
+async fn setup(session: &Session, setup: Setup) -> Result<(), CliError> {
+    let request = SetupKindRequest {
+        kind: setup.kind.clone(),
+        settings: setup.given.settings(&setup.kind)?,
+        credential: match setup.user {
+            Some(user) => json!({ "user": user }).to_string(),
+            None => setup.given.credential()?,
+        },
+        tenant_name: setup.tenant.unwrap_or_default(),
+        event_type: setup.event_type.unwrap_or_default(),
+    };
+    let answer = session.client.setup_kind(request).await;
+    let answer = answer.trying(|| format!("show the setup steps of {}", setup.kind))?;
+    for warning in &answer.warnings {
+        session.warn(&format!("{warning}; the steps use an example instead"));
+    }
+    let step = |(number, step): (u32, &SetupStep)| match step.code.as_str() {
+        "" => format!("{number}. {}\n", step.text),
+        code => format!("{number}. {}\n\n{code}\n", step.text),
+    };
+    session.show(&Output {
+        text: (1..).zip(&answer.steps).map(step).collect::<Vec<_>>().join("\n"),
+        json: of(&answer),
+        names: vec![setup.kind],
+    })
 }
 
 fn details(kind: &Kind) -> String {

@@ -92,6 +92,9 @@ calls! {
     /// Previews a transform.
     preview_transform = DestinationsClient.preview(PreviewTransformRequest) -> PreviewTransformResponse,
         |_| Repeat::Read;
+    /// Tests a destination that has not been saved. The client does not repeat the call.
+    test_draft = DestinationsClient.test_draft(TestDraftRequest) -> TestDraftResponse,
+        |_| Repeat::Harmful;
     /// Tests a destination. The client does not repeat the call: each test sends a request to the receiver.
     test_destination = DestinationsClient.test(TestDestinationRequest) -> TestDestinationResponse,
         |_| Repeat::Harmful;
@@ -186,6 +189,8 @@ calls! {
 
     /// Returns a destination type.
     get_kind = KindsClient.get(GetKindRequest) -> GetKindResponse, |_| Repeat::Read;
+    /// Returns the steps that prepare a receiving system.
+    setup_kind = KindsClient.setup(SetupKindRequest) -> SetupKindResponse, |_| Repeat::Read;
     /// Lists all destination types.
     list_kinds = KindsClient.list(ListKindsRequest) -> ListKindsResponse, |_| Repeat::Read;
 

@@ -1,6 +1,6 @@
 //! `pushrail destinations create`: builds the request from the settings and the credential.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use clap::Args;
 use pushrail_adapters::registry;
@@ -9,6 +9,7 @@ use serde_json::{Map, Value, json};
 
 use crate::connection_args::{RequestId, TenantFlag, text};
 use crate::destinations::field_args::FieldArgs;
+use crate::destinations::setting_args::SettingArgs;
 use crate::error::CliError;
 use crate::input;
 use crate::resource::ChangeResponse;
@@ -25,21 +26,17 @@ pub(crate) struct Create {
     /// Destination type. `pushrail kinds list` shows all types, and `pushrail kinds show KIND` shows a type's settings
     #[arg(long, default_value = "webhook", value_parser = text)]
     pub(super) kind: String,
-    /// URL to deliver to. Short for --set url=URL
-    #[arg(long, value_parser = text)]
-    url: Option<String>,
-    /// A setting of the destination type, such as table=events or batch.wait=5s. Can be repeated
-    #[arg(long, value_name = "NAME=VALUE", value_parser = input::pair)]
-    set: Vec<(String, String)>,
-    /// File with the settings as a JSON object, or - for stdin
-    #[arg(long, value_name = "FILE")]
-    settings_file: Option<PathBuf>,
-    /// File with the credential as a JSON object, or - for stdin [default: generated, if the type supports that]
-    #[arg(long, value_name = "FILE")]
-    credential_file: Option<PathBuf>,
-    /// File with only the credential's `secret`, such as whsec_…, or - for stdin
-    #[arg(long, value_name = "FILE", conflicts_with = "credential_file")]
-    secret_file: Option<PathBuf>,
+    #[command(flatten)]
+    given: SettingArgs,
+    /// Send a test event with these settings, and do not create the destination
+    #[arg(long)]
+    pub(super) test_only: bool,
+    /// With --test-only: type of the test event [default: pushrail.test]
+    #[arg(long, value_name = "TYPE", requires = "test_only", value_parser = text)]
+    pub(super) test_type: Option<String>,
+    /// With --test-type: send that type's example from the catalogue as the payload
+    #[arg(long, requires = "test_type")]
+    pub(super) example: bool,
     #[command(flatten)]
     pub(super) request: RequestId,
     #[command(flatten)]
@@ -49,25 +46,16 @@ pub(crate) struct Create {
 impl Create {
     /// Builds the create request from the flags. The caller adds the request id.
     pub(super) fn request(&self) -> Result<CreateDestinationRequest, CliError> {
-        let mut settings = match &self.settings_file {
-            Some(path) => object(&input::read_text(path)?, "settings")?,
-            None => Map::new(),
-        };
-        if let Some(url) = &self.url {
-            settings.insert("url".to_owned(), json!(url));
-        }
-        if settings.is_empty() && self.set.is_empty() && self.kind == "webhook" {
+        let settings = self.given.settings(&self.kind)?;
+        if settings == "{}" && self.kind == "webhook" {
             return Err(CliError::usage("create a webhook", "--url is required"));
         }
-        for (name, value) in &self.set {
-            set(&mut settings, &self.kind, name, value);
-        }
-        let credential = credential(self.credential_file.as_deref(), self.secret_file.as_deref())?;
+        let credential = self.given.credential()?;
         Ok(self.fields.create(CreateDestinationRequest {
             tenant: self.tenant.tenant.clone(),
             destination: self.destination.clone().unwrap_or_default(),
             kind: self.kind.clone(),
-            settings: Value::Object(settings).to_string(),
+            settings,
             credential,
             ..CreateDestinationRequest::default()
         }))

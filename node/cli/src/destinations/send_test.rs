@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use clap::Args;
 use pushrail_api::json::of;
-use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestHeader};
+use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestHeader};
 
 use crate::connection_args::{TenantFlag, text};
+use crate::destinations::create::Create;
 use crate::error::CliError;
 use crate::session::{Output, Session, Trying as _};
 use crate::{format, times};
@@ -39,14 +40,40 @@ pub(super) async fn run(session: &Session, trial: SendTest) -> Result<(), CliErr
     };
     let client = session.client.waiting(ANSWER_TIME);
     let answer = client.test_destination(request).await.trying(tried)?;
+    report(session, &answer, tried())
+}
+
+/// Tests the destination that `create` describes, without creating it.
+pub(super) async fn draft(session: &Session, create: &Create) -> Result<(), CliError> {
+    let tried = || format!("test the settings of a new {} destination", create.kind);
+    let new = create.request()?;
+    let request = TestDraftRequest {
+        tenant: new.tenant,
+        destination: new.destination,
+        kind: new.kind,
+        settings: new.settings,
+        credential: new.credential,
+        event_type: create.test_type.clone().unwrap_or_default(),
+        example: create.example,
+    };
+    let client = session.client.waiting(ANSWER_TIME);
+    let answer = client.test_draft(request).await.trying(tried);
+    let answer = answer.map_err(|error| error.of_kind(&create.kind))?;
+    report(session, &answer.result.unwrap_or_default(), tried())?;
+    session.note("nothing was saved; to create the destination, run the command without --test-only");
+    Ok(())
+}
+
+/// Prints a test's result, and fails if the test did.
+fn report(session: &Session, answer: &TestDestinationResponse, tried: String) -> Result<(), CliError> {
     session.show(&Output {
-        text: in_words(&answer),
-        json: of(&answer),
+        text: in_words(answer),
+        json: of(answer),
         names: vec![answer.event.clone()],
     })?;
     match &answer.failure {
         None => Ok(()),
-        Some(failure) => Err(CliError::failed(tried(), failure.why.clone())),
+        Some(failure) => Err(CliError::failed(tried, failure.why.clone())),
     }
 }
 

@@ -1,7 +1,7 @@
-//! The `pushrail.v1.Destinations.Test` method, which sends a test event to a destination.
+//! The methods `Test` and `TestDraft` of `pushrail.v1.Destinations`, which send a test event to a destination.
 
 use pushrail_adapters::http::shown::ShownRequest;
-use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestHeader, TestRequest};
+use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestDraftResponse, TestHeader, TestRequest};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::state::view::Freshness;
 
@@ -31,6 +31,17 @@ pub(super) async fn test(
         .test(freshness, tenant, destination, event_type.as_ref())
         .await?;
     Ok(message(operations.replica().node(), result))
+}
+
+/// Sends the test event to a destination that has not been saved.
+pub(super) async fn test_draft(
+    operations: &Operations,
+    request: TestDraftRequest,
+) -> Result<TestDraftResponse, ApiError> {
+    let result = operations.test_draft(request).await?;
+    Ok(TestDraftResponse {
+        result: Some(message(operations.replica().node(), result)),
+    })
 }
 
 fn message(node: NodeId, result: TestResult) -> TestDestinationResponse {

@@ -9,7 +9,7 @@ use pushrail_api::v1::{
     Destination, GetDestinationRequest, GetDestinationResponse, ListDestinationsRequest,
     ListDestinationsResponse, PauseDestinationRequest, PauseDestinationResponse, PreviewTransformRequest,
     PreviewTransformResponse, ResumeDestinationRequest, ResumeDestinationResponse, RotateCredentialRequest,
-    RotateCredentialResponse, TestDestinationRequest, TestDestinationResponse, UpdateDestinationRequest,
+    RotateCredentialResponse, TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestDraftResponse, UpdateDestinationRequest,
     UpdateDestinationResponse,
 };
 use pushrail_machine::command::WantedState;
@@ -150,6 +150,16 @@ impl destinations_server::Destinations for Destinations {
         request: Request<TestDestinationRequest>,
     ) -> Result<Response<TestDestinationResponse>, Status> {
         destination_test::test(&self.operations, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::write)
+    }
+
+    async fn test_draft(
+        &self,
+        request: Request<TestDraftRequest>,
+    ) -> Result<Response<TestDraftResponse>, Status> {
+        destination_test::test_draft(&self.operations, request.into_inner())
             .await
             .map(Response::new)
             .map_err(status::write)

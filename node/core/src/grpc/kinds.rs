@@ -4,16 +4,21 @@
 use pushrail_adapters::registry;
 use pushrail_adapters::rules::{Class, Effects, Rule};
 use pushrail_adapters::settings::form::Form;
+use pushrail_adapters::setup::{self, Draft};
 use pushrail_adapters::spec::{Field, Presence, Spec};
 use pushrail_api::v1::kinds_server;
 use pushrail_api::v1::{
     self, FieldType, GetKindRequest, GetKindResponse, Kind, KindField, KindRule, ListKindsRequest,
-    ListKindsResponse, RuleClass,
+    ListKindsResponse, RuleClass, SetupKindRequest, SetupKindResponse, SetupStep,
 };
+use pushrail_model::event::EventType;
+use pushrail_model::ids::TenantId;
+use pushrail_model::limits;
 use tonic::{Request, Response, Status};
 
 use crate::convert;
 use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::settings::validator::Validator;
 use crate::operations::status;
 
 /// Describes the destination types.
@@ -42,6 +47,45 @@ impl kinds_server::Kinds for Kinds {
         kinds.sort_by(|one, other| one.kind.cmp(&other.kind));
         Ok(Response::new(ListKindsResponse { kinds }))
     }
+
+    async fn setup(&self, request: Request<SetupKindRequest>) -> Result<Response<SetupKindResponse>, Status> {
+        setup_steps(request.get_ref()).map(Response::new).map_err(status::read)
+    }
+}
+
+fn setup_steps(request: &SetupKindRequest) -> Result<SetupKindResponse, ApiError> {
+    if registry::adapter(&request.kind).is_none() {
+        return Err(ApiError::NotFound {
+            object_type: ObjectType::Kind,
+            id: request.kind.clone(),
+        });
+    }
+    let or = |given: &str, default: &str| if given.is_empty() { default } else { given }.to_owned();
+    let mut validator = Validator::default();
+    validator.size("settings", &request.settings, limits::SETTINGS_BYTES_MAX);
+    validator.size("credential", &request.credential, limits::CREDENTIAL_BYTES_MAX);
+    let tenant: Option<TenantId> = validator.id("tenant_name", &or(&request.tenant_name, "TENANT"));
+    let event_type: Option<EventType> = validator.id("event_type", &or(&request.event_type, "order.paid"));
+    let (tenant, event_type) = validator.finish(tenant.zip(event_type))?;
+
+    let mut validator = Validator::default();
+    let made = validator.adapter_result(setup::steps(Draft {
+        kind: &request.kind,
+        settings: &request.settings,
+        credential: &request.credential,
+        tenant: tenant.as_str(),
+        event_type: event_type.as_str(),
+    }));
+    let made = validator.finish(made)?;
+    let steps = made.steps.into_iter().map(|step| SetupStep {
+        text: step.text,
+        language: step.language.to_owned(),
+        code: step.code,
+    });
+    Ok(SetupKindResponse {
+        steps: steps.collect(),
+        warnings: made.warnings.iter().map(ToString::to_string).collect(),
+    })
 }
 
 fn message(spec: &Spec) -> Kind {

@@ -5,6 +5,8 @@
 //!
 //! A successful test ends the backoff between the single-event probes that are sent to a failing destination.
 
+mod draft;
+
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -91,11 +93,7 @@ impl Operations {
         id: DestinationId,
         event_type: Option<&EventType>,
     ) -> Result<TestResult, ApiError> {
-        let Some(_place) = self.tester().places.take(tenant.as_str(), 1) else {
-            return Err(ApiError::Busy {
-                with: "destination tests in progress (at most 16 for one tenant)",
-            });
-        };
+        let _slot = self.tester().places.take(tenant.as_str(), 1).ok_or_else(too_many)?;
         let wanted = id.clone();
         let query = move |view: &dyn Read, tenant: &Tenant| {
             let Some(destination) = config::destination(view, tenant, &wanted)? else {
@@ -117,7 +115,7 @@ impl Operations {
         }
         let now = self.replica().lease().wall_now();
         let event_id = format!("{ID_PREFIX}{:032x}", rand::random::<u128>());
-        let body = body(&tenant, &destination, now);
+        let body = body(&tenant, &destination.id, now);
         let plain = self.unlock(&tenant, &destination)?;
         let event = TestEvent {
             id: &event_id,
@@ -125,17 +123,7 @@ impl Operations {
             body,
         };
         let (request, reply, took) = self.sent(plain, &tenant, event, now).await;
-        if reply.fault == Some(Fault::Interrupted) {
-            return Err(ApiError::Busy {
-                with: "isolated driver processes in use",
-            });
-        }
-        // Some destination types report a separate result for each event.
-        let reply = reply.of(0);
-        let outcome = match registry::adapter(&destination.spec.kind) {
-            Some(adapter) => rules::classify(adapter.spec(), &reply),
-            None => Outcome::Failed(rules::unknown_kind()),
-        };
+        let (reply, outcome) = classified(&destination.spec.kind, &reply)?;
         if let (Outcome::Delivered, Some(of)) = (&outcome, failing) {
             self.end_pauses(of, &destination);
         }
@@ -225,15 +213,37 @@ impl Operations {
     }
 }
 
+fn too_many() -> ApiError {
+    ApiError::Busy {
+        with: "destination tests in progress (at most 16 for one tenant)",
+    }
+}
+
+/// Returns the reply for the test event, and the outcome that an attempt with this reply would have had.
+fn classified(kind: &str, reply: &Reply) -> Result<(Reply, Outcome), ApiError> {
+    if reply.fault == Some(Fault::Interrupted) {
+        return Err(ApiError::Busy {
+            with: "isolated driver processes in use",
+        });
+    }
+    // Some destination types report a separate result for each event.
+    let reply = reply.of(0);
+    let outcome = match registry::adapter(kind) {
+        Some(adapter) => rules::classify(adapter.spec(), &reply),
+        None => Outcome::Failed(rules::unknown_kind()),
+    };
+    Ok((reply, outcome))
+}
+
 /// Builds the test payload, which identifies the destination and the time of the test.
-fn body(tenant: &TenantId, destination: &Destination, now: Timestamp) -> Bytes {
+fn body(tenant: &TenantId, destination: &DestinationId, now: Timestamp) -> Bytes {
     let sent = i64::try_from(now.0)
         .ok()
         .and_then(|micros| jiff::Timestamp::from_microsecond(micros).ok());
     let body = serde_json::json!({
         "type": EVENT_TYPE,
         "tenant": tenant.to_string(),
-        "destination": destination.id.to_string(),
+        "destination": destination.to_string(),
         "sent": sent.map(|sent| sent.to_string()),
     });
     body.to_string().into()

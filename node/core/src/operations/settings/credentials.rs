@@ -65,7 +65,7 @@ impl Operations {
 
     /// Checks that the cluster's data format supports these settings and this decrypted credential, so that every node
     /// can use them.
-    pub(super) fn check_fields_format(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
+    pub(crate) fn check_fields_format(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
         let Some(field) = registry::format_3_field(spec) else {
             return Ok(());
         };

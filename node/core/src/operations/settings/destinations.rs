@@ -49,31 +49,12 @@ impl Operations {
         actor: Actor,
         deadline: Instant,
     ) -> Result<DestinationWithCredential, ApiError> {
-        if let Some((settings, credential)) =
-            registry::separate(&request.kind, &request.settings, &request.credential)
-        {
-            (request.settings, request.credential) = (settings, credential);
-        }
-        let settings = as_kept(&request.settings);
         let mut validator = Validator::default();
         let request_id = validator.request_id(std::mem::take(&mut request.request_id));
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
         let parts = ["destination", &request.tenant, &request_id];
         let id: Option<DestinationId> = validator.id_or_derived("destination", &request.destination, &parts);
-        validator.size("settings", &settings, limits::SETTINGS_BYTES_MAX);
-        validator.size("credential", &request.credential, limits::CREDENTIAL_BYTES_MAX);
-        validator.adapter_result(registry::check_separated(&request.kind, &settings));
-        let plain = DestinationSpec {
-            credential: validator
-                .adapter_result(registry::fill_credential(
-                    &request.kind,
-                    request.credential.as_bytes(),
-                ))
-                .unwrap_or_default(),
-            kind: request.kind.clone(),
-            settings: Bytes::from(settings),
-            ..DestinationSpec::default()
-        };
+        let plain = given_spec(&request.kind, &request.settings, &mut request.credential, &mut validator);
         let plain = DestinationFields::from(&request).over(plain, &mut validator);
         // Skip this check for an unknown destination type, which was already reported above.
         if registry::adapter(&plain.kind).is_some() {
@@ -327,6 +308,34 @@ impl Operations {
         // reused.
         let current = read.filter(|destination| destination.number == number);
         current.ok_or(ApiError::Removed { what: "destination" })
+    }
+}
+
+/// Builds the spec of a new destination from the caller's type, settings and credential. A user name and password in
+/// the URL are moved to `credential`, and the spec also has the credential fields that Pushrail generates.
+pub(crate) fn given_spec(
+    kind: &str,
+    settings: &str,
+    credential: &mut String,
+    validator: &mut Validator,
+) -> DestinationSpec {
+    let settings = match registry::separate(kind, settings, credential) {
+        Some((settings, separated)) => {
+            *credential = separated;
+            as_kept(&settings)
+        }
+        None => as_kept(settings),
+    };
+    validator.size("settings", &settings, limits::SETTINGS_BYTES_MAX);
+    validator.size("credential", credential, limits::CREDENTIAL_BYTES_MAX);
+    validator.adapter_result(registry::check_separated(kind, &settings));
+    DestinationSpec {
+        credential: validator
+            .adapter_result(registry::fill_credential(kind, credential.as_bytes()))
+            .unwrap_or_default(),
+        kind: kind.to_owned(),
+        settings: Bytes::from(settings),
+        ..DestinationSpec::default()
     }
 }
 
