@@ -34,6 +34,11 @@ impl Params {
         self.0.get(name).map_or("", String::as_str)
     }
 
+    /// Returns the names of all fields, in alphabetical order.
+    pub(super) fn names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
+    }
+
     pub(super) fn has(&self, name: &str) -> bool {
         !self.get(name).is_empty()
     }

@@ -7,4 +7,5 @@ pub(super) mod form;
 pub(super) mod marks;
 pub(super) mod table;
 pub(super) mod type_names;
+pub(super) mod type_picker;
 pub(super) mod words;

@@ -6,10 +6,12 @@ import { startLive } from "./live.js";
 import { startRefresh } from "./refresh.js";
 import { startReplay } from "./replay.js";
 import { localize, showZone } from "./times.js";
+import { startTypePicker } from "./type-picker.js";
 
 localize(document);
 showZone();
 startControls();
+for (const picker of document.querySelectorAll("[data-type-picker]")) startTypePicker(picker);
 if (document.querySelector("#keys")) startKeys();
 if (document.querySelector("#pause")) startLive();
 if (document.querySelector("#replay")) startReplay();

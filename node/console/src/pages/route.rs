@@ -1,8 +1,8 @@
 //! Lists a destination's routes, and provides the form that adds, tests, edits or deletes a route.
 
 use pushrail_api::v1::{
-    CreateRouteRequest, DeleteRouteRequest, GetRouteRequest, ListRoutesRequest, RecentEvents, Route,
-    TestRouteRequest, UpdateRouteRequest,
+    CreateRouteRequest, DeleteRouteRequest, GetRouteRequest, ListEventTypesRequest, ListRoutesRequest,
+    RecentEvents, Route, TestRouteRequest, UpdateRouteRequest,
 };
 use tonic::Status;
 
@@ -10,7 +10,7 @@ use crate::frame::{self, Outcome};
 use crate::pages::destination;
 use crate::view::form::{Control, Field, Form};
 use crate::view::table::{Cell, Row, Table};
-use crate::view::words;
+use crate::view::{type_picker, words};
 use crate::visit::Visit;
 
 /// Lists the routes to a destination.
@@ -72,6 +72,26 @@ pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
         "The route will no longer apply to new events. Deliveries that are already waiting are still sent.",
     ));
     answer(visit, form, &route).await
+}
+
+/// Returns the form field that selects a route's patterns from the tenant's known event types. Read the submitted
+/// patterns with [`type_picker::chosen`].
+pub(super) async fn event_types(visit: &Visit, name: &str) -> Result<Field, Status> {
+    let (mut known, mut page_token) = (Vec::new(), String::new());
+    loop {
+        let request = ListEventTypesRequest {
+            brief: true,
+            page_size: 1000,
+            page_token,
+            ..Default::default()
+        };
+        let page = visit.call(request).await?;
+        known.extend(page.event_types);
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            return Ok(type_picker::field(name, known));
+        }
+    }
 }
 
 /// Returns the form field for a route's pattern.

@@ -9,6 +9,7 @@ use tonic::Status;
 use crate::frame::{Outcome, Reply};
 use crate::params::Params;
 use crate::view::table::Table;
+use crate::view::type_picker::{self, TypePicker};
 use crate::view::words;
 
 /// A form that is submitted to its own URL.
@@ -89,7 +90,10 @@ impl Form {
         self.sections.retain(|section| !section.fields.is_empty());
         let mut wrong = Vec::new();
         for field in self.sections.iter_mut().flat_map(|section| &mut section.fields) {
-            field.value = values.get(&field.name).to_owned();
+            field.value = match matches!(field.control, Control::Types(_)) {
+                true => type_picker::chosen(values, &field.name).join(","),
+                false => values.get(&field.name).to_owned(),
+            };
             let own = violations.iter().find(|one| field.covers(&one.field));
             field.error = own
                 .map(|one| words::sentence(&one.description))
@@ -160,6 +164,10 @@ pub(crate) enum Control {
     Number,
     Lines,
     Choice(Vec<String>),
+    /// A checkbox, which submits a value only if it is ticked.
+    Check,
+    /// Checkboxes for event types; see [`type_picker`].
+    Types(TypePicker),
 }
 
 impl Field {
