@@ -62,6 +62,7 @@ calls! {
     "Destinations/Resume": ResumeDestinationRequest -> ResumeDestinationResponse;
     "Destinations/RotateCredential": RotateCredentialRequest -> RotateCredentialResponse;
     "Destinations/Test": TestDestinationRequest -> TestDestinationResponse;
+    "Destinations/TestDraft": TestDraftRequest -> TestDraftResponse;
     "Destinations/Update": UpdateDestinationRequest -> UpdateDestinationResponse;
     "Events/Replay": ReplayEventRequest -> ReplayEventResponse;
     "Routes/Create": CreateRouteRequest -> CreateRouteResponse;
@@ -76,5 +77,6 @@ calls! {
     "EventTypes/Get": GetEventTypeRequest -> GetEventTypeResponse;
     "Kinds/Get": GetKindRequest -> GetKindResponse;
     "Kinds/List": ListKindsRequest -> ListKindsResponse;
+    "Kinds/Setup": SetupKindRequest -> SetupKindResponse;
     "Tenants/List": ListTenantsRequest -> ListTenantsResponse;
 }

@@ -1,7 +1,7 @@
 //! Builds form fields from the fields that a destination type declares, and converts between form values and the API's
 //! JSON. The functions are pure.
 
-use pushrail_api::v1::{FieldType, KindField, Presence};
+use pushrail_api::v1::{FieldType, Kind, KindField, Presence};
 use serde_json::{Map, Value};
 use tonic::Status;
 
@@ -11,6 +11,26 @@ use crate::view::words;
 
 /// A JSON object.
 pub(super) type Object = Map<String, Value>;
+
+/// The optional fields that many destinations need, and that a form therefore does not fold away.
+const COMMON: [&str; 16] = [
+    "settings.database",
+    "settings.exchange",
+    "settings.project_id",
+    "settings.region",
+    "settings.routing_key",
+    "settings.sasl",
+    "settings.schema",
+    "settings.subject",
+    "settings.warehouse",
+    "credential.creds",
+    "credential.password",
+    "credential.project_id",
+    "credential.secret",
+    "credential.seed",
+    "credential.token",
+    "credential.user",
+];
 
 /// Parses settings or a credential that the API returned.
 pub(super) fn object(json: &str) -> Object {
@@ -22,10 +42,21 @@ pub(super) fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
+/// Builds a type's form fields in two groups: the main ones, with the required ones first, and the advanced ones.
+pub(super) fn by_importance(kind: &Kind, prefix: &str, fields: &[KindField]) -> (Vec<Field>, Vec<Field>) {
+    let (mut main, advanced): (Vec<KindField>, Vec<KindField>) = fields.iter().cloned().partition(|field| {
+        let is_common = kind.family != "webhooks" && COMMON.contains(&format!("{prefix}.{}", field.name).as_str());
+        is_common || field.presence() == Presence::Required
+    });
+    main.sort_by_key(|field| field.presence() != Presence::Required);
+    (draw(prefix, &main), draw(prefix, &advanced))
+}
+
 /// Builds the form's fields. Each is named after its path, such as `settings.batch.events`.
 pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
     let mut drawn = Vec::new();
-    for field in fields {
+    // Some fields exist only so that the API accepts a whole key file.
+    for field in fields.iter().filter(|field| !field.description.starts_with("Not used")) {
         let path = format!("{prefix}.{}", field.name);
         let control = match field.r#type() {
             FieldType::Group => {
@@ -58,7 +89,7 @@ pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
 /// Derives a label from a path, such as "Token URL" from `settings.token_url`.
 fn label(path: &str) -> String {
     let parts = path.split(['.', '_']).skip(1).map(|word| match word {
-        "url" | "uri" | "id" | "ca" | "api" | "tls" | "sasl" => word.to_uppercase(),
+        "url" | "uri" | "id" | "ca" | "api" | "tls" | "sasl" | "kms" => word.to_uppercase(),
         word => word.to_owned(),
     });
     words::capital(&parts.collect::<Vec<_>>().join(" "))

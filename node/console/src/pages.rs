@@ -1,5 +1,6 @@
 //! Maps a URL path to its page or action.
 
+mod add;
 mod catalogue;
 mod changes;
 mod cluster;
@@ -8,6 +9,7 @@ mod dead_letters;
 mod destination;
 mod destination_edit;
 mod destinations;
+mod draft_test;
 mod event;
 mod events;
 mod jobs;
@@ -15,6 +17,7 @@ mod live;
 mod replay;
 mod route;
 mod sent;
+mod setup;
 mod story;
 mod tenants;
 
@@ -66,7 +69,7 @@ fn view<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
 /// Returns a handler that shows a form on GET and processes it on POST.
 fn form<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
     Some(match *path {
-        ["catalogue", kind] => catalogue::add(visit, kind).boxed(),
+        ["catalogue", kind] => add::page(visit, kind).boxed(),
         ["destinations", id, "edit"] => destination_edit::edit(visit, id).boxed(),
         ["destinations", id, "rotate"] => credential::rotate(visit, id).boxed(),
         ["destinations", id, "route"] => route::add(visit, id).boxed(),
@@ -79,6 +82,7 @@ fn action<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
     Some(match *path {
         ["events", id, "replay"] => event::send_again(visit, id).boxed(),
         ["events", id, "retry"] => event::try_now(visit, id).boxed(),
+        ["catalogue", kind, "setup"] => setup::fragment(visit, kind).boxed(),
         ["destinations", id] => destination::act(visit, id).boxed(),
         ["dead-letters"] => dead_letters::start(visit).boxed(),
         ["replay"] => replay::start(visit).boxed(),

@@ -33,6 +33,14 @@ pub(super) fn form_again(
     stored: &Params,
     refusal: Option<Status>,
 ) -> Outcome {
+    let (values, notice) = without_secrets(kind, typed, stored);
+    form.notice = notice;
+    form.page(&values, refusal)
+}
+
+/// Returns the typed values with the `stored` value in each field that may contain a secret, and a notice if any field
+/// was reset.
+pub(super) fn without_secrets(kind: &Kind, typed: &Params, stored: &Params) -> (Params, &'static str) {
     let mut values = typed.clone();
     let mut is_reset = false;
     for (section, fields) in [("settings", &kind.settings), ("credential", &kind.credential)] {
@@ -46,11 +54,8 @@ pub(super) fn form_again(
             }
         }
     }
-    if is_reset {
-        form.notice =
-            "Fields that may contain a secret were reset. Re-enter their values before you submit the form.";
-    }
-    form.page(&values, refusal)
+    let notice = "Fields that may contain a secret were reset. Re-enter their values before you submit the form.";
+    (values, if is_reset { notice } else { "" })
 }
 
 /// Rejects a private key that was typed into a setting, for example by pasting a file with a certificate and its key.

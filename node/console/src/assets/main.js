@@ -1,5 +1,6 @@
 // Starts the interactive parts of a page. Only the replay page requires JavaScript.
 
+import { startAdd } from "./add.js";
 import { startControls } from "./controls.js";
 import { startKeys } from "./keys.js";
 import { startLive } from "./live.js";
@@ -12,6 +13,7 @@ localize(document);
 showZone();
 startControls();
 for (const picker of document.querySelectorAll("[data-type-picker]")) startTypePicker(picker);
+if (document.querySelector("#add")) startAdd();
 if (document.querySelector("#keys")) startKeys();
 if (document.querySelector("#pause")) startLive();
 if (document.querySelector("#replay")) startReplay();

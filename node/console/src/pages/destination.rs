@@ -194,7 +194,7 @@ fn settings(destination: &Destination) -> Vec<(String, String)> {
         .collect()
 }
 
-fn tested(test: TestDestinationResponse) -> (State, Exchange) {
+pub(super) fn tested(test: TestDestinationResponse) -> (State, Exchange) {
     let message = |first: String, headers: &[TestHeader], body: &[u8]| {
         let headers: String = headers
             .iter()

@@ -47,9 +47,7 @@ fn sent_fields(kind: &Kind) -> Vec<KindField> {
 }
 
 fn form(id: &str, kind: &Kind) -> Form {
-    let (mut main, more): (Vec<_>, _) = kind_fields::draw("settings", &kind.settings)
-        .into_iter()
-        .partition(|field| field.is_required);
+    let (mut main, more) = kind_fields::by_importance(kind, "settings", &kind.settings);
     main.push(Field::new("description", "Description", Control::Line));
     let transform = "JavaScript that changes what is sent. Enter an expression such as `({id: data.id})`, or a \
                      function `handler(webhook)`.";
@@ -70,7 +68,7 @@ fn form(id: &str, kind: &Kind) -> Form {
     }
     let mut form = Form::new(format!("Edit {id}"), "Save")
         .section("", main)
-        .folded("More settings", more)
+        .folded("Advanced settings", more)
         .folded("Credential", credential)
         .section("Delivery", delivery);
     form.lead = "If you change where a stored secret is sent, you must re-enter the secret under \

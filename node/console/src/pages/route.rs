@@ -77,6 +77,11 @@ pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
 /// Returns the form field that selects a route's patterns from the tenant's known event types. Read the submitted
 /// patterns with [`type_picker::chosen`].
 pub(super) async fn event_types(visit: &Visit, name: &str) -> Result<Field, Status> {
+    Ok(type_picker::field(name, known_types(visit).await?))
+}
+
+/// Returns the event types of the catalogue and of the tenant's recent events, without schemas and examples.
+pub(super) async fn known_types(visit: &Visit) -> Result<Vec<pushrail_api::v1::EventType>, Status> {
     let (mut known, mut page_token) = (Vec::new(), String::new());
     loop {
         let request = ListEventTypesRequest {
@@ -89,7 +94,7 @@ pub(super) async fn event_types(visit: &Visit, name: &str) -> Result<Field, Stat
         known.extend(page.event_types);
         page_token = page.next_page_token;
         if page_token.is_empty() {
-            return Ok(type_picker::field(name, known));
+            return Ok(known);
         }
     }
 }

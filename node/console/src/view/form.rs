@@ -8,7 +8,6 @@ use tonic::Status;
 
 use crate::frame::{Outcome, Reply};
 use crate::params::Params;
-use crate::view::table::Table;
 use crate::view::type_picker::{self, TypePicker};
 use crate::view::words;
 
@@ -16,11 +15,11 @@ use crate::view::words;
 #[derive(Default, Template)]
 #[template(path = "console/form.html")]
 pub(crate) struct Form {
-    title: String,
+    pub(crate) title: String,
     submit: &'static str,
-    hidden: Vec<(&'static str, String)>,
-    sections: Vec<Section>,
-    error: String,
+    pub(crate) hidden: Vec<(&'static str, String)>,
+    pub(crate) sections: Vec<Section>,
+    pub(crate) error: String,
     pub(crate) lead: String,
     /// A note about the submitted values.
     pub(crate) notice: &'static str,
@@ -33,18 +32,21 @@ pub(crate) struct Form {
     /// The label of a button that deletes the object, and a warning about the effects. The button submits the form
     /// field `remove`.
     pub(crate) removal: Option<(String, &'static str)>,
-    /// The response rules of a destination type.
-    pub(crate) rules: Option<Table>,
 }
 
-struct Section {
-    title: &'static str,
-    fields: Vec<Field>,
-    folds: bool,
+/// A group of fields, which may be collapsed.
+pub(crate) struct Section {
+    pub(crate) title: &'static str,
+    pub(crate) fields: Vec<Field>,
+    pub(crate) folds: bool,
 }
 
 impl Section {
-    fn is_open(&self) -> bool {
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.fields.iter().any(|field| field.name == name)
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
         self.fields
             .iter()
             .any(|field| !field.value.is_empty() || !field.error.is_empty())
@@ -86,6 +88,16 @@ impl Form {
 
     /// Shows the form filled in with `values`. If the values were rejected, also shows the error in `refusal`.
     pub(crate) fn page(mut self, values: &Params, refusal: Option<Status>) -> Outcome {
+        let status = self.fill(values, refusal);
+        Ok(Reply::Page {
+            html: self.to_string(),
+            title: self.title,
+            status,
+        })
+    }
+
+    /// Puts the values and errors into the fields, and returns the status of the page.
+    pub(crate) fn fill(&mut self, values: &Params, refusal: Option<Status>) -> StatusCode {
         let violations = refusal.as_ref().map(failure::violations).unwrap_or_default();
         self.sections.retain(|section| !section.fields.is_empty());
         let mut wrong = Vec::new();
@@ -124,12 +136,7 @@ impl Form {
             }
             Some(refusal) => words::sentence(refusal.message()),
         };
-        let status = refusal.map_or(StatusCode::OK, |refusal| failure::http_status(refusal.code()));
-        Ok(Reply::Page {
-            html: self.to_string(),
-            title: self.title,
-            status,
-        })
+        refusal.map_or(StatusCode::OK, |refusal| failure::http_status(refusal.code()))
     }
 }
 

@@ -1,0 +1,77 @@
+//! Tests the settings in the form that adds a destination, and explains the result.
+
+use pushrail_api::v1::{Cause, EventType, Kind, Presence, TestDraftRequest};
+use serde_json::Value;
+use tonic::Status;
+
+use crate::pages::{credential, destination};
+use crate::params::Params;
+use crate::view::marks::{Exchange, State};
+use crate::visit::Visit;
+use crate::{kind_fields, typed_secrets};
+
+/// The result of a test.
+pub(super) struct Tested {
+    pub(super) state: State,
+    /// The receiver's error message.
+    pub(super) detail: String,
+    /// What to do next.
+    pub(super) advice: &'static str,
+    /// The request and the response, if the destination type uses HTTP.
+    pub(super) exchange: Option<Exchange>,
+}
+
+/// Returns the settings and the credential in a form, each as JSON.
+pub(super) fn entered(kind: &Kind, form: &Params) -> Result<(String, String), Status> {
+    typed_secrets::check_settings(kind, form, &Params::default())?;
+    let settings = Value::Object(kind_fields::read("settings", &kind.settings, form)?);
+    Ok((settings.to_string(), credential::given(kind, form)?))
+}
+
+/// Sends a test event. Its payload is the example of its type, if the type has one.
+pub(super) async fn run(visit: &Visit, kind: &Kind, known_types: &[EventType]) -> Result<Tested, Status> {
+    let form = &visit.params;
+    let (settings, credential) = entered(kind, form)?;
+    let event_type = form.text("event_type");
+    let request = TestDraftRequest {
+        destination: form.text("destination"),
+        kind: kind.kind.clone(),
+        settings,
+        credential,
+        example: known_types
+            .iter()
+            .any(|known| known.event_type == event_type && known.has_example),
+        event_type,
+        ..Default::default()
+    };
+    let result = visit.call(request).await?.result.unwrap_or_default();
+    let has_random_secret = kind
+        .credential
+        .iter()
+        .any(|field| field.presence() == Presence::Made && !form.has(&format!("credential.{}", field.name)));
+    let status = result.answer.as_ref().map(|answer| answer.status);
+    let advice = match result.failure.as_ref().map(|failure| failure.cause()) {
+        None => "The settings work. They are saved when you create the destination.",
+        Some(_) if has_random_secret && matches!(status, Some(400 | 401 | 403)) => {
+            "Your endpoint is reachable. If it verifies signatures, this failure is expected, because the signing \
+             secret is generated only when you create the destination. You can test again after that."
+        }
+        Some(Cause::Missing) if kind.family != "webhooks" => {
+            "Complete step 1, and check that the names there match your settings. Then test again."
+        }
+        Some(Cause::Auth) => "Check the credential and its permissions. Then test again.",
+        Some(_) => "",
+    };
+    let detail = match result.failure {
+        Some(_) => result.detail.clone(),
+        None => String::new(),
+    };
+    let is_http = result.request.is_some();
+    let (state, exchange) = destination::tested(result);
+    Ok(Tested {
+        state,
+        detail,
+        advice,
+        exchange: is_http.then_some(exchange),
+    })
+}
