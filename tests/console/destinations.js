@@ -35,6 +35,7 @@ scenario(
     await inspect(page, "create");
     await field(page, "URL").fill(hook.url);
     await press(page, "Create destination");
+    await sees(page, "Destination shop created");
     await inspect(page, "created");
     await shop.publish("order.paid");
     await shop.counts("shop", "delivered", 1);
@@ -75,7 +76,7 @@ scenario(
     await press(page, "Save");
     await page.getByRole("alert").waitFor();
     for (const name of ["Cancel", "Edit"]) await press(page, name);
-    await page.getByText("More settings").click();
+    await page.getByText("Advanced settings").click();
     await field(page, "Method").selectOption("PUT");
     await field(page, "Headers").fill('{"x-shop": "1"}');
     await field(page, "Transform").fill("({sum: data.total})");
@@ -112,20 +113,22 @@ scenario("each destination type shows its name, rules and fields, and entered va
   const [shop, hook] = [await tenant("types"), await receiver()];
   const { kinds } = await api("kinds");
   const paths = (prefix, fields) =>
-    fields.flatMap(({ name, fields }) => (fields.length ? paths(`${prefix}.${name}`, fields) : `${prefix}.${name}`));
+    fields
+      .filter(({ description }) => !description.startsWith("Not used"))
+      .flatMap(({ name, fields }) => (fields.length ? paths(`${prefix}.${name}`, fields) : `${prefix}.${name}`));
   await signIn(page, shop.key, `${shop.base}/catalogue`);
-  assert.equal(await page.locator("tbody a").count(), 18);
+  assert.equal(await page.locator(".cards a").count(), 18);
   for (const { kind, settings, credential, rules } of kinds) {
     await page.goto(`${shop.base}/catalogue/${kind}`);
     assert.notEqual(await page.innerText("h1"), `Add destination: ${kind}`, "the type needs a display name");
-    const drawn = await page.locator(".field [name*='.']").evaluateAll((all) => all.map(({ name }) => name));
+    const drawn = await page.locator(".pair [name*='.']").evaluateAll((all) => all.map(({ name }) => name));
     assert.deepEqual(drawn.sort(), [...paths("settings", settings), ...paths("credential", credential)].sort());
     assert.equal(await page.locator(".rules tbody tr").count(), rules.length);
     assert.equal(await page.locator("input[name$='.private_key']").count(), 0, "a key needs its line breaks");
   }
 
   await page.goto(`${shop.base}/catalogue/s3`);
-  await page.getByText("More settings").click();
+  await page.getByText("Advanced settings").click();
   const values = {
     Name: "archive",
     Bucket: "events",
@@ -136,6 +139,7 @@ scenario("each destination type shows its name, rules and fields, and entered va
   };
   for (const [label, value] of Object.entries(values)) await field(page, label).fill(value);
   await press(page, "Create destination");
+  await sees(page, "Destination archive created");
   assert.doesNotMatch(await page.content(), /confidential/);
   assert.equal((await shop.destination("archive")).settings.batch.events, 7);
   await press(page, "View destination");

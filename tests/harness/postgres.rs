@@ -52,7 +52,7 @@ impl Postgres {
         let data = at.join("data");
         let options = ["-U", "postgres", "-A", "trust", "-E", "UTF8", "--no-sync", "-D"];
         run(as_its_user(&programs().join("initdb")).args(options).arg(&data));
-        let who = "host all pushrail 127.0.0.1/32 scram-sha-256\nhost all postgres 127.0.0.1/32 trust\n";
+        let who = "host all postgres 127.0.0.1/32 trust\nhost all all 127.0.0.1/32 scram-sha-256\n";
         fs::write(data.join("pg_hba.conf"), who).expect("write who is let in");
         let mut server = Self {
             port: Port::reserve(),

@@ -21,6 +21,7 @@ mod damage;
 mod disabled;
 mod disk;
 mod doctor;
+mod drafts;
 mod drain;
 mod drivers;
 mod early;

@@ -258,7 +258,7 @@ async fn no_page_prints_a_secret_that_was_typed() {
     for (kind, settings, credential, _) in types() {
         let (add, credential) = (format!("catalogue/{kind}"), fields("credential.", &credential));
         for (name, expected) in [("no name", 400), (kind, 200)] {
-            let name = fields("", &json!({ "destination": name }));
+            let name = fields("", &json!({ "destination": name, "subscription.patterns": "**" }));
             let form = [name, fields("settings.", &settings), credential.clone()].concat();
             let (status, page) = shop.portal.post(&add, &form).await;
             assert_eq!(status, expected, "{page}");
@@ -322,7 +322,8 @@ async fn no_page_prints_a_secret_that_was_typed() {
     ] {
         let (_, settings, ..) = types().into_iter().find(|one| one.0 == kind).unwrap();
         let typed = fields("", &typed);
-        let form = [fields("settings.", &settings), typed.clone()].concat();
+        let patterns = fields("", &json!({ "subscription.patterns": "**" }));
+        let form = [fields("settings.", &settings), typed.clone(), patterns].concat();
         shows_no_secret(&shop.portal.post(&format!("catalogue/{kind}"), &form).await.1);
         shows_no_secret(&shop.edit(&shop.portal, kind, &typed).await.1);
     }

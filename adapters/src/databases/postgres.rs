@@ -90,8 +90,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "you must create a primary key or unique key on the column that stores the event's id; Pushrail then \
-             skips an event that already has a row",
+    repeat: "you must create a primary key or unique key on the column that stores the event's id; an event \
+             that already has a row is then skipped",
     own_rules: &[rules::RULES, crate::rules::OTHER_CODE, crate::rules::DRIVER],
 };
 
