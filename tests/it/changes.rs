@@ -168,6 +168,7 @@ async fn replay_a_dead_letter(api: &ApiClient) {
         deliveries: vec![letter.delivery],
         request_id: "again".to_owned(),
         retransform: false,
+        refilter: false,
     };
     api.dead_letters().replay(by("ann", replay)).await.unwrap();
 }

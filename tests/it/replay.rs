@@ -43,6 +43,7 @@ async fn a_replayed_dead_letter_arrives_as_the_same_event_in_a_new_run() {
             .collect(),
         request_id: String::from("replay-1"),
         retransform: false,
+        refilter: false,
     };
     let first = api
         .dead_letters()
@@ -131,6 +132,7 @@ async fn one_tenant_cannot_replay_another_s_dead_letter() {
         deliveries: vec![letter.delivery],
         request_id: String::new(),
         retransform: false,
+        refilter: false,
     };
     let results = api
         .dead_letters()

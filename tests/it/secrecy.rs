@@ -178,6 +178,7 @@ async fn work(world: &mut World) {
         deliveries: letters.into_iter().map(|letter| letter.delivery).collect(),
         request_id: "replay".to_owned(),
         retransform: false,
+        refilter: false,
     };
     world.api().dead_letters().replay(request).await.unwrap();
     eventually("they are tried again", SOON, || async {

@@ -111,6 +111,7 @@ async fn replay(client: &Client, tenant: &str, deliveries: &[String]) -> Result<
         deliveries: deliveries.to_vec(),
         request_id: random_id("order"),
         retransform: false,
+        refilter: false,
     };
     let results = client.replay_dead_letters(request).await?.results;
     let taken = results

@@ -15,6 +15,7 @@ mod events;
 mod jobs;
 mod live;
 mod replay;
+mod replay_choices;
 mod route;
 mod sent;
 mod setup;

@@ -356,6 +356,7 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, start: Timestam
         exchange: None,
         refusals: Vec::new(),
         transformed_by: None,
+        sent: None,
         transformed: None,
         delivery: DeliveryKey {
             partition,

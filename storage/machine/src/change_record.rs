@@ -42,6 +42,7 @@ pub fn text(id: ChangeId, change: &Change) -> String {
         overlap_until,
         overlap_before,
         job,
+        refilter,
     } = details;
     let mut record = Object::default();
     record.text("change", &id.to_string());
@@ -75,6 +76,9 @@ pub fn text(id: ChangeId, change: &Change) -> String {
         "credential_overlap_until",
         &overlap_until.map(moment).unwrap_or_default(),
     );
+    if *refilter {
+        record.text("refilter", "true");
+    }
     record.close()
 }
 

@@ -74,6 +74,7 @@ pub(crate) fn record_by_destination(
     request_id: &str,
     (tenant, action): (&TenantId, Action),
     chosen: &[Chosen],
+    refilter: bool,
 ) -> Result<(), StoreError> {
     let mut groups: BTreeMap<(TenantNo, DestinationNo), Vec<DeliveryId>> = BTreeMap::new();
     for Chosen { key, id } in chosen {
@@ -85,6 +86,7 @@ pub(crate) fn record_by_destination(
         let details = ChangeDetails {
             count: u64::try_from(deliveries.len()).unwrap_or(u64::MAX),
             deliveries,
+            refilter,
             ..ChangeDetails::new(tenant, object.as_str(), action)
         };
         record(context, actor, request_id, details);

@@ -85,6 +85,7 @@ fn record_as(
         after: Some(object(job)),
         count: job.taken,
         job: Some(job.number),
+        refilter: job.refilter,
         ..ChangeDetails::new(&tenant, &destination, action)
     };
     changes::record(context, actor, request_id, details);

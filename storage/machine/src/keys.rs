@@ -318,6 +318,15 @@ key!(
     FormerDestinations, FormerDestinationKey { partition: Partition, tenant: TenantNo, id: DestinationId }
 );
 key!(
+    /// The settings that a destination had up to and including `version`, after which an update changed them.
+    Meta, FormerSettingsKey {
+        partition: Partition,
+        tenant: TenantNo,
+        destination: DestinationNo,
+        version: u64,
+    } tag 137
+);
+key!(
     /// The stored result of a request that changed settings. The key uses ids instead of internal numbers, so the row
     /// can still be found after the object is removed.
     Requests, RequestKey {

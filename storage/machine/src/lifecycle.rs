@@ -7,7 +7,7 @@
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::dead_letter::DeadLetter;
-use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState, NEVER};
+use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState, Filtering, NEVER};
 use pushrail_model::ids::Run;
 use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::time::{Span, Timestamp};
@@ -51,6 +51,7 @@ pub(crate) fn begin(
         content,
         transformed_by: None,
         cancelled_by_transform: false,
+        filtering: Filtering::AsPublished,
     };
     working_keys::count(context, key, &delivery, false)?;
     enter(context, target, key, &delivery);
@@ -152,7 +153,7 @@ pub(crate) fn expire(
     stand(context, target, key, delivery, state)
 }
 
-/// Cancels a delivery, because its destination was removed or its transform cancelled it.
+/// Cancels a delivery, because its destination was removed, or a transform or a filter excluded it.
 pub(crate) fn cancel(
     context: &mut Context<'_, '_>,
     target: DestinationContext,

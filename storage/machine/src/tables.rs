@@ -7,6 +7,7 @@ pub(crate) mod cluster;
 pub(crate) mod counts;
 pub(crate) mod events;
 pub(crate) mod expunges;
+pub(crate) mod former_settings;
 pub(crate) mod idempotency;
 pub(crate) mod index_reach;
 pub(crate) mod names;

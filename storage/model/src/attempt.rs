@@ -46,6 +46,20 @@ pub struct Refusal {
     pub observed: Observed,
 }
 
+/// What an attempt's request was based on. It contains no URL or header: those of the settings are found by the
+/// version, and those of a transform are stored with its result, where they are encrypted and erased like the payload.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Sent {
+    /// The version of the destination whose settings the request used.
+    pub destination_version: u64,
+    /// Whether a transform changed the URL.
+    pub url_changed: bool,
+    /// Whether a transform changed the method.
+    pub method_changed: bool,
+    /// Whether a transform set headers.
+    pub headers_changed: bool,
+}
+
 /// One attempt to deliver an event to a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Attempt {
@@ -86,6 +100,8 @@ pub struct Attempt {
     /// The transform's result, if this attempt ran the transform. It is stored once, separately from the attempt
     /// record.
     pub transformed: Option<Transformed>,
+    /// What the request was based on. `None` if nothing was sent, and in attempts from before data format 3.
+    pub sent: Option<Sent>,
 }
 
 impl Attempt {

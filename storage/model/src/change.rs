@@ -184,6 +184,8 @@ pub struct ChangeDetails {
     pub overlap_before: Option<Timestamp>,
     /// The affected job, if any.
     pub job: Option<JobNo>,
+    /// For a replay or its job, whether it runs the current filters on deliveries whose filter failed.
+    pub refilter: bool,
 }
 
 impl ChangeDetails {
@@ -201,6 +203,7 @@ impl ChangeDetails {
             overlap_until: None,
             overlap_before: None,
             job: None,
+            refilter: false,
         }
     }
 }

@@ -57,8 +57,8 @@ pub enum DeliveryState {
         /// When the delivery was discarded, in cluster time.
         at: Timestamp,
     },
-    /// The destination was removed before the event was delivered, or the destination's transform cancelled the
-    /// delivery.
+    /// The destination was removed before the event was delivered, the destination's transform cancelled the delivery,
+    /// or a replay ran the filters again and they excluded the event.
     Cancelled {
         /// When the delivery was cancelled, in cluster time.
         at: Timestamp,
@@ -83,8 +83,18 @@ pub enum Content {
     Expunged,
 }
 
-/// A reference that a delivery stores for one of its attempts. It has enough information to locate the attempt's record
-/// without an index.
+/// How filters apply to a delivery whose filter failed when its event was published.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Filtering {
+    /// No filter runs again. The first run becomes a dead letter, and a replay sends the event.
+    AsPublished,
+    /// The destination's current routes and filters must select the event before it is sent.
+    Pending,
+    /// The current routes and filters did not select the event, so the delivery is cancelled.
+    Excluded,
+}
+
+/// A delivery's reference to one of its attempts, which locates the attempt record without an index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AttemptMark {
     /// When the attempt started. This is part of the key of the attempt's record.
@@ -131,4 +141,6 @@ pub struct Delivery {
     pub transformed_by: Option<AttemptMark>,
     /// Whether the transform cancelled the delivery.
     pub cancelled_by_transform: bool,
+    /// Whether a replay asked to run the filters again, and whether they excluded the event.
+    pub filtering: Filtering,
 }

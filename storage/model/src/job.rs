@@ -55,6 +55,8 @@ pub struct JobWindow {
     pub end: EventSeq,
     /// Whether to include deliveries that a transform cancelled.
     pub cancelled_too: bool,
+    /// Whether to include deliveries that the filters of an earlier replay excluded.
+    pub excluded_too: bool,
 }
 
 /// A job's position in the rows that it scans. The order of the scan depends on what the job covers:
@@ -115,4 +117,6 @@ pub struct Job {
     /// Whether replayed deliveries run their destination's current transform instead of reusing the stored output of an
     /// earlier transform.
     pub retransform: bool,
+    /// Whether deliveries whose filter failed must pass their destination's current routes and filters.
+    pub refilter: bool,
 }

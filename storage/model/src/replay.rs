@@ -62,4 +62,6 @@ pub enum ReplayAnswer {
     KeyNeeded,
     /// The transform cancelled the delivery, and the request did not ask to run the transform again.
     Cancelled,
+    /// The filters of an earlier replay excluded the event, and the request did not ask to run the filters again.
+    Excluded,
 }

@@ -32,4 +32,13 @@ pub enum Verdict {
     DeadLetter(DeathReason),
     /// The transform cancelled the delivery. Nothing was sent, so no attempt is recorded.
     Cancel,
+    /// A replay ran the filters again, and they excluded the event. Nothing was sent, so no attempt is recorded.
+    Exclude,
+}
+
+impl Verdict {
+    /// Whether the verdict cancels the delivery without a recorded attempt.
+    pub fn cancels(self) -> bool {
+        matches!(self, Self::Cancel | Self::Exclude)
+    }
 }

@@ -110,8 +110,8 @@ fn sibling(id: DeliveryId, seq: EventSeq, place: u16) -> DeliveryId {
 
 fn verdict(verdict: Verdict) -> v1::Verdict {
     let verdict = match verdict {
-        // Attempts with this verdict are never recorded.
-        Verdict::Cancel => return v1::Verdict::default(),
+        // Attempts with these verdicts are never recorded.
+        Verdict::Cancel | Verdict::Exclude => return v1::Verdict::default(),
         Verdict::Settle => v1::verdict::Verdict::Settle(v1::verdict::Settle {}),
         Verdict::Retry {
             after, retries_max, ..

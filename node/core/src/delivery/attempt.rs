@@ -400,6 +400,7 @@ fn conclude(
         exchange: None,
         refusals: job.refusals.get(&due.event.id.seq).cloned().unwrap_or_default(),
         transformed_by: None,
+        sent: None,
         transformed: None,
     };
     attempt.verdict = decide(due, &due.destination, &attempt);

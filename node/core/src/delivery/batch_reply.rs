@@ -142,7 +142,7 @@ fn may_be_caused_by_another(failure: &Failure, reported_by_event: bool) -> bool 
 #[cfg(test)]
 mod tests {
     use pushrail_adapters::adapter::EventReply;
-    use pushrail_model::delivery::Content;
+    use pushrail_model::delivery::{Content, Filtering};
     use pushrail_model::delivery::{Delivery, DeliveryState};
     use pushrail_model::destination::{Destination, DestinationSpec, DestinationState};
     use pushrail_model::event::{Details, Event, NewEvent};
@@ -167,6 +167,7 @@ mod tests {
                 discarded_by: String::new(),
                 order_group: None,
                 cancelled_by_transform: false,
+                filtering: Filtering::AsPublished,
                 content: Content::Plain,
                 transformed_by: None,
             },

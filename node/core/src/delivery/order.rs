@@ -20,7 +20,7 @@ use crate::delivery::message::ReturnedDelivery;
 /// An event that was cancelled, had expired or failed in a script was never sent, so it does not stop the batch.
 pub(crate) fn passes_turn(due: &DueDelivery, attempt: &Attempt) -> bool {
     match (&attempt.verdict, &attempt.outcome) {
-        (Verdict::Settle | Verdict::Cancel, _) => true,
+        (Verdict::Settle | Verdict::Cancel | Verdict::Exclude, _) => true,
         (Verdict::DeadLetter(_), Outcome::Failed(failure)) => {
             matches!(failure.cause, Cause::Expired | Cause::Script) && !due.destination.spec.hold_behind_dead
         }

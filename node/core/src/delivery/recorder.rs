@@ -305,7 +305,7 @@ fn count(attempts: &[CompletedAttempt], results: &[AttemptAnswer]) {
             Verdict::DeadLetter(_) => {
                 counter!(DELIVERIES_TOTAL, "kind" => kind, "outcome" => "dead").increment(1)
             }
-            Verdict::Cancel => {}
+            Verdict::Cancel | Verdict::Exclude => {}
             Verdict::Retry { .. } => counter!(RETRIES_SCHEDULED_TOTAL, "kind" => kind).increment(1),
         }
     }

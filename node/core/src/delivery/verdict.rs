@@ -98,7 +98,7 @@ pub(crate) fn expiry(due: &DueDelivery) -> Option<Timestamp> {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use pushrail_model::delivery::Content;
+    use pushrail_model::delivery::{Content, Filtering};
     use pushrail_model::delivery::DeliveryState;
     use pushrail_model::destination::{DestinationSpec, DestinationState};
     use pushrail_model::ids::{DestinationNo, Run};
@@ -344,7 +344,7 @@ mod tests {
             );
             match verdict {
                 Verdict::Retry { after, .. } => Some(after),
-                Verdict::Cancel | Verdict::Settle | Verdict::DeadLetter(_) => None,
+                Verdict::Cancel | Verdict::Exclude | Verdict::Settle | Verdict::DeadLetter(_) => None,
             }
         };
         let day = 86_400;
@@ -385,7 +385,7 @@ mod tests {
         };
         let after = |verdict| match verdict {
             Verdict::Retry { after, .. } => Some(after),
-            Verdict::Cancel | Verdict::Settle | Verdict::DeadLetter(_) => None,
+            Verdict::Cancel | Verdict::Exclude | Verdict::Settle | Verdict::DeadLetter(_) => None,
         };
 
         let own = after(decide(&transient(false), &shortest));
@@ -415,6 +415,7 @@ mod tests {
             discarded_by: String::new(),
             order_group: None,
             cancelled_by_transform: false,
+            filtering: Filtering::AsPublished,
             content: Content::Plain,
             transformed_by: None,
         };

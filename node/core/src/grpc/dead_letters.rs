@@ -254,6 +254,7 @@ impl DeadLetters {
         let content_hash = convert::content_hash(&ReplayDeadLettersRequest {
             deliveries: request.deliveries.clone(),
             retransform: request.retransform,
+            refilter: request.refilter,
             ..ReplayDeadLettersRequest::default()
         });
         let replay = StartReplay {
@@ -265,6 +266,7 @@ impl DeadLetters {
             by_destination: true,
             of: ReplayOf::DeadLetters,
             retransform: request.retransform,
+            refilter: request.refilter,
             working_key: None,
         };
         let (answers, token) = self.operations.start_replay(replay, deadline).await?;
@@ -284,7 +286,8 @@ impl DeadLetters {
                     | ReplayAnswer::DestinationRemoved
                     | ReplayAnswer::PayloadGone
                     | ReplayAnswer::KeyNeeded
-                    | ReplayAnswer::Cancelled => Outcome::NotDead,
+                    | ReplayAnswer::Cancelled
+                    | ReplayAnswer::Excluded => Outcome::NotDead,
                 };
                 ReplayResult {
                     delivery,

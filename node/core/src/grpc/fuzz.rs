@@ -109,6 +109,7 @@ fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (u
             until,
             failed_only: false,
             cancelled_too: false,
+            excluded_too: false,
         };
         positions.extend(
             replays::count(read, of, destination, wanted, 2, from, 1)

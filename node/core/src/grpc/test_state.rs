@@ -136,6 +136,7 @@ impl State {
             exchange: None,
             refusals: Vec::new(),
             transformed_by: None,
+            sent: None,
             transformed: None,
             delivery: DeliveryKey {
                 partition: event.partition,

@@ -290,6 +290,7 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, at: u64, sort: 
         exchange: None,
         refusals: Vec::new(),
         transformed_by: None,
+        sent: None,
         transformed: None,
         delivery: DeliveryKey {
             partition,

@@ -249,6 +249,7 @@ impl Filled {
             exchange: None,
             refusals: Vec::new(),
             transformed_by: None,
+            sent: None,
             transformed: None,
             delivery: DeliveryKey {
                 partition: id.partition,

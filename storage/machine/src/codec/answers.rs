@@ -28,7 +28,8 @@ choice!(
         DestinationRemoved,
         PayloadGone,
         KeyNeeded,
-        Cancelled
+        Cancelled,
+        Excluded
     }
 );
 choice!(

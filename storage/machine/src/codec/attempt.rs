@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use prost::Message;
 
-use pushrail_model::attempt::{Attempt, AttemptRecord, Exchange, Refusal};
+use pushrail_model::attempt::{Attempt, AttemptRecord, Exchange, Refusal, Sent};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::time::Timestamp;
@@ -114,6 +114,15 @@ message!(
         refusals,
         transformed_by,
         transformed,
+        sent,
+    }
+);
+message!(
+    Sent = Sent {
+        destination_version,
+        url_changed,
+        method_changed,
+        headers_changed,
     }
 );
 
@@ -160,6 +169,7 @@ impl Wire for Verdict {
         proto::Verdict {
             verdict: Some(match *self {
                 Self::Cancel => Kind::Cancel(proto::Cancel {}),
+                Self::Exclude => Kind::Exclude(proto::Cancel {}),
                 Self::Settle => Kind::Settle(proto::Settle {}),
                 Self::Retry {
                     after,
@@ -180,6 +190,7 @@ impl Wire for Verdict {
         Ok(match chosen(message.verdict, "verdict")? {
             Kind::Settle(proto::Settle {}) => Self::Settle,
             Kind::Cancel(proto::Cancel {}) => Self::Cancel,
+            Kind::Exclude(proto::Cancel {}) => Self::Exclude,
             Kind::Retry(retry) => Self::Retry {
                 after: Field::from_field(retry.after, "after")?,
                 window: Field::from_field(retry.window, "window")?,

@@ -171,6 +171,7 @@ impl Wire for ChangeDetails {
             deliveries: self.deliveries.to_field(),
             overlap_until: self.overlap_until.to_field(),
             job: self.job.to_field(),
+            refilter: self.refilter,
             overlap_before: self.overlap_before.to_field(),
         }
     }
@@ -192,6 +193,7 @@ impl Wire for ChangeDetails {
             overlap_until: Field::from_field(message.overlap_until, "overlap_until")?,
             overlap_before: Field::from_field(message.overlap_before, "overlap_before")?,
             job: Field::from_field(message.job, "job")?,
+            refilter: message.refilter,
         })
     }
 }

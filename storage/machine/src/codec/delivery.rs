@@ -1,7 +1,7 @@
 //! The encoding of deliveries and dead letters.
 
 use pushrail_model::dead_letter::DeadLetter;
-use pushrail_model::delivery::{AttemptMark, Content, Delivery, DeliveryState};
+use pushrail_model::delivery::{AttemptMark, Content, Delivery, DeliveryState, Filtering};
 use pushrail_model::time::Timestamp;
 
 use crate::codec::error::DecodeError;
@@ -31,6 +31,7 @@ message!(
         content: (sealed, expunged),
         transformed_by,
         cancelled_by_transform,
+        filtering: (refilter, excluded),
     }
 );
 message!(
@@ -98,6 +99,20 @@ impl Pair<bool, bool> for Content {
             (_, true) => Self::Expunged,
             (true, false) => Self::Sealed,
             (false, false) => Self::Plain,
+        }
+    }
+}
+
+impl Pair<bool, bool> for Filtering {
+    fn split(&self) -> (bool, bool) {
+        (*self == Self::Pending, *self == Self::Excluded)
+    }
+
+    fn join(refilter: bool, excluded: bool) -> Self {
+        match (refilter, excluded) {
+            (_, true) => Self::Excluded,
+            (true, false) => Self::Pending,
+            (false, false) => Self::AsPublished,
         }
     }
 }

@@ -39,6 +39,7 @@ message!(
         first: (first_index, first_position),
         end: (end_index, end_position),
         cancelled_too,
+        excluded_too,
     }
 );
 message!(
@@ -61,6 +62,7 @@ message!(
         window,
         rate,
         retransform,
+        refilter,
     }
 );
 

@@ -17,7 +17,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
 use crate::command::advance_job::step::{Bounds, Step};
-use crate::command::start_replay::{forget_transform, why_not_again};
+use crate::command::start_replay::{choose_filtering, forget_transform, why_not_again};
 use crate::context::Context;
 use crate::jobs;
 use crate::keys::{DeadLetterKey, DestinationKey, JobKey, Key, prefix};
@@ -206,6 +206,7 @@ fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<b
     if job.retransform {
         forget_transform(&mut delivery);
     }
+    choose_filtering(&mut delivery, job.refilter);
     if job.window.is_some() {
         if why_not_again(context, target, key, &delivery)?.is_some() {
             return Ok(false);

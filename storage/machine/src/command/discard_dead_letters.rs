@@ -71,6 +71,7 @@ pub(super) fn handle(
         &command.request_id,
         (&tenant.id, Action::DeadLettersDiscarded),
         &discarded,
+        false,
     )?;
     Ok(Response::Discards(answers))
 }

@@ -1,10 +1,12 @@
 //! Determines the data format that a command requires.
 
+use pushrail_model::attempt::Attempt;
 use pushrail_model::event::{Details, NewEvent};
-use pushrail_model::format::{FIRST, SECOND, format_of_name};
+use pushrail_model::format::{FIRST, SECOND, THIRD, format_of_name};
 use pushrail_model::ids::DestinationId;
 use pushrail_model::quota::Quota;
 use pushrail_model::replay::ReplayOf;
+use pushrail_model::verdict::Verdict;
 
 use crate::command::{
     Command, PutDestination, PutRoute, PutTenant, UpdateDestination, UpdateRoute, UpdateTenant,
@@ -32,6 +34,9 @@ impl Command {
             | Self::RewrapKeys(_) => {
                 return SECOND;
             }
+            Self::StartReplay(command) if command.refilter => return THIRD,
+            Self::StartJob(command) if command.refilter => return THIRD,
+            Self::RecordAttempts(command) if command.attempts.iter().any(needs_third_format) => return THIRD,
             Self::AdvanceJob(command) if command.passed_by.is_some() => return SECOND,
             Self::StartReplay(command) if command.of != ReplayOf::DeadLetters || command.retransform => {
                 return SECOND;
@@ -103,6 +108,10 @@ impl Command {
             .max()
             .unwrap_or(FIRST)
     }
+}
+
+fn needs_third_format(attempt: &Attempt) -> bool {
+    attempt.sent.is_some() || attempt.verdict == Verdict::Exclude
 }
 
 fn format_of_events(events: &[NewEvent]) -> u32 {

@@ -3,7 +3,7 @@
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::change::Actor;
-use pushrail_model::delivery::{Content, Delivery, DeliveryState, NEVER};
+use pushrail_model::delivery::{Content, Delivery, DeliveryState, Filtering, NEVER};
 use pushrail_model::destination::DestinationState;
 use pushrail_model::format;
 use pushrail_model::ids::Epoch;
@@ -79,13 +79,20 @@ fn record(
     let epoch = context.epoch(target.queue.shard)?;
 
     let step = next_step(attempt, &delivery, epoch, target, context.now);
-    if attempt.verdict == Verdict::Cancel && step == Step::Nothing {
+    if attempt.verdict.cancels() && step == Step::Nothing {
         return Ok(AttemptAnswer::Late);
     }
     if step == Step::Cancel {
-        delivery.cancelled_by_transform = true;
+        match attempt.verdict == Verdict::Exclude {
+            true => delivery.filtering = Filtering::Excluded,
+            false => delivery.cancelled_by_transform = true,
+        }
         lifecycle::cancel(context, target, key, delivery)?;
         return Ok(AttemptAnswer::Effective);
+    }
+    if attempt.sent.is_some() && step != Step::Nothing {
+        // The event was sent, so it passed any filters of this run. Its retries do not run them again.
+        delivery.filtering = Filtering::AsPublished;
     }
     let erased = (delivery.content == Content::Expunged)
         .then(|| expunge::late_attempt(context, attempt))
@@ -176,8 +183,12 @@ fn next_step(
             }
         }
         Verdict::DeadLetter(reason) if next => Step::DeadLetter(reason),
-        Verdict::Cancel if next => Step::Cancel,
-        Verdict::Cancel | Verdict::Settle | Verdict::Retry { .. } | Verdict::DeadLetter(_) => Step::Nothing,
+        Verdict::Cancel | Verdict::Exclude if next => Step::Cancel,
+        Verdict::Cancel
+        | Verdict::Exclude
+        | Verdict::Settle
+        | Verdict::Retry { .. }
+        | Verdict::DeadLetter(_) => Step::Nothing,
     }
 }
 

@@ -99,6 +99,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
             context.txn.delete_range(table, of_tenant.clone(), end.clone());
         }
     }
+    tables::former_settings::delete(context.txn, partition, tenant.number)?;
     // Record the highest version that this tenant or its objects have used. A later tenant with the same id starts
     // counting its versions above that one, so that an id never has the same version twice.
     let next = cluster::next_tenant(context.txn, partition)?;

@@ -46,6 +46,8 @@ pub struct StartJob {
     pub total: Option<u64>,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
+    /// Whether deliveries whose filter failed must pass their destination's current routes and filters.
+    pub refilter: bool,
 }
 
 message!(
@@ -60,7 +62,8 @@ message!(
         window,
         rate,
         total,
-        retransform
+        retransform,
+        refilter
     }
 );
 
@@ -81,6 +84,7 @@ impl StartJob {
         };
         (self.kind, self.cause, self.rate, self.retransform)
             == (job.kind, job.cause, job.rate, job.retransform)
+            && self.refilter == job.refilter
             && span(&self.window) == span(&job.window)
     }
 }
@@ -150,6 +154,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         window: command.window.map(|window| up_to_now(context, window)),
         rate: command.rate,
         retransform: command.retransform,
+        refilter: command.refilter,
     };
     let (actor, request_id) = (command.actor.as_ref(), command.request_id.as_str());
     jobs::record(context, &key, &job, actor, request_id)?;

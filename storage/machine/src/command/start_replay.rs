@@ -3,7 +3,7 @@
 //! run and becomes due immediately.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
-use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState};
+use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState, Filtering};
 use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
 use pushrail_model::payload::WorkingKey;
@@ -45,6 +45,8 @@ pub struct StartReplay {
     pub of: ReplayOf,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
+    /// Whether deliveries whose filter failed must pass their destination's current routes and filters.
+    pub refilter: bool,
     /// The key that decrypts a private event, if the caller supplied one. All listed deliveries then belong to that
     /// event.
     pub working_key: Option<WorkingKey>,
@@ -60,6 +62,7 @@ message!(
         by_destination,
         of,
         retransform,
+        refilter,
         working_key
     }
 );
@@ -155,6 +158,7 @@ fn put_on_record(
             &command.request_id,
             (&command.tenant, action),
             &started,
+            command.refilter,
         );
     }
     if started.is_empty() {
@@ -163,6 +167,7 @@ fn put_on_record(
     let details = ChangeDetails {
         count: u64::try_from(started.len()).unwrap_or(u64::MAX),
         deliveries: started.into_iter().map(|chosen| chosen.id).collect(),
+        refilter: command.refilter,
         ..ChangeDetails::new(&command.tenant, "", action)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
@@ -181,6 +186,7 @@ fn start(
     if command.retransform {
         forget_transform(&mut delivery);
     }
+    choose_filtering(&mut delivery, command.refilter);
     let refused = match command.of {
         ReplayOf::DeadLetters => match delivery.state {
             DeliveryState::Dead { .. } if !target.removed => None,
@@ -209,6 +215,17 @@ pub(super) fn forget_transform(delivery: &mut Delivery) {
     delivery.cancelled_by_transform = false;
 }
 
+/// Sets whether the delivery's next run must pass the current filters. Without `refilter`, an excluded delivery stays
+/// excluded, and a scheduled one keeps the choice of the replay that scheduled it.
+pub(super) fn choose_filtering(delivery: &mut Delivery, refilter: bool) {
+    let is_scheduled = matches!(delivery.state, DeliveryState::Scheduled { .. });
+    if refilter {
+        delivery.filtering = Filtering::Pending;
+    } else if delivery.filtering == Filtering::Pending && !is_scheduled {
+        delivery.filtering = Filtering::AsPublished;
+    }
+}
+
 /// Returns why a delivery cannot be replayed, or `None` if it can. A delivery that has already succeeded can be
 /// replayed too.
 pub(super) fn why_not_again(
@@ -224,6 +241,7 @@ pub(super) fn why_not_again(
         DeliveryState::Dead { .. } => Ok(None),
         _ if delivery.content == Content::Expunged => Ok(Some(ReplayAnswer::PayloadGone)),
         _ if delivery.cancelled_by_transform => Ok(Some(ReplayAnswer::Cancelled)),
+        _ if delivery.filtering == Filtering::Excluded => Ok(Some(ReplayAnswer::Excluded)),
         DeliveryState::Delivered { .. } | DeliveryState::Expired { .. } | DeliveryState::Cancelled { .. } => {
             // An event that is kept past its retention may have lost its payload.
             let retained = RetainedKey {

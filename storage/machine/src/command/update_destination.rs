@@ -4,6 +4,7 @@
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::DestinationSpec;
+use pushrail_model::format::THIRD;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
@@ -15,7 +16,7 @@ use crate::keys::{DeadLetterKey, DestinationKey, prefix};
 use crate::requests::{self, Act, Asked, Object};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::requests::Led;
-use crate::tables::{self, names};
+use crate::tables::{self, former_settings, names};
 use crate::{lifecycle, reject};
 
 /// Changes a destination.
@@ -98,6 +99,9 @@ pub(super) fn handle(
         ));
     }
 
+    if context.format >= THIRD && destination.spec.settings != command.spec.settings {
+        former_settings::keep(context.txn, &place, &destination);
+    }
     let before = changes::destination(&destination);
     destination.spec = DestinationSpec {
         kind: destination.spec.kind,

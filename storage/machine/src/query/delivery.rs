@@ -1,13 +1,15 @@
 //! Looks up individual deliveries and their keys.
 
+use bytes::Bytes;
+
 use pushrail_model::delivery::{AttemptMark, Delivery, DeliveryKey};
 use pushrail_model::ids::{DeliveryId, DestinationNo, TenantNo};
 use pushrail_model::payload::Transformed;
 use pushrail_model::shard::Partition;
 
-use crate::keys::TransformedKey;
+use crate::keys::{DestinationKey, TransformedKey};
 use crate::store::{Read, StoreError};
-use crate::tables::{self, events};
+use crate::tables::{self, events, former_settings};
 
 /// Returns the delivery at `key`.
 pub fn delivery(read: &dyn Read, key: &DeliveryKey) -> Result<Option<Delivery>, StoreError> {
@@ -90,4 +92,23 @@ pub fn transformed(
     by: &AttemptMark,
 ) -> Result<Option<Transformed>, StoreError> {
     tables::get(read, &TransformedKey::of(key, by))
+}
+
+/// Returns the type of a delivery's destination, and the settings that the destination had at `version`.
+pub fn settings_at(
+    read: &dyn Read,
+    key: &DeliveryKey,
+    version: u64,
+) -> Result<Option<(String, Bytes)>, StoreError> {
+    let place = DestinationKey {
+        partition: key.partition,
+        tenant: key.tenant,
+        destination: key.destination,
+    };
+    let Some(destination) = tables::get(read, &place)? else {
+        return Ok(None);
+    };
+    let former = former_settings::at(read, &place, version)?;
+    let spec = destination.spec;
+    Ok(Some((spec.kind, former.unwrap_or(spec.settings))))
 }

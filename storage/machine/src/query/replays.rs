@@ -29,6 +29,8 @@ pub struct Wanted {
     pub failed_only: bool,
     /// Whether to include deliveries that a transform cancelled.
     pub cancelled_too: bool,
+    /// Whether to include deliveries that the filters of an earlier replay excluded.
+    pub excluded_too: bool,
 }
 
 /// The number of deliveries in each state.
@@ -87,6 +89,7 @@ pub fn window(read: &dyn Read, of: (Partition, TenantNo), wanted: Wanted) -> Res
         until: wanted.until,
         failed_only: wanted.failed_only,
         cancelled_too: wanted.cancelled_too,
+        excluded_too: wanted.excluded_too,
         first: place(read, of, wanted.since)?,
         end: place(read, of, wanted.until)?,
     })

@@ -64,6 +64,7 @@ fn replay(world: &mut World, deliveries: Vec<DeliveryKey>, request_id: String) -
         by_destination: false,
         of: Default::default(),
         retransform: false,
+        refilter: false,
         working_key: None,
     }))
 }

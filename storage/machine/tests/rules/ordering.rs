@@ -147,6 +147,7 @@ fn a_dead_letter_lets_the_next_go_unless_its_destination_holds_them() {
         by_destination: true,
         of: ReplayOf::DeadLetters,
         retransform: false,
+        refilter: false,
         working_key: None,
     }));
     assert!(!waits(&world, &keys[0]) && waits(&world, &keys[1]));
@@ -183,6 +184,7 @@ fn what_is_replayed_waits_for_its_turn_again() {
         by_destination: true,
         of: ReplayOf::Ended,
         retransform: false,
+        refilter: false,
         working_key: None,
     }));
     let waiting: Vec<bool> = keys.iter().chain(&new).map(|key| waits(&world, key)).collect();

@@ -87,6 +87,7 @@ fn replay(
         by_destination: true,
         of: ReplayOf::Ended,
         retransform,
+        refilter: false,
         working_key,
     }));
     let Response::Replay(answers) = response else {

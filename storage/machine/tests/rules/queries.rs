@@ -398,6 +398,7 @@ fn jobs_are_told_in_turns_however_many_wait() {
                 total: None,
                 request_id: format!("{tenant}-{destination}"),
                 retransform: false,
+                refilter: false,
             };
             world.run(Command::StartJob(job));
             started += 1;

@@ -392,6 +392,7 @@ fn changes(world: &World, tenant: Option<&str>) -> Vec<String> {
             overlap_until,
             overlap_before,
             job,
+            refilter,
         } = change.details;
         let mut line = format!(
             "{} {}: {action:?} {tenant} {object} version {version}, request {}",
@@ -409,6 +410,9 @@ fn changes(world: &World, tenant: Option<&str>) -> Vec<String> {
         }
         if let Some(job) = job {
             line.push_str(&format!(", {}", JobId(job)));
+        }
+        if refilter {
+            line.push_str(", refilter");
         }
         if let Some(until) = overlap_until {
             line.push_str(&format!(", overlap until {}", time(until)));

@@ -58,6 +58,7 @@ fn wanted(failed_only: bool) -> Wanted {
         until: BEGINNING.plus(Span::from_secs(240)),
         failed_only,
         cancelled_too: false,
+        excluded_too: false,
     }
 }
 
@@ -111,6 +112,7 @@ fn one_failure_behind_many_deliveries_is_found_in_one_step() {
         rate: 0,
         total: Some(1),
         retransform: false,
+        refilter: false,
     }));
     let job = query::jobs::job(&world.store, of.0, of.1, JobNo(1))
         .unwrap()

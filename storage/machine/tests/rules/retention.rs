@@ -235,6 +235,7 @@ fn a_letter_that_died_anew_is_another_one() {
         by_destination: false,
         of: Default::default(),
         retransform: false,
+        refilter: false,
         working_key: None,
     }));
     dead_letter(&mut world, &keys);

@@ -283,6 +283,7 @@ pub(crate) fn attempt(
         exchange: None,
         refusals: Vec::new(),
         transformed_by: None,
+        sent: None,
         transformed: None,
         delivery: key,
         place: None,

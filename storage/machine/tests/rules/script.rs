@@ -226,6 +226,7 @@ impl Script {
                     _ => ReplayOf::DeadLetters,
                 },
                 retransform: false,
+                refilter: false,
                 working_key: None,
             }),
             "discard" => Command::DiscardDeadLetters(DiscardDeadLetters {
@@ -419,6 +420,7 @@ impl Script {
                     until: ago("until").unwrap_or(Timestamp::MAX),
                     failed_only: words.plain.contains(&"failed"),
                     cancelled_too: false,
+                    excluded_too: false,
                 };
                 let of = (Partition::of(&tenant), number);
                 window = Some(query::replays::window(&self.world.store, of, wanted).unwrap());
@@ -440,6 +442,7 @@ impl Script {
                 .map_or(0, |rate| u32::try_from(rate).unwrap()),
             total: words.number("total"),
             retransform: false,
+            refilter: false,
         })
     }
 

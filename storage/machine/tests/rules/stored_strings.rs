@@ -435,6 +435,7 @@ fn the_snapshot_of_a_job_never_changes() {
                 first: EventSeq::ZERO,
                 end: EventSeq::ZERO,
                 cancelled_too: true,
+                excluded_too: false,
             }),
             retransform: true,
         })

@@ -169,6 +169,7 @@ impl World {
                 exchange: None,
                 refusals: Vec::new(),
                 transformed_by: None,
+                sent: None,
                 transformed: None,
                 delivery: DeliveryKey {
                     partition: self.queue.shard.partition(),

@@ -22,6 +22,7 @@ fn completed_attempt(index: u64, excerpt_bytes: usize) -> CompletedAttempt {
             exchange: None,
             refusals: Vec::new(),
             transformed_by: None,
+            sent: None,
             transformed: None,
             delivery: DeliveryKey {
                 partition: queue.shard.partition(),

@@ -39,6 +39,14 @@ pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
         })
         .filter(|field| field.before != field.after && !is_new_and_empty(field))
         .collect();
+    if details.refilter && details.before.is_none() {
+        differ.push(FieldChange {
+            field: "refilter".to_owned(),
+            before: None,
+            after: Some("true".to_owned()),
+            secret: false,
+        });
+    }
     match details.action {
         Action::DestinationCreated | Action::DestinationRemoved => differ.push(secret("credential")),
         Action::CredentialRotated => {

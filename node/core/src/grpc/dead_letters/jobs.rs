@@ -52,6 +52,9 @@ pub(in crate::grpc) async fn start(
     if request.retransform && kind != JobKind::Replay {
         return Err(ApiError::invalid("retransform", "applies only to replay jobs"));
     }
+    if request.refilter && kind != JobKind::Replay {
+        return Err(ApiError::invalid("refilter", "applies only to replay jobs"));
+    }
     let wish = StartJob {
         tenant: tenant.clone(),
         kind,
@@ -64,6 +67,7 @@ pub(in crate::grpc) async fn start(
         rate,
         total: None,
         retransform: request.retransform,
+        refilter: request.refilter,
     };
     let (job, token) = operations.start_job(wish, deadline).await?;
     Ok(StartDeadLetterJobResponse {

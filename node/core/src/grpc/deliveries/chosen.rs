@@ -59,6 +59,7 @@ pub(in crate::grpc) async fn replay_event(
     let replay = StartReplay {
         working_key: operations.brought_key(&tenant, event, &request.event_key).await?,
         retransform: request.retransform,
+        refilter: request.refilter,
         tenant,
         request_id,
         deliveries: chosen.iter().map(|one| one.key).collect(),
@@ -110,6 +111,7 @@ pub(in crate::grpc) async fn retry(
         by_destination: true,
         of: ReplayOf::Waiting,
         retransform: false,
+        refilter: false,
         working_key: None,
     };
     let (answers, token) = operations.start_replay(replay, deadline).await?;
@@ -204,6 +206,7 @@ fn outcome(answer: ReplayAnswer) -> Outcome {
         ReplayAnswer::PayloadGone => Outcome::PayloadGone,
         ReplayAnswer::KeyNeeded => Outcome::KeyNeeded,
         ReplayAnswer::Cancelled => Outcome::Cancelled,
+        ReplayAnswer::Excluded => Outcome::Excluded,
         ReplayAnswer::Unknown => Outcome::Unknown,
     }
 }

@@ -70,6 +70,7 @@ pub(super) async fn count(
         until,
         failed_only: request.failed_only,
         cancelled_too: request.retransform && !request.failed_only,
+        excluded_too: request.refilter && !request.failed_only,
     };
     let query = move |view: &dyn Read, tenant: &Tenant| {
         let of = (Partition::of(&tenant.id), tenant.number);
@@ -123,6 +124,7 @@ pub(super) async fn start(
         until,
         failed_only: request.failed_only,
         cancelled_too: request.retransform && !request.failed_only,
+        excluded_too: request.refilter && !request.failed_only,
     };
     let (window, total) = {
         let destination = destination.clone();
@@ -143,6 +145,7 @@ pub(super) async fn start(
         actor: Some(actor),
         window: Some(window),
         retransform: request.retransform,
+        refilter: request.refilter,
         rate,
         total,
     };
@@ -184,6 +187,7 @@ pub(super) async fn retry_all(
         rate,
         total,
         retransform: false,
+        refilter: false,
     };
     let (job, token) = operations.start_job(wish, deadline).await?;
     Ok(RetryAllDeliveriesResponse {

@@ -7,7 +7,7 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::query::counts::DestinationCounts;
 use pushrail_machine::query::event::{self, Explained};
-use pushrail_model::delivery::{Delivery, DeliveryState};
+use pushrail_model::delivery::{Delivery, DeliveryState, Filtering};
 use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::ids::{DeliveryId, EventId, TenantId};
 use pushrail_model::limits;
@@ -174,6 +174,13 @@ fn next(delivery: &Delivery, destination: &Destination, context: &DestinationCon
                 reason: i32::from(convert::death(reason)),
             });
         }
+        DeliveryState::Cancelled { at } if delivery.filtering == Filtering::Excluded => {
+            return Step::Cancelled(next_step::Cancelled {
+                at: convert::moment(at),
+                by_filter: true,
+                ..Default::default()
+            });
+        }
         DeliveryState::Cancelled { at } if delivery.cancelled_by_transform => {
             return Step::Cancelled(next_step::Cancelled {
                 at: convert::moment(at),
@@ -220,6 +227,7 @@ fn cancelled(at: Option<Timestamp>, removed: Timestamp, by: &str) -> Step {
         removed: convert::moment(removed),
         by: by.to_owned(),
         by_transform: false,
+        by_filter: false,
     })
 }
 
@@ -250,6 +258,7 @@ mod tests {
             discarded_by: String::new(),
             order_group: None,
             cancelled_by_transform: false,
+            filtering: Filtering::AsPublished,
             content: Content::Plain,
             transformed_by: None,
         }

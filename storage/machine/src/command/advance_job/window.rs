@@ -2,7 +2,7 @@
 //! replay handles one destination after another. It skips paused and disabled destinations, so that they do not block
 //! the tenant's other destinations.
 
-use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState};
+use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState, Filtering};
 use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::ids::{DestinationNo, EventSeq};
 use pushrail_model::job::{Job, JobCursor, JobWindow};
@@ -56,7 +56,10 @@ pub(crate) fn takes(window: &JobWindow, delivery: &Delivery) -> bool {
         DeliveryState::Expired { .. } => readable,
         DeliveryState::Delivered { .. } => readable && !window.failed_only,
         DeliveryState::Cancelled { .. } => {
-            readable && window.cancelled_too && delivery.cancelled_by_transform
+            let is_excluded = delivery.filtering == Filtering::Excluded;
+            readable
+                && ((window.cancelled_too && delivery.cancelled_by_transform)
+                    || (window.excluded_too && is_excluded))
         }
         DeliveryState::Scheduled { .. } | DeliveryState::Discarded { .. } => false,
     }

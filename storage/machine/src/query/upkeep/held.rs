@@ -87,6 +87,7 @@ pub fn over(
                 exchange: None,
                 refusals: Vec::new(),
                 transformed_by: None,
+                sent: None,
                 transformed: None,
             });
         }

@@ -66,6 +66,7 @@ pub(super) fn world_of(signed: impl Fn(Command) -> Command) -> World {
             rate: 0,
             total: None,
             retransform: false,
+            refilter: false,
         })));
     }
     for (job, taken_max) in [(1, 1), (2, 1), (4, 0)] {

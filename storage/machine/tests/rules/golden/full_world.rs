@@ -140,6 +140,7 @@ fn fail_and_replay(world: &mut World) {
         by_destination: false,
         of: Default::default(),
         retransform: false,
+        refilter: false,
         working_key: None,
     }));
 }

@@ -81,7 +81,7 @@ fn publish(world: &mut World, place: u64) -> DeliveryKey {
 
 fn record(world: &mut World, key: DeliveryKey, verdict: Verdict) {
     let outcome = match verdict {
-        Verdict::Cancel | Verdict::Settle => pushrail_model::outcome::Outcome::Delivered,
+        Verdict::Cancel | Verdict::Exclude | Verdict::Settle => pushrail_model::outcome::Outcome::Delivered,
         Verdict::Retry { .. } | Verdict::DeadLetter(_) => {
             samples::failed(FailureClass::Permanent, Cause::Auth)
         }

@@ -27,6 +27,7 @@ pub(crate) fn recorded_world() -> World {
         by_destination: true,
         of: Default::default(),
         retransform: false,
+        refilter: false,
         working_key: None,
     });
     world.run(samples::by(replay, "eve"));

@@ -34,6 +34,7 @@ fn job(world: &World, kind: JobKind, window: Option<JobWindow>, request: &str) -
         rate: 100,
         total: Some(7),
         retransform: false,
+        refilter: false,
     })
 }
 
@@ -49,6 +50,7 @@ fn commands(world: &mut World) -> Vec<Command> {
             by_destination: true,
             of,
             retransform: false,
+            refilter: false,
             working_key: None,
         })
     };
@@ -65,6 +67,7 @@ fn commands(world: &mut World) -> Vec<Command> {
             position: 2,
         },
         cancelled_too: false,
+        excluded_too: false,
     };
     let paused = Command::SetJobState(SetJobState {
         tenant: "acme".parse().unwrap(),

@@ -197,6 +197,7 @@ fn remove(world: &mut World, run: impl Fn(&mut World, Command)) {
             by_destination: false,
             of: Default::default(),
             retransform: false,
+            refilter: false,
             working_key: None,
         }),
     );

@@ -332,6 +332,7 @@ impl Game {
             by_destination: op.d.is_multiple_of(3),
             of: of(&[ReplayOf::DeadLetters, ReplayOf::Ended, ReplayOf::Waiting], op.b),
             retransform: false,
+            refilter: false,
             working_key: None,
         };
         self.signed(Command::StartReplay(command), op);
@@ -360,6 +361,7 @@ impl Game {
                 position: 0,
             },
             cancelled_too: false,
+            excluded_too: false,
         };
         // Some replay jobs cover the whole tenant.
         let whole = op.b % 5 == 1 && op.c.is_multiple_of(3);
@@ -375,6 +377,7 @@ impl Game {
             rate: 0,
             total: None,
             retransform: false,
+            refilter: false,
         };
         self.signed(Command::StartJob(command), op);
     }

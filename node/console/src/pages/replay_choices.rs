@@ -1,0 +1,114 @@
+//! The two choices of a form that replays deliveries: running the current filters, and running the current transform.
+//! Each is offered only where it can make a difference. The form's fields are `refilter` and `retransform`.
+
+use std::collections::BTreeMap;
+
+use askama::Template;
+use askama::filters::HtmlSafe;
+use prost_types::Timestamp;
+use pushrail_api::v1::{Cause, ChangeFact, ListChangesRequest, ListRoutesRequest};
+use pushrail_model::format::THIRD;
+use tonic::Status;
+
+use crate::pages::dead_letters;
+use crate::visit::Visit;
+
+/// The number of pages of the change log that are searched for changed transforms.
+const CHANGE_PAGES_MAX: usize = 3;
+
+/// The check boxes of a replay form. It renders nothing if neither choice applies.
+#[derive(Default, Template)]
+#[template(path = "console/parts/replay_choices.html")]
+pub(super) struct ReplayChoices {
+    /// Whether to offer the current filters. The box is initially ticked.
+    pub(super) refilter: bool,
+    /// Whether to offer the current transform.
+    pub(super) retransform: bool,
+}
+
+impl HtmlSafe for ReplayChoices {}
+
+impl ReplayChoices {
+    /// Returns the choices for replaying many deliveries. An empty `destination` means all destinations. `since` is
+    /// when the oldest of the events was accepted, if that is known.
+    pub(super) async fn load(
+        visit: &Visit,
+        destination: &str,
+        since: Option<Timestamp>,
+    ) -> Result<Self, Status> {
+        if !visit.writes() {
+            return Ok(Self::default());
+        }
+        let changes = TransformChanges::load(visit, destination, since).await?;
+        Ok(Self {
+            refilter: can_refilter(visit) && may_have_failed_filters(visit, destination).await?,
+            retransform: changes.is_partial || !changes.latest.is_empty(),
+        })
+    }
+}
+
+/// Whether the cluster's data format supports running the filters again.
+pub(super) fn can_refilter(visit: &Visit) -> bool {
+    visit.console.backend.data_format() >= THIRD
+}
+
+/// Whether a route has a filter, or a script caused dead letters. The latter covers a filter that has been removed.
+async fn may_have_failed_filters(visit: &Visit, destination: &str) -> Result<bool, Status> {
+    let causes = dead_letters::causes(visit, destination).await?;
+    if causes.iter().any(|one| one.cause() == Cause::Script) {
+        return Ok(true);
+    }
+    let request = ListRoutesRequest {
+        destination: destination.to_owned(),
+        page_size: 1000,
+        ..Default::default()
+    };
+    let routes = visit.call(request).await?.routes;
+    Ok(routes.iter().any(|route| !route.filter.is_empty()))
+}
+
+/// The transforms that were replaced or removed, according to the change log. A destination's first transform is not
+/// included, because deliveries without a stored result run the current transform anyway.
+#[derive(Default)]
+pub(super) struct TransformChanges {
+    /// The time of each destination's latest change.
+    pub(super) latest: BTreeMap<String, Option<Timestamp>>,
+    /// Whether the change log was too long to search completely, so that any transform may have changed.
+    pub(super) is_partial: bool,
+}
+
+impl TransformChanges {
+    pub(super) async fn load(
+        visit: &Visit,
+        destination: &str,
+        since: Option<Timestamp>,
+    ) -> Result<Self, Status> {
+        let (mut latest, mut page_token) = (BTreeMap::new(), String::new());
+        for _ in 0..CHANGE_PAGES_MAX {
+            let request = ListChangesRequest {
+                destination: destination.to_owned(),
+                since,
+                page_size: 1000,
+                page_token,
+                ..Default::default()
+            };
+            let page = visit.call(request).await?;
+            for change in page.changes {
+                let had_transform = change.fields.iter().any(|field| {
+                    field.field == "transform" && field.before.as_ref().is_some_and(|one| !one.is_empty())
+                });
+                if had_transform && change.fact() == ChangeFact::DestinationUpdated {
+                    latest.entry(change.destination).or_insert(change.at);
+                }
+            }
+            page_token = page.next_page_token;
+            if page_token.is_empty() {
+                break;
+            }
+        }
+        Ok(Self {
+            latest,
+            is_partial: !page_token.is_empty(),
+        })
+    }
+}
