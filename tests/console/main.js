@@ -4,6 +4,7 @@ import { after } from "node:test";
 import { browser } from "./browser.js";
 import { stop } from "./cluster.js";
 import "./access.js";
+import "./add.js";
 import "./deliveries.js";
 import "./destinations.js";
 import "./replays.js";

@@ -74,7 +74,7 @@ async fn a_draft_is_validated_and_sent_without_a_stored_secret_and_is_not_saved(
 async fn a_postgres_draft_fails_until_the_setup_steps_have_been_run() {
     let server = Postgres::start().await;
     let mut world = World::three().await;
-    let http = Browser::new(world.cluster.node(1).http(), "");
+    let http = Browser::new(world.cluster.node(1).http_address(), "");
     http.ok("POST tenants", r#"{"tenant":"acme"}"#).await;
     let mut settings = json!({
         "url": server.url("?sslmode=disable"),
@@ -90,7 +90,7 @@ async fn a_postgres_draft_fails_until_the_setup_steps_have_been_run() {
         tested(&world, request)
     };
     let request = json!({"settings": settings, "credential": credential});
-    let steps = http.ok("POST kinds/postgres:setup", &request.to_string()).await;
+    let steps = http.ok("POST kinds/postgres:setup", &request).await;
     let sql = steps["steps"][0]["code"].as_str().unwrap();
     assert!(!sql.contains("battery"), "{sql}");
 

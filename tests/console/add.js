@@ -1,0 +1,82 @@
+// Tests the flow that adds a destination, in a portal on another site.
+
+import assert from "node:assert/strict";
+import { field, press, scenario, sees } from "./browser.js";
+import { api, eventually, MARKUP, receiver, tenant } from "./cluster.js";
+import { inspectPortal, openPortal } from "./portal.js";
+
+scenario("a customer tests a webhook with a secret header, and then saves it for one event type", async (page) => {
+  const [shop, hook] = [await tenant("adding"), await receiver(401)];
+  await api("event-types", { event_type: "parcel.sent", description: "A parcel left.", example: { parcel: 7 } });
+  const portal = await openPortal(page, shop, { start_page: "destinations" });
+  await press(portal, "Add destination");
+  await sees(portal, "Choose the type");
+  await inspectPortal(portal, "add-types");
+  await press(portal, "Webhook");
+  await field(portal, "Name").fill("shop");
+  await field(portal, "URL").fill(hook.url);
+  await portal.getByText("Credential options").click();
+  await portal.locator("[name='credential.headers']").fill('{"authorization": "Bearer confidential"}');
+  await portal.getByRole("checkbox", { name: "parcel.sent" }).check();
+  const source = await portal.innerText(".snippet pre");
+
+  await press(portal, "Send test event");
+  await sees(portal, "If it verifies signatures");
+  hook.status = 200;
+  await field(portal, "Test event type").fill("parcel.sent");
+  await press(portal, "Send test event");
+  await sees(portal, "The test event was delivered");
+  assert.deepEqual(JSON.parse(hook.requests.at(-1).body), { parcel: 7 });
+  assert.doesNotMatch(await portal.content(), /confidential/);
+  assert.deepEqual((await shop.call("destinations")).destinations, []);
+  await inspectPortal(portal, "add-webhook");
+  await press(portal, "Create destination");
+  await sees(portal, "Destination shop created");
+  const secret = await portal.innerText(".copyable pre");
+  await inspectPortal(portal, "add-created");
+
+  await shop.publish("order.paid");
+  await shop.publish("parcel.sent");
+  await shop.counts("shop", "delivered", 1);
+  const { headers, body } = hook.requests.at(-1);
+  assert.deepEqual([hook.requests.length, headers.authorization], [3, "Bearer confidential"]);
+  const { verify } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
+  assert.deepEqual([verify(secret, headers, body), verify(secret, headers, `${body} `)], [true, false]);
+  await portal.goto(portal.url());
+  await sees(portal, "Routes");
+  assert.ok(!(await portal.content()).includes(secret));
+  await api("event-types/parcel.sent", undefined, "DELETE");
+});
+
+scenario(
+  "the setup steps follow the names that a customer types, and a password survives an error",
+  async (page) => {
+    const shop = await tenant("preparing");
+    const portal = await openPortal(page, shop);
+    await portal.goto(`${shop.base}/catalogue/postgres`);
+    const steps = portal.locator(".snippet pre");
+
+    await field(portal, "Table").fill(MARKUP);
+    await eventually(async () => assert.ok((await steps.innerText()).includes(`"${MARKUP.replaceAll('"', '""')}"`)));
+    await field(portal, "Table").fill("audit.Orders");
+    await field(portal, "User").fill("loader");
+    await field(portal, "Password").fill("confidential");
+    await sees(portal, 'GRANT INSERT ON "audit"."Orders" TO "loader";');
+    await press(portal, "Copy");
+    await sees(portal, "Copied");
+    await press(portal, "Send test event");
+
+    await portal.locator("[name='settings.url'][aria-invalid]:focus").waitFor();
+    assert.equal(await field(portal, "Password").inputValue(), "confidential");
+    assert.doesNotMatch(await portal.content(), /confidential/);
+    await inspectPortal(portal, "add-postgres");
+
+    await portal.goto(`${shop.base}/catalogue/gcs`);
+    const key = { client_email: "loader@shop.iam.gserviceaccount.com", private_key: "line 1\nline 2" };
+    const file = { name: "key.json", mimeType: "application/json", buffer: Buffer.from(JSON.stringify(key)) };
+    await field(portal, "Key file").setInputFiles(file);
+    await sees(portal, `serviceAccount:${key.client_email}`);
+    assert.equal(await field(portal, "Private key").inputValue(), key.private_key);
+  },
+  /status of 400/,
+);
