@@ -5,6 +5,7 @@ use pushrail_model::outcome::Cause;
 use crate::rules::{Class, Effects, On, Rule};
 
 pub mod cloudevents;
+pub mod outline;
 pub mod overrides;
 pub mod webhook;
 

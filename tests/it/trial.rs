@@ -65,6 +65,7 @@ async fn a_test_shows_request_answer_time_and_class_through_any_node_and_leaves_
         assert_eq!(request.body, seen.body);
         for name in [
             "host",
+            "webhook-event-type",
             "webhook-id",
             "webhook-timestamp",
             "webhook-signature",

@@ -53,4 +53,14 @@ impl Overrides {
     pub fn has_url(&self) -> bool {
         self.url.is_some()
     }
+
+    /// Whether the transform changed the method.
+    pub fn has_method(&self) -> bool {
+        self.method.is_some()
+    }
+
+    /// Whether the transform set headers.
+    pub fn has_headers(&self) -> bool {
+        !self.headers.is_empty()
+    }
 }

@@ -16,12 +16,12 @@ use crate::settings::values::Given;
 use crate::spec::{Field, Presence};
 use crate::webhooks::headers::{self, Visibility};
 
-/// The default prefix of the `id`, `timestamp` and `signature` headers.
+/// The default prefix of the `id`, `timestamp`, `signature` and `event-type` headers.
 const PREFIX: &str = "webhook-";
 /// The most characters in a custom prefix.
 const PREFIX_MAX: usize = 64;
 
-/// The setting that changes the prefix of the `id`, `timestamp` and `signature` headers.
+/// The setting that changes the prefix of the `id`, `timestamp`, `signature` and `event-type` headers.
 pub(super) const HEADER_PREFIX: Field = Field {
     name: "header_prefix",
     form: Form::Text(Text {
@@ -35,8 +35,8 @@ pub(super) const HEADER_PREFIX: Field = Field {
         },
     }),
     presence: Presence::Default(PREFIX),
-    docs: "The prefix of the `id`, `timestamp` and `signature` headers. Change it for a receiver that expects other names, \
-           such as `svix-signature`.",
+    docs: "The prefix of the `id`, `timestamp`, `signature` and `event-type` headers. Change it for a receiver that \
+           expects other names, such as `svix-signature`.",
     example: "svix-",
 };
 /// The setting for signatures in other senders' formats.
@@ -69,19 +69,7 @@ impl Signatures {
         let texts = credentials.map(|credential| credential.text("secret"));
         let secrets = texts.filter(|text| !text.is_empty()).map(Secret::parse);
         let secrets = secrets.collect::<Result<_, _>>();
-        let prefix = match given.settings.text(HEADER_PREFIX.name) {
-            "" => PREFIX,
-            prefix => prefix,
-        };
-        let name = |end: &str| {
-            let name = HeaderName::try_from(format!("{prefix}{end}"));
-            name.map_err(|_| {
-                vec![Invalid::new(
-                    "settings.header_prefix",
-                    "does not form a valid header name",
-                )]
-            })
-        };
+        let name = |end: &str| prefixed(given, end);
         Ok(Self {
             secrets: secrets.map_err(|why| vec![Invalid::new("credential.secret", why)])?,
             names: [name("id")?, name("timestamp")?, name("signature")?],
@@ -122,6 +110,20 @@ impl Signatures {
         headers.insert(signature_name, header(&signatures)?);
         Ok(())
     }
+}
+
+/// Returns the name of one of Pushrail's own headers, with the destination's prefix.
+pub(super) fn prefixed(given: &Given, end: &str) -> Result<HeaderName, Vec<Invalid>> {
+    let prefix = match given.settings.text(HEADER_PREFIX.name) {
+        "" => PREFIX,
+        prefix => prefix,
+    };
+    HeaderName::try_from(format!("{prefix}{end}")).map_err(|_| {
+        vec![Invalid::new(
+            "settings.header_prefix",
+            "does not form a valid header name",
+        )]
+    })
 }
 
 fn others(members: &Map<String, Value>) -> Result<HeaderMap, Vec<Invalid>> {

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use http::header::{ACCEPT, CONTENT_TYPE, USER_AGENT};
-use http::{HeaderMap, HeaderValue, Method};
+use http::header::USER_AGENT;
+use http::{HeaderValue, Method};
 use pushrail_model::time::Timestamp;
-use url::Url;
 
 use crate::adapter::{Adapter, Dispatch, Fault, Link};
 use crate::auth::oauth::{self, Client};
@@ -21,6 +20,7 @@ use crate::settings::{Credential, Invalid};
 use crate::spec::{Batch, Family, Field, Presence, Spec};
 use crate::webhooks::GONE;
 use crate::webhooks::headers::{self, Visibility};
+use crate::webhooks::outline::{About, Outline};
 use crate::webhooks::signatures::{self, Signatures};
 
 pub(super) const HEADERS: &str = "an object of up to 32 header names and values, 6 KiB in total";
@@ -28,7 +28,7 @@ pub(super) const HEADERS: &str = "an object of up to 32 header names and values,
 /// The `webhook` destination type.
 pub struct Webhook;
 
-static SPEC: Spec = Spec {
+pub(super) static SPEC: Spec = Spec {
     kind: "webhook",
     family: Family::Webhooks,
     summary: "Sends each payload in an HTTP request with a Standard Webhooks signature.",
@@ -122,27 +122,11 @@ impl Adapter for Webhook {
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         // Previous credentials contribute only their signing secrets.
         let signatures = Signatures::of(given)?;
-        let mut headers = headers::read(&given.settings.map("headers"), Visibility::Public)?;
-        headers.extend(headers::read(
-            &given.credential.map("headers"),
-            Visibility::Secret,
-        )?);
-        // Some receivers reject a request without `accept`.
-        headers.entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
-        let url = given.settings.url("url");
-        let url = url.ok_or_else(|| vec![Invalid::new("settings.url", "required")])?;
         Ok(Arc::new(HttpLink {
             kind: Configured {
-                url: url.clone(),
-                method: match given.settings.text("method") {
-                    "PUT" => Method::PUT,
-                    "PATCH" => Method::PATCH,
-                    _ => Method::POST,
-                },
+                outline: Outline::of(given)?,
                 signatures,
                 client: Client::of(given, net)?,
-                headers,
-                attributes: headers::read(&given.settings.map("attribute_headers"), Visibility::Public)?,
             },
             connections: net.connections(),
         }))
@@ -158,15 +142,10 @@ impl Adapter for Webhook {
 
 /// A configured webhook.
 struct Configured {
-    url: Url,
-    method: Method,
+    outline: Outline,
     signatures: Signatures,
     /// Provides OAuth tokens, if `token_url` is set.
     client: Option<Client>,
-    /// The custom headers for every request.
-    headers: HeaderMap,
-    /// Maps a header name to the name of the event attribute whose value is sent in that header.
-    attributes: HeaderMap,
 }
 
 impl HttpKind for Configured {
@@ -179,26 +158,16 @@ impl HttpKind for Configured {
             return Err(Fault::Unsendable);
         };
         let timestamp = dispatch.now.0 / 1_000_000;
-        let header = |text: &str| HeaderValue::from_str(text).map_err(|_| Fault::Unsendable);
+        let event = About {
+            id: &dispatch.event_id,
+            event_type: dispatch.event_type,
+            content_type: dispatch.content_type,
+            attributes: &dispatch.details.attributes,
+        };
+        let (method, url) = self.outline.target(dispatch.overrides);
 
-        // Order: Pushrail's own headers are inserted last, so that no custom header can replace them.
-        let mut headers = self.headers.clone();
-        for (name, attribute) in &self.attributes {
-            let value = dispatch
-                .details
-                .attributes
-                .get(attribute.to_str().unwrap_or_default());
-            if let Some(value) = value {
-                headers.insert(name, header(&headers::encoded(value))?);
-            }
-        }
-        let (mut method, mut url) = (&self.method, &self.url);
-        if let Some(overrides) = dispatch.overrides {
-            headers.extend(overrides.headers.clone());
-            method = overrides.method.as_ref().unwrap_or(method);
-            url = overrides.url.as_ref().unwrap_or(url);
-        }
-        headers.insert(CONTENT_TYPE, header(dispatch.content_type)?);
+        // Order: the signature headers are inserted last, so that no custom header can replace them.
+        let mut headers = self.outline.unsigned_headers(event, dispatch.overrides)?;
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         self.signatures
             .sign(&mut headers, &dispatch.event_id, timestamp, &dispatch.body)?;
@@ -212,11 +181,11 @@ impl HttpKind for Configured {
 
     /// A `HEAD` request checks the address and the connection without sending an event.
     fn probe(&self) -> Request {
-        let mut headers = self.headers.clone();
+        let mut headers = self.outline.headers.clone();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         Request {
             method: Method::HEAD,
-            url: self.url.clone(),
+            url: self.outline.url.clone(),
             headers,
             body: bytes::Bytes::new(),
         }

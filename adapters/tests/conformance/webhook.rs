@@ -60,6 +60,7 @@ async fn a_receiver_gets_the_payload_byte_for_byte_and_signed() {
             "content-type",
             "host",
             "user-agent",
+            "webhook-event-type",
             "webhook-id",
             "webhook-signature",
             "webhook-timestamp"

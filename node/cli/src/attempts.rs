@@ -1,6 +1,7 @@
 //! `pushrail attempts`: lists, follows and exports attempts.
 
 use clap::{Args, Subcommand};
+use pushrail_api::v1::request_head::Gap;
 use pushrail_api::v1::{Attempt, AttemptOutcome, Cause, ListAttemptsRequest};
 use serde_json::Value;
 
@@ -132,7 +133,7 @@ impl Resource for Attempt {
     const ONE: &'static str = "attempt";
     const MANY: &'static str = "attempts";
     const HEADS: &'static [&'static str] = &["started", "outcome", "destination", "event"];
-    const WIDE: &'static [&'static str] = &["run.no", "status", "took", "node", "reason", "why"];
+    const WIDE: &'static [&'static str] = &["run.no", "status", "took", "node", "reason", "why", "url"];
 
     fn id(&self) -> String {
         self.attempt.clone()
@@ -156,12 +157,30 @@ impl Resource for Attempt {
             self.node.to_string(),
             outcome(self),
             reason(self),
+            url(self).unwrap_or_else(|| "-".to_owned()),
         ]
     }
 
     fn json(&self) -> Value {
         json::attempt(self)
     }
+}
+
+/// Returns the URL that an attempt used, or why it is not shown. Returns `None` if nothing was sent, or if the
+/// destination type has no URL.
+pub(crate) fn url(attempt: &Attempt) -> Option<String> {
+    let Some(request) = &attempt.request else {
+        let cause = attempt.failure.as_ref().map(|failure| failure.cause());
+        let is_unsent = matches!(cause, Some(Cause::Script | Cause::Expired));
+        return (attempt.destination_version.is_none() && !is_unsent).then(|| "(not recorded)".to_owned());
+    };
+    let url = match request.gap() {
+        _ if !request.url.is_empty() => request.url.as_str(),
+        Gap::Sealed => "(set by the transform; sealed)",
+        Gap::Erased => "(set by the transform; erased)",
+        Gap::TooLarge | Gap::Unspecified => "(omitted; list fewer attempts to see it)",
+    };
+    Some(url.to_owned())
 }
 
 /// Returns the outcome for a narrow table: "delivered", "failed 500", "failed timeout".

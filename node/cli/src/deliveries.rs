@@ -128,7 +128,10 @@ impl Resource for Delivery {
             self.destination.clone(),
             self.event_type.clone(),
             times.moment(self.accepted),
-            format::plain(&format::delivery_state(self.state)),
+            match self.excluded {
+                true => "excluded".to_owned(),
+                false => format::plain(&format::delivery_state(self.state)),
+            },
             times.moment(self.due.or(self.ended)),
             self.run.to_string(),
             self.attempts_made.to_string(),

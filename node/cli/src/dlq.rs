@@ -18,6 +18,7 @@ use crate::change_args::Confirm;
 use crate::connection_args::{ConnectionArgs, Fresh, Pages, RequestId, TenantFlag, number, text};
 use crate::error::CliError;
 use crate::filter_args::{self, FilterArgs};
+use crate::replay_args::Rerun;
 use crate::resource::{Resource, StateInfo};
 use crate::session::{Output, Session, Trying as _};
 use crate::times::Times;
@@ -69,9 +70,8 @@ pub(crate) enum Verb {
         /// Count the dead letters and chart when they failed, without replaying them. Requires --all
         #[arg(long, requires = "all", conflicts_with_all = ["deliveries", "wait", "request_id"])]
         dry_run: bool,
-        /// Run the destination's current transform instead of resending the same payload
-        #[arg(long)]
-        retransform: bool,
+        #[command(flatten)]
+        rerun: Rerun,
     },
     /// Permanently discard dead letters. Their attempts are kept
     #[command(after_help = DISCARD_EXAMPLES)]
@@ -179,16 +179,16 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             count::dead_letters(session, request, which.rate_limit.unwrap_or_default()).await
         }
         Verb::Replay {
-            which, retransform, ..
-        } if which.all => begin(session, which, DeadLetterJobKind::Replay, retransform).await,
+            which, rerun, ..
+        } if which.all => begin(session, which, DeadLetterJobKind::Replay, rerun).await,
         Verb::Replay {
-            which, retransform, ..
+            which, rerun, ..
         } => {
             chosen::replay(
                 session,
                 &which.tenant.tenant,
                 which.deliveries,
-                retransform,
+                rerun,
                 &which.request,
             )
             .await
@@ -196,7 +196,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         Verb::Discard { which, confirm } => {
             confirm.check("discard dead letters")?;
             if which.all {
-                return begin(session, which, DeadLetterJobKind::Discard, false).await;
+                return begin(session, which, DeadLetterJobKind::Discard, Rerun::default()).await;
             }
             chosen::discard(session, &which.tenant.tenant, which.deliveries, &which.request).await
         }
@@ -253,12 +253,12 @@ async fn begin(
     session: &Session,
     which: Which,
     kind: DeadLetterJobKind,
-    retransform: bool,
+    rerun: Rerun,
 ) -> Result<(), CliError> {
     let wish = jobs::NewJob {
         tenant: which.tenant.tenant,
         kind,
-        retransform,
+        rerun,
         destination: which.destination.unwrap_or_default(),
         cause: which.cause.unwrap_or_default(),
         rate_limit: which.rate_limit.unwrap_or_default(),

@@ -255,8 +255,9 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             let story = answer.trying(|| format!("explain event {event}"));
             let mut story = story.map_err(|error| fresh.found(error))?;
             if let Some(opener) = opener {
-                let attempts = story.deliveries.iter_mut().flat_map(|one| &mut one.attempts);
-                attempts.for_each(|attempt| opener.attempt(attempt));
+                for delivery in &mut story.deliveries {
+                    opener.attempts(&mut delivery.attempts);
+                }
             }
             session.show(&Output {
                 text: explain::render(&story, routes, &session.times.at(story.now)),

@@ -164,7 +164,9 @@ pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
         "{} → {}  ({kind} {target})\n",
         delivery.delivery, delivery.destination
     ));
-    let mut run = 0;
+    let settings = one.destination.as_ref().map_or("", |one| one.settings.as_str());
+    let has_url = pushrail_model::json::parse(settings).is_ok_and(|settings| settings["url"].is_string());
+    let (mut run, mut previous) = (0, None);
     for attempt in &one.attempts {
         if attempt.run != run {
             run = attempt.run;
@@ -172,7 +174,11 @@ pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
                 text.push_str(&format!("  replayed: run {run}\n"));
             }
         }
-        one_attempt(text, tenant, attempt, times);
+        // A request line is printed for the first attempt, and then whenever it changes.
+        let request = attempt::request_line(attempt).filter(|_| has_url);
+        let changed = request.as_deref().filter(|_| request != previous);
+        one_attempt(text, tenant, attempt, changed, times);
+        previous = request;
     }
     if one.attempts.is_empty() {
         text.push_str(match delivery.attempts_made {
@@ -246,6 +252,10 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
             };
             format!("discarded{by} at {}", times.with_distance(discarded.at))
         }
+        Some(next_step::Step::Cancelled(cancelled)) if cancelled.by_filter => format!(
+            "excluded at {}: a replay ran the current routes and filters, and none selected the event",
+            times.with_distance(cancelled.at)
+        ),
         Some(next_step::Step::Cancelled(cancelled)) if cancelled.by_transform => format!(
             "cancelled by its transform at {}",
             times.with_distance(cancelled.at)

@@ -82,8 +82,28 @@ impl IdentityFlag {
 }
 
 impl Opener {
+    /// Decrypts a delivery's attempts, including any URL and method that its transform set.
+    pub(crate) fn attempts(&self, attempts: &mut [Attempt]) {
+        // A transform's result comes with the first attempt that sent it, and applies to the attempts that follow.
+        let (mut by, mut changes) = (String::new(), serde_json::Value::Null);
+        for attempt in attempts {
+            self.attempt(attempt);
+            if let Some(json) = attempt.sent_request.as_ref().filter(|_| !attempt.sent_sealed) {
+                by.clone_from(&attempt.transformed_by);
+                changes = pushrail_model::json::parse(json).unwrap_or_default();
+            }
+            if let Some(request) = attempt.request.as_mut().filter(|_| by == attempt.transformed_by) {
+                for (name, value) in [("url", &mut request.url), ("method", &mut request.method)] {
+                    if value.is_empty() {
+                        changes[name].as_str().unwrap_or_default().clone_into(value);
+                    }
+                }
+            }
+        }
+    }
+
     /// Decrypts an attempt's request and responses.
-    pub(crate) fn attempt(&self, attempt: &mut Attempt) {
+    fn attempt(&self, attempt: &mut Attempt) {
         attempt.excerpt_sealed &= !self.open(&mut attempt.excerpt);
         for refusal in &mut attempt.refusals {
             refusal.excerpt_sealed &= !self.open(&mut refusal.excerpt);

@@ -40,6 +40,7 @@ mod pending;
 mod preview;
 mod publish;
 mod quota_args;
+mod replay_args;
 mod resource;
 mod retention_args;
 mod routes;

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use clap::Args;
 use pushrail_api::json::of;
 use pushrail_api::v1::{
-    PreviewTransformRequest, RecentEvents, SampleEvent, TestRouteRequest, TransformResult,
+    PreviewTransformRequest, RecentEvents, RequestHead, SampleEvent, TestRouteRequest, TransformResult,
 };
 use pushrail_model::text;
 
@@ -198,7 +198,7 @@ pub(crate) async fn transform(session: &Session, preview: Preview) -> Result<(),
         None if answer.error.is_empty() => NO_EVENT.to_owned(),
         None => format!("{event} would be a dead letter\n"),
         Some(result) if result.cancel => format!("{event} would be cancelled\n"),
-        Some(result) => format!("{event} would be sent as\n{}\n", sent(result)),
+        Some(result) => format!("{event} would be sent as\n{}\n", sent(result, answer.request.as_ref())),
     };
     text.extend(answer.recent.as_ref().map(|events| recent(events, "be sent")));
     session.show(&Output {
@@ -213,13 +213,14 @@ fn name(event: &str) -> &str {
     if event.is_empty() { "the event" } else { event }
 }
 
-fn sent(result: &TransformResult) -> String {
-    let own = [
-        ("method", &result.method),
-        ("url", &result.url),
-        ("content-type", &result.content_type),
-    ];
-    let headers = result.headers.iter().map(|(name, value)| (name.as_str(), value));
+fn sent(result: &TransformResult, request: Option<&RequestHead>) -> String {
+    let (method, url, headers) = match request {
+        Some(request) => (&request.method, &request.url, &request.headers),
+        None => (&result.method, &result.url, &result.headers),
+    };
+    let own = [("method", method), ("url", url), ("content-type", &result.content_type)];
+    let headers = headers.iter().map(|(name, value)| (name.as_str(), value));
+    let headers = headers.filter(|(name, _)| *name != "content-type");
     let head = own
         .into_iter()
         .filter(|(_, value)| !value.is_empty())

@@ -11,6 +11,7 @@ mod destination_edit;
 mod destinations;
 mod draft_test;
 mod event;
+mod event_replay;
 mod events;
 mod jobs;
 mod live;

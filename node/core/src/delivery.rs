@@ -47,6 +47,7 @@ mod owned_shards;
 pub(crate) mod pace;
 mod queue;
 mod recorder;
+mod refilter;
 mod round_robin;
 mod sealing;
 mod unknown_code;

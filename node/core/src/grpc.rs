@@ -27,6 +27,7 @@ mod nodes;
 mod page;
 mod portal_link;
 mod publisher;
+mod request_heads;
 mod routes;
 mod stats;
 mod tenants;

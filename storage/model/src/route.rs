@@ -8,6 +8,9 @@ use crate::ids::{DestinationId, DestinationNo, InvalidId, RouteId, RouteNo};
 use crate::limits;
 use crate::time::Timestamp;
 
+/// The prefix of the event types of notices, which are the events that Pushrail publishes itself.
+pub const NOTICES: &str = "pushrail.";
+
 /// A pattern of event types. `*` matches one segment, `**` matches zero or more, and any other segment matches itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pattern(Box<str>);

@@ -6,9 +6,10 @@ use std::fmt::Write;
 use bytes::Bytes;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, EventId};
 use pushrail_model::time::Timestamp;
+use serde_json::json;
 
 use super::*;
-use crate::http::endpoint;
+use crate::settings::values;
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/webhook/requests.txt");
 
@@ -33,17 +34,20 @@ fn requests_are_those_of_the_golden_file() {
     assert_eq!(kept, made, "look at the difference, then UPDATE=1");
 }
 
-/// Reads a test case's custom headers. The line that starts with `headers` has those from the settings, and the line
-/// that starts with `hidden` has those from the credential.
-fn given_headers(given: &str) -> HeaderMap {
-    let mut all = HeaderMap::new();
-    for (name, shown) in [("headers ", Visibility::Public), ("hidden ", Visibility::Secret)] {
-        if let Some(json) = given.lines().find_map(|line| line.strip_prefix(name)) {
-            let members = serde_json::from_str(json).unwrap();
-            all.extend(headers::read(&members, shown).unwrap());
-        }
-    }
-    all
+/// Reads the custom headers into an outline: `headers` are those of the settings, and `hidden` those of the credential.
+fn outline(url: &str, given: &str) -> Outline {
+    let headers = |name: &str| {
+        let json = given.lines().find_map(|line| line.strip_prefix(name));
+        serde_json::from_str::<serde_json::Value>(json.unwrap_or("{}")).unwrap()
+    };
+    let settings = json!({ "url": url, "headers": headers("headers ") });
+    let credential = json!({ "secret": "plain:unused", "headers": headers("hidden ") });
+    let given = Given {
+        settings: values::read("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
+        credential: values::read("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
+        previous: Vec::new(),
+    };
+    Outline::of(&given).unwrap()
 }
 
 fn request_of(given: &str) -> String {
@@ -56,8 +60,7 @@ fn request_of(given: &str) -> String {
     };
     let event: EventId = line("event").parse().unwrap();
     let configured = Configured {
-        url: endpoint::parse(line("url")).unwrap(),
-        method: Method::POST,
+        outline: outline(line("url"), given),
         signatures: Signatures::by(
             line("secret")
                 .split(' ')
@@ -65,8 +68,6 @@ fn request_of(given: &str) -> String {
                 .collect(),
         ),
         client: None,
-        headers: given_headers(given),
-        attributes: HeaderMap::new(),
     };
     let (_, body) = given.split_once("\nbody\n").unwrap();
     let dispatch = Dispatch {
@@ -101,12 +102,9 @@ fn request_of(given: &str) -> String {
 #[test]
 fn a_webhook_sends_one_event_at_a_time() {
     let configured = Configured {
-        url: endpoint::parse("https://example.com").unwrap(),
-        method: Method::POST,
+        outline: outline("https://example.com", ""),
         signatures: Signatures::by(vec![Secret::generate()]),
         client: None,
-        headers: HeaderMap::new(),
-        attributes: HeaderMap::new(),
     };
 
     assert_eq!(configured.request(&[]), Err(Fault::Unsendable));

@@ -9,6 +9,7 @@ use crate::count;
 use crate::dlq::jobs;
 use crate::error::CliError;
 use crate::filter_args::moment;
+use crate::replay_args::Rerun;
 use crate::session::Session;
 
 /// The events to replay.
@@ -29,9 +30,8 @@ pub(crate) struct Replay {
     /// Replay only deliveries that became dead letters, and skip those that succeeded
     #[arg(long)]
     failed: bool,
-    /// Run the destination's current transform instead of resending the same payload
-    #[arg(long)]
-    retransform: bool,
+    #[command(flatten)]
+    rerun: Rerun,
     /// Count the deliveries and chart when their events were accepted, without sending anything
     #[arg(long, conflicts_with_all = ["wait", "request_id"])]
     dry_run: bool,
@@ -63,7 +63,8 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
             since,
             until,
             failed_only: replay.failed,
-            retransform: replay.retransform,
+            retransform: replay.rerun.retransform,
+            refilter: replay.rerun.refilter,
             ..CountReplayRequest::default()
         };
         return count::deliveries(session, request, replay.rate_limit).await;
@@ -76,7 +77,8 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
             since,
             until,
             failed_only: replay.failed,
-            retransform: replay.retransform,
+            retransform: replay.rerun.retransform,
+            refilter: replay.rerun.refilter,
             rate_limit: replay.rate_limit,
             request_id,
         })

@@ -14,6 +14,7 @@ use serde_json::json;
 use crate::connection_args::RequestId;
 use crate::error::{CliError, Exit};
 use crate::pending::repeat;
+use crate::replay_args::Rerun;
 use crate::resource::index;
 use crate::session::{Output, Session, Trying as _};
 use crate::table::table;
@@ -30,7 +31,7 @@ pub(crate) async fn replay(
     session: &Session,
     tenant: &str,
     deliveries: Vec<String>,
-    retransform: bool,
+    rerun: Rerun,
     given: &RequestId,
 ) -> Result<(), CliError> {
     let order = ChosenLetters::new("replay", Ids::OneEach, named(deliveries)?, given)?;
@@ -39,7 +40,8 @@ pub(crate) async fn replay(
             tenant: tenant.to_owned(),
             deliveries,
             request_id,
-            retransform,
+            retransform: rerun.retransform,
+            refilter: rerun.refilter,
         };
         let answer = session.client.replay_dead_letters(request).await?;
         let came = answer.results.into_iter().map(LetterResult::from);
@@ -261,7 +263,8 @@ impl From<DeliveryResult> for LetterResult {
                 | Came::DestinationRemoved
                 | Came::PayloadGone
                 | Came::KeyNeeded
-                | Came::Cancelled => Outcome::NotDead,
+                | Came::Cancelled
+                | Came::Excluded => Outcome::NotDead,
                 Came::Unknown | Came::Unspecified => Outcome::Unknown,
             },
             delivery: result.delivery,

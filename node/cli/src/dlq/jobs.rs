@@ -14,6 +14,7 @@ use crate::connection_args::{Fresh, RequestId, TenantFlag, text};
 use crate::dlq::watch::{check_job, held, watch};
 use crate::error::CliError;
 use crate::format;
+use crate::replay_args::Rerun;
 use crate::resource::{Detailed, Resource, StateInfo};
 use crate::session::{Output, Session, Trying as _};
 use crate::table::table;
@@ -147,7 +148,7 @@ pub(crate) struct NewJob {
     pub(crate) kind: DeadLetterJobKind,
     pub(crate) destination: String,
     pub(crate) cause: Cause,
-    pub(crate) retransform: bool,
+    pub(crate) rerun: Rerun,
     /// The maximum number of events per second. With 0, the job runs as fast as the destination allows.
     pub(crate) rate_limit: u32,
 }
@@ -167,7 +168,8 @@ pub(crate) async fn begin(
             destination: wish.destination.clone(),
             cause: i32::from(wish.cause),
             rate_limit: wish.rate_limit,
-            retransform: wish.retransform,
+            retransform: wish.rerun.retransform,
+            refilter: wish.rerun.refilter,
             request_id,
         })
     };

@@ -10,6 +10,7 @@ use crate::connection_args::{RequestId, TenantFlag, text};
 use crate::error::{CliError, Exit};
 use crate::format;
 use crate::identity::IdentityFlag;
+use crate::replay_args::Rerun;
 use crate::resource::index;
 use crate::session::{Output, Session};
 use crate::table::table;
@@ -25,9 +26,8 @@ pub(crate) struct Replay {
     /// Replay only to this destination [default: every destination that the event was routed to]
     #[arg(long, value_parser = text)]
     destination: Option<String>,
-    /// Apply the destination's current transform instead of sending the same payload again
-    #[arg(long)]
-    retransform: bool,
+    #[command(flatten)]
+    rerun: Rerun,
     #[command(flatten)]
     identity: IdentityFlag,
     #[command(flatten)]
@@ -46,7 +46,8 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
             event: replay.event.clone(),
             destination: replay.destination.clone().unwrap_or_default(),
             request_id,
-            retransform: replay.retransform,
+            retransform: replay.rerun.retransform,
+            refilter: replay.rerun.refilter,
             event_key: opener
                 .map(|opener| opener.key.0.to_vec().into())
                 .unwrap_or_default(),
@@ -116,6 +117,8 @@ fn check(results: &[DeliveryResult], tried: String, help: &str) -> Result<(), Cl
         "the same command with --identity FILE"
     } else if any(Outcome::Cancelled) {
         "the same command with --retransform"
+    } else if any(Outcome::Excluded) {
+        "the same command with --refilter"
     } else {
         help
     };

@@ -10,7 +10,20 @@ use crate::{attempts, format, identity};
 /// The maximum number of characters of a response that are shown with an attempt.
 const EXCERPT_LETTERS_MAX: usize = 160;
 
-pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, times: &Times) {
+/// Returns the method and the URL that an attempt used.
+pub(super) fn request_line(attempt: &Attempt) -> Option<String> {
+    let method = attempt.request.as_ref().map(|request| request.method.as_str());
+    let method = method.filter(|method| !method.is_empty()).unwrap_or("URL");
+    Some(format!("{method} {}", attempts::url(attempt)?))
+}
+
+pub(super) fn one_attempt(
+    text: &mut String,
+    tenant: &str,
+    attempt: &Attempt,
+    request_line: Option<&str>,
+    times: &Times,
+) {
     let status = attempt
         .status
         .map(|status| format!("{status} "))
@@ -25,7 +38,7 @@ pub(super) fn one_attempt(text: &mut String, tenant: &str, attempt: &Attempt, ti
         attempts::outcome(attempt),
         attempt.node
     ));
-    let mut lines = Vec::new();
+    let mut lines = Vec::from_iter(request_line.map(str::to_owned));
     if let Some(exchange) = &attempt.exchange {
         lines.push(match exchange.events.saturating_sub(1) {
             1 => "sent in a batch with 1 other event".to_owned(),

@@ -21,6 +21,7 @@ class Replay {
   since = one("#since", HTMLSelectElement);
   until = one("#until", HTMLSelectElement);
   delivered = one("#delivered", HTMLInputElement);
+  choices = [...this.form.querySelectorAll("input")].filter((input) => input.closest(".replay-choices"));
   rate = one("#rate", HTMLInputElement);
   /** @type {Part[]} */
   parts = [];
@@ -46,7 +47,7 @@ class Replay {
     until.addEventListener("change", () =>
       this.select(Math.min(since.selectedIndex, until.selectedIndex), until.selectedIndex),
     );
-    this.delivered.addEventListener("change", () => this.count());
+    for (const box of [this.delivered, ...this.choices]) box.addEventListener("change", () => this.count());
     this.rate.addEventListener("input", () => this.draw());
     this.form.addEventListener("change", () => this.share());
   }
@@ -61,6 +62,7 @@ class Replay {
       until: this.form.dataset.until ?? "",
       delivered: this.delivered.checked ? "true" : "",
     });
+    for (const box of this.choices) query.set(box.name, box.checked ? "true" : "");
     do {
       this.draw();
       /** @type {Counts | null} */

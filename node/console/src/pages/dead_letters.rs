@@ -12,6 +12,7 @@ use tonic::Status;
 
 use crate::frame::{self, Outcome};
 use crate::pages::destinations;
+use crate::pages::replay_choices::ReplayChoices;
 use crate::params::invalid;
 use crate::view::marks::Shape;
 use crate::view::table::{Cell, Filters, Row, Table};
@@ -36,6 +37,7 @@ struct DeadLetters<'a> {
     /// Describes the dead letters that a replay or discard would process, such as "2 dead letters". If it is `None`,
     /// the replay and discard buttons are hidden.
     chosen: Option<String>,
+    choices: ReplayChoices,
     total: u64,
     request_id: String,
 }
@@ -52,6 +54,10 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     let total: u64 = counted.iter().map(|one| one.dead).sum();
     let chosen = (visit.writes() && !destination.is_empty() && total > 0)
         .then(|| words::count(total, "dead letter", "dead letters"));
+    let choices = match chosen {
+        Some(_) => ReplayChoices::load(visit, &destination, None).await?,
+        None => ReplayChoices::default(),
+    };
     let all = destinations::first(visit).await?.destinations;
     let found = visit
         .call(ListDeadLettersRequest {
@@ -86,6 +92,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             )
             .paged(params, &found.next_page_token),
         chosen,
+        choices,
         total,
         request_id: random_id("console"),
     };
@@ -145,6 +152,8 @@ pub(super) async fn start(visit: &Visit) -> Outcome {
         kind: kind.into(),
         destination: form.text("destination"),
         cause: form.cause()?.into(),
+        refilter: kind == DeadLetterJobKind::Replay && form.has("refilter"),
+        retransform: kind == DeadLetterJobKind::Replay && form.has("retransform"),
         request_id: form.text("request_id"),
         ..Default::default()
     };

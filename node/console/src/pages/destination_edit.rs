@@ -9,7 +9,7 @@ use serde_json::Value;
 use tonic::Status;
 
 use crate::frame::{self, Outcome};
-use crate::pages::{destination, route};
+use crate::pages::{destination, route, sent};
 use crate::params::Params;
 use crate::view::form::{Control, Field, Form};
 use crate::view::words;
@@ -155,11 +155,14 @@ async fn preview(visit: &Visit, id: &str) -> Result<String, Status> {
         Some(result) if result.cancel => {
             format!("The transform would cancel the delivery of {}.", answer.event)
         }
-        Some(result) => format!(
-            "{} would be sent as:\n{}",
-            answer.event,
-            words::body(&result.payload, 16 * 1024)
-        ),
+        Some(result) => {
+            let head = answer.request.as_ref().map_or_else(String::new, |head| {
+                let headers: Vec<String> = sent::header_lines(head).collect();
+                format!("{}\n{}\n\n", sent::request_line(head), headers.join("\n"))
+            });
+            let body = words::body(&result.payload, 16 * 1024);
+            format!("{} would be sent as:\n{head}{body}", answer.event)
+        }
         None => answer.error,
     };
     Ok(format!(

@@ -10,6 +10,7 @@ use tonic::Status;
 
 use crate::curl;
 use crate::frame::{self, Outcome, Reply};
+use crate::pages::event_replay::{self, ReplayForm};
 use crate::pages::sent::{self, Sent};
 use crate::pages::story::{self, Stop};
 use crate::view::words;
@@ -24,19 +25,29 @@ struct EventPage<'a> {
     payload: String,
     is_readable: bool,
     can_replay: bool,
+    /// The label of the button that replays every delivery, if the page has one.
+    replay_all: Option<String>,
     /// Whether the timeline has upcoming steps.
     is_open: bool,
 }
 
 pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
     let (event, explained) = load(visit, id).await?;
-    let stops = story::stops(&event, &explained);
+    let forms = event_replay::forms(visit, &event, &explained).await?;
+    let replay_all = match forms.len() {
+        // A delivery that needs a choice is replayed only by its own button.
+        _ if !forms.iter().flatten().all(ReplayForm::is_plain) => None,
+        1 => Some("Replay event".to_owned()),
+        count => Some(format!("Replay to all {count} destinations")),
+    };
+    let stops = story::stops(&event, &explained, forms);
     let payload = sent::payload(&event);
     let page = EventPage {
         href: visit.object("events", id),
         event: &event,
         is_open: stops.iter().any(|stop| stop.is_ahead),
         stops,
+        replay_all,
         is_readable: payload.is_ok(),
         payload: payload.map_or_else(|why| why, |body| words::body(body, usize::MAX)),
         can_replay: visit.writes() && !explained.deliveries.is_empty() && event.payload_dropped.is_none(),
@@ -56,22 +67,13 @@ pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
                 .find(|one| one.attempt == visit.params.get("attempt"))?;
             Some(Sent::of(&event, delivery, attempt))
         });
-        let Some(Sent {
-            target: Some((method, url)),
-            headers,
-            body,
-        }) = sent
-        else {
-            return Err(Status::not_found(
-                "this event has no webhook attempt with that ID",
-            ));
-        };
-        curl::command(
-            &method,
-            &url,
-            &headers,
-            body.map_err(Status::failed_precondition)?,
-        )
+        let sent = sent.ok_or_else(|| Status::not_found("this event has no attempt with that ID"))?;
+        let head = sent.complete_head().ok_or_else(|| {
+            Status::failed_precondition("the request of this attempt was not recorded, or cannot be shown")
+        })?;
+        let headers: Vec<_> = head.headers.clone().into_iter().collect();
+        let body = sent.body.map_err(Status::failed_precondition)?;
+        curl::command(&head.method, &head.url, &headers, body)
     } else {
         let body = sent::payload(&event).map_err(Status::failed_precondition)?;
         let headers = [("content-type".to_owned(), event.content_type.clone())];
@@ -111,6 +113,8 @@ pub(super) async fn send_again(visit: &Visit, id: &str) -> Outcome {
     let request = ReplayEventRequest {
         event: id.to_owned(),
         destination: visit.params.text("destination"),
+        refilter: visit.params.has("refilter"),
+        retransform: visit.params.has("retransform"),
         ..Default::default()
     };
     let answer = visit.call(request).await?;
@@ -147,6 +151,7 @@ fn started(visit: &Visit, id: &str, results: &[DeliveryResult]) -> Result<(), St
             Delivery::PayloadGone => "the payload is no longer stored",
             Delivery::KeyNeeded => &private,
             Delivery::Cancelled => "the transform cancelled the delivery",
+            Delivery::Excluded => "the current filters excluded the event",
             Delivery::Unknown | Delivery::Unspecified => "the delivery was not found",
         });
     }

@@ -4,11 +4,13 @@
 use askama::Template;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse as _;
-use pushrail_api::random_id;
+use pushrail_api::{convert, random_id};
 use pushrail_api::v1::{CountReplayRequest, ReplayDeliveriesRequest};
+use pushrail_model::time::Timestamp;
 use serde_json::json;
 
 use crate::frame::{self, Outcome, Reply};
+use crate::pages::replay_choices::ReplayChoices;
 use crate::pages::{destinations, jobs};
 use crate::view::chart;
 use crate::view::marks::micros;
@@ -29,6 +31,7 @@ struct Replay<'a> {
     /// The URL of the page for the next time range after this one. It is empty if the range that is shown ends now.
     later: String,
     bars: u32,
+    choices: ReplayChoices,
     jobs: Table,
     request_id: String,
 }
@@ -52,6 +55,8 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
         )
     };
     let all = destinations::first(visit).await?.destinations;
+    let since = Timestamp(u64::try_from(until_micros - length).unwrap_or_default());
+    let choices = ReplayChoices::load(visit, params.get("destination"), convert::moment(since)).await?;
     let page = Replay {
         visit,
         filters: chart::range_filter(params).destinations(&all),
@@ -64,6 +69,7 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
             String::new()
         },
         bars: BARS,
+        choices,
         jobs: jobs::table(visit).await?,
         request_id: random_id("console"),
     };
@@ -78,6 +84,8 @@ pub(super) async fn counts(visit: &Visit) -> Outcome {
         since: params.time("since")?,
         until: params.time("until")?,
         failed_only: !params.has("delivered"),
+        refilter: params.has("refilter"),
+        retransform: params.has("retransform"),
         parts: BARS,
         page_token: params.text("page"),
         ..Default::default()
@@ -105,6 +113,8 @@ pub(super) async fn start(visit: &Visit) -> Outcome {
         since: form.time("since")?,
         until: form.time("until")?,
         failed_only: !form.has("delivered"),
+        refilter: form.has("refilter"),
+        retransform: form.has("retransform"),
         rate_limit: form.number("rate_limit")?,
         request_id: form.text("request_id"),
         ..Default::default()

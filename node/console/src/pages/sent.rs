@@ -1,29 +1,22 @@
-//! Reconstructs the request that an attempt sent, using the event, the transform's result and the destination. The
-//! functions are pure.
-//!
-//! Signatures and secret headers are not recorded, so they are missing. The URL and the other headers come from the
-//! destination's current settings.
+//! Presents the request that an attempt sent, using the attempt's record, the event and the transform's result. The
+//! functions are pure. Signatures and secret headers are not recorded, so they are missing.
 
-use std::collections::BTreeMap;
+use pushrail_api::v1::request_head::Gap;
+use pushrail_api::v1::{Attempt, Event, ExplainedDelivery, RequestHead};
 
-use pushrail_api::v1::{Attempt, Event, ExplainedDelivery};
-use serde_json::Value;
-
-use crate::kind_fields;
 use crate::view::words;
 
-/// A reconstructed request.
+/// A recorded request.
 pub(super) struct Sent<'a> {
-    /// The HTTP method and URL. They are set only for webhooks, because other destination types do not send the payload
-    /// itself as the request body.
-    pub(super) target: Option<(String, String)>,
-    pub(super) headers: Vec<(String, String)>,
+    /// The method and URL, or why they are not shown. Empty if the destination type has no URL.
+    line: String,
+    head: Option<&'a RequestHead>,
     /// The payload, or why it cannot be shown.
     pub(super) body: Result<&'a [u8], String>,
 }
 
 impl<'a> Sent<'a> {
-    pub(super) fn of(event: &'a Event, delivery: &'a ExplainedDelivery, attempt: &Attempt) -> Self {
+    pub(super) fn of(event: &'a Event, delivery: &'a ExplainedDelivery, attempt: &'a Attempt) -> Self {
         let transformed = delivery
             .attempts
             .iter()
@@ -34,63 +27,65 @@ impl<'a> Sent<'a> {
             Some(one) => Ok(one.sent_payload.as_deref().unwrap_or_default()),
             None => Err("The output of the transform is not available on this page.".to_owned()),
         };
-        let overrides = transformed
-            .and_then(|one| one.sent_request.as_deref())
-            .unwrap_or_default();
-        let overrides: Value = pushrail_model::json::parse(overrides).unwrap_or_default();
-        let webhook = delivery
-            .destination
-            .as_ref()
-            .filter(|destination| destination.kind == "webhook");
-        let settings: Value = webhook
-            .and_then(|webhook| pushrail_model::json::parse(&webhook.settings).ok())
-            .unwrap_or_default();
-        let text = |name: &str| overrides[name].as_str().or(settings[name].as_str());
-        let target = text("url").map(|url| (text("method").unwrap_or("POST").to_owned(), url.to_owned()));
-        let mut headers = BTreeMap::from([(
-            "content-type".to_owned(),
-            text("content_type").unwrap_or(&event.content_type).to_owned(),
-        )]);
-        if target.is_some() {
-            headers.insert(
-                format!("{}id", text("header_prefix").unwrap_or("webhook-")),
-                event.event.clone(),
-            );
-            let own = [&settings, &overrides]
-                .into_iter()
-                .filter_map(|one| one["headers"].as_object())
-                .flatten();
-            headers.extend(own.map(|(name, value)| (name.to_lowercase(), kind_fields::text(value))));
-        }
+        let has_url = || {
+            let settings = delivery.destination.as_ref().map_or("", |one| one.settings.as_str());
+            pushrail_model::json::parse(settings).is_ok_and(|settings| settings["url"].is_string())
+        };
+        let line = match &attempt.request {
+            Some(head) => request_line(head),
+            None if attempt.destination_version.is_none() && has_url() => "URL: not recorded".to_owned(),
+            None => String::new(),
+        };
         Self {
-            target,
-            headers: headers.into_iter().collect(),
+            line,
+            head: attempt.request.as_ref(),
             body,
         }
     }
 
+    /// Returns the head of a webhook's request, if all of it is known. Other destination types do not send the payload
+    /// itself as the request body, so their requests cannot be repeated.
+    pub(super) fn complete_head(&self) -> Option<&'a RequestHead> {
+        self.head
+            .filter(|head| !head.method.is_empty() && head.gap() == Gap::Unspecified)
+    }
+
     /// Formats the request as text, with the start of its body.
     pub(super) fn text(&self, body_bytes_max: usize) -> String {
-        let target = self
-            .target
-            .iter()
-            .map(|(method, url)| format!("{method} {url}\n"));
-        let head: String = target
-            .chain(
-                self.headers
-                    .iter()
-                    .map(|(name, value)| format!("{name}: {value}\n")),
-            )
-            .collect();
+        let line = Some(self.line.clone()).filter(|line| !line.is_empty());
+        let headers = self.head.into_iter().flat_map(header_lines);
+        let head: String = line.into_iter().chain(headers).map(|line| line + "\n").collect();
         let body = self
             .body
             .as_ref()
             .map_or_else(String::clone, |body| words::body(body, body_bytes_max));
-        format!("{head}\n{body}")
+        match head.is_empty() {
+            true => body,
+            false => format!("{head}\n{body}"),
+        }
     }
 }
 
-/// Returns the event's payload, or the reason why it cannot be shown.
+/// Returns a request's method and URL, or why the URL is not shown.
+pub(super) fn request_line(head: &RequestHead) -> String {
+    let url = match head.gap() {
+        _ if !head.url.is_empty() => head.url.as_str(),
+        Gap::Sealed => "(the transform's URL is encrypted)",
+        Gap::Erased => "(the transform's URL was deleted with the payload)",
+        Gap::TooLarge | Gap::Unspecified => "(the URL is not available on this page)",
+    };
+    match head.method.as_str() {
+        "" => format!("URL: {url}"),
+        method => format!("{method} {url}"),
+    }
+}
+
+/// Returns one line for each of a request's headers.
+pub(super) fn header_lines(head: &RequestHead) -> impl Iterator<Item = String> {
+    head.headers.iter().map(|(name, value)| format!("{name}: {value}"))
+}
+
+/// Returns the event's payload, or why it cannot be shown.
 pub(super) fn payload(event: &Event) -> Result<&[u8], String> {
     match event.payload_dropped {
         Some(_) => Err("The payload was erased, or its retention period has ended.".to_owned()),

@@ -7,6 +7,7 @@ use pushrail_api::v1::{
     Attempt, Cause, DecisionReason, Event, ExplainEventResponse, ExplainedDelivery, RoutingDecision,
 };
 
+use crate::pages::event_replay::ReplayForm;
 use crate::pages::sent::{self, Sent};
 use crate::view::marks::{Exchange, Shape, State, Time, micros};
 use crate::view::words;
@@ -32,8 +33,8 @@ pub(super) struct Stop {
     pub(super) has_curl: bool,
     /// The ID of the delivery, if this entry offers to retry it immediately. Otherwise empty.
     pub(super) retry: String,
-    /// The ID of the destination, if this entry is a dead letter that can be replayed. Otherwise empty.
-    pub(super) replay: String,
+    /// The form that replays the delivery, if this is the last entry of a delivery that can be replayed.
+    pub(super) replay: Option<ReplayForm>,
 }
 
 impl Stop {
@@ -58,15 +59,18 @@ impl Stop {
     }
 }
 
-/// Returns all entries of an event's timeline.
-pub(super) fn stops(event: &Event, story: &ExplainEventResponse) -> Vec<Stop> {
+/// Returns all entries of an event's timeline. `forms` has the replay form of each delivery, in order.
+pub(super) fn stops(event: &Event, story: &ExplainEventResponse, forms: Vec<Option<ReplayForm>>) -> Vec<Stop> {
     let mut later = Vec::new();
-    for delivery in &story.deliveries {
+    for (delivery, form) in story.deliveries.iter().zip(forms) {
         later.extend(delivery.attempts.iter().map(|one| attempt(event, delivery, one)));
         if let Some(last) = later.last_mut() {
             last.is_unfolded = story.deliveries.len() <= UNFOLDED_MAX;
         }
         later.extend(next(delivery));
+        if let Some(last) = later.last_mut().filter(|_| form.is_some()) {
+            last.replay = form;
+        }
     }
     later.sort_by_key(|stop| (stop.is_ahead, micros(stop.at)));
     let size = words::bytes(story.payload_bytes.into());
@@ -173,7 +177,7 @@ fn attempt(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> St
         .is_some_and(|failure| matches!(failure.cause(), Cause::Script | Cause::Expired));
     Stop {
         attempt: attempt.attempt.clone(),
-        has_curl: !is_unsent && sent.target.is_some() && sent.body.is_ok(),
+        has_curl: !is_unsent && sent.complete_head().is_some() && sent.body.is_ok(),
         exchange: Some(Exchange {
             sent: if is_unsent {
                 "Nothing was sent.".to_owned()
@@ -244,14 +248,11 @@ fn next(explained: &ExplainedDelivery) -> Option<Stop> {
             &held.why,
         )
         .ahead(),
-        Step::Dead(dead) => Stop {
-            replay: delivery.destination.clone(),
-            ..Stop::new(
-                dead.at,
-                says(Shape::Dead, "dead letter"),
-                words::death(dead.reason()),
-            )
-        },
+        Step::Dead(dead) => Stop::new(
+            dead.at,
+            says(Shape::Dead, "dead letter"),
+            words::death(dead.reason()),
+        ),
         Step::Expired(end) => Stop::new(
             end.at,
             says(Shape::Dead, "expired"),
@@ -264,6 +265,11 @@ fn next(explained: &ExplainedDelivery) -> Option<Stop> {
             };
             Stop::new(end.at, says(Shape::Waiting, "discarded"), line)
         }
+        Step::Cancelled(end) if end.by_filter => Stop::new(
+            end.at,
+            says(Shape::Waiting, "excluded"),
+            "A replay applied the current routes and filters. None of them selects this event, so it was not sent.",
+        ),
         Step::Cancelled(end) => {
             let why = if end.by_transform {
                 "The destination's transform cancelled the delivery."

@@ -12,7 +12,7 @@ use crate::convert::{death, failure, moment, payload, span};
 /// along with the excerpt.
 const SEAL_BYTES: usize = 2560;
 
-/// Converts an attempt to its API message, which includes at most `excerpt_bytes_max` bytes of the receiver's response.
+/// Converts an attempt, with at most `excerpt_bytes_max` of the response. The caller fills in `request`.
 pub(crate) fn attempt(
     record: &AttemptRecord,
     id: DeliveryId,
@@ -69,6 +69,8 @@ pub(crate) fn attempt(
         }),
         refusals: attempt.refusals.iter().map(|one| refused(one, id)).collect(),
         excerpt_sealed: observed.excerpt_sealed,
+        destination_version: attempt.sent.map(|sent| sent.destination_version),
+        request: None,
         sent_payload: sent.and_then(|sent| payload(&sent.body)),
         sent_request: sent.and_then(|sent| payload(&sent.request)),
         sent_sealed: sent.is_some_and(|sent| sent.body.is_sealed()),

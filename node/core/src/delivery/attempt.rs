@@ -13,7 +13,7 @@ use pushrail_adapters::webhooks::overrides::Overrides;
 use pushrail_adapters::{registry, rules};
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
-use pushrail_model::attempt::{Attempt, Refusal};
+use pushrail_model::attempt::{Attempt, Refusal, Sent};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::QueueKey;
@@ -31,6 +31,7 @@ use crate::delivery::link_cache::OpenLink;
 use crate::delivery::message::ReturnedDelivery;
 use crate::delivery::order;
 use crate::delivery::outgoing::{self, Outgoing, Withheld};
+use crate::delivery::refilter;
 use crate::delivery::sealing::Sealing;
 use crate::delivery::unknown_code;
 use crate::delivery::verdict::{self, VerdictInput};
@@ -64,6 +65,8 @@ pub(crate) struct Job {
     /// Whether the retry window of these deliveries ended while the destination was failing. If so, they become dead
     /// letters without being sent.
     pub(crate) window_over: bool,
+    /// Whether the data format lets attempts record the destination's version.
+    pub(crate) records_version: bool,
 }
 
 impl Job {
@@ -103,9 +106,18 @@ pub(crate) async fn make(
     fence_guard: FenceGuard,
 ) -> (Vec<Attempt>, Vec<ReturnedDelivery>) {
     let tenant = job.link.as_ref().map_or("", |ready| ready.tenant.as_str());
-    let making = outgoing::make(&context.scripts, &context.keyring, tenant, &job.due);
-    let (fence_guard, made, unchanged) = if job.due.iter().any(outgoing::runs_transform) {
-        // Release the fence guard while the transform runs. Otherwise a slow transform would keep the fence from
+    let refilters = job.due.iter().any(refilter::applies);
+    let making = async {
+        let mut filtered_out = Vec::new();
+        if refilters {
+            let node = (&context.replica, &context.scripts, context.keyring.as_ref());
+            // The future is boxed, so that it does not enlarge the task of every other attempt.
+            filtered_out = Box::pin(refilter::withheld(node, tenant, job.queue, &job.due)).await;
+        }
+        outgoing::make(&context.scripts, &context.keyring, tenant, &job.due, filtered_out).await
+    };
+    let (fence_guard, made, unchanged) = if refilters || job.due.iter().any(outgoing::runs_transform) {
+        // Release the fence guard while scripts run. Otherwise a slow script would keep the fence from
         // advancing, and delay calls that wait for the fence, such as pausing another destination.
         let (fence_guard, made) = fence_guard.released_during(making).await;
         (fence_guard, made, is_unchanged(context, &job))
@@ -150,7 +162,7 @@ pub(crate) async fn make(
     returned.extend(behind);
     // The attempts are in the same order as the job's deliveries.
     let mut rest = job.due.iter();
-    for attempt in attempts.iter().filter(|one| one.verdict != Verdict::Cancel) {
+    for attempt in attempts.iter().filter(|one| !one.verdict.cancels()) {
         if let Some(due) = rest.find(|due| due.event.id.seq == attempt.delivery.seq) {
             count(&job, due, attempt);
         }
@@ -219,6 +231,13 @@ async fn exchange(
     let mut rest = sent.iter();
     for attempt in &mut attempts {
         if let Some((due, outgoing)) = rest.find(|(due, _)| due.event.id.seq == attempt.delivery.seq) {
+            let overrides = outgoing.overrides.as_ref();
+            attempt.sent = job.records_version.then(|| Sent {
+                destination_version: due.destination.version,
+                url_changed: overrides.is_some_and(Overrides::has_url),
+                method_changed: overrides.is_some_and(Overrides::has_method),
+                headers_changed: overrides.is_some_and(Overrides::has_headers),
+            });
             attempt.transformed.clone_from(&outgoing.transformed);
             attempt.transformed_by = outgoing
                 .transformed
@@ -309,8 +328,10 @@ fn withheld(
         Outcome::Failed(failure),
         observed,
     );
-    if matches!(why, Withheld::Cancelled) {
-        attempt.verdict = Verdict::Cancel;
+    match why {
+        Withheld::Cancelled => attempt.verdict = Verdict::Cancel,
+        Withheld::Excluded => attempt.verdict = Verdict::Exclude,
+        Withheld::FilterFailed(_) | Withheld::TransformFailed(_) | Withheld::Unavailable(_) => {}
     }
     attempt
 }

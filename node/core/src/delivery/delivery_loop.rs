@@ -11,6 +11,7 @@ use pushrail_adapters::spec::Batch;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
 use pushrail_model::destination::DestinationSpec;
+use pushrail_model::format::THIRD;
 use pushrail_model::hint::{Hint, QueueKey};
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
@@ -61,6 +62,8 @@ pub(crate) struct DeliveryLoop {
     // When the loop last woke up after having nothing to start.
     idle_at: Instant,
     hurries: bool,
+    // Whether the cluster has reached data format 3. The format never decreases, so it is not read again afterwards.
+    records_version: bool,
 }
 
 fn limits_of(spec: &DestinationSpec) -> PaceLimits {
@@ -101,6 +104,7 @@ impl DeliveryLoop {
             load: LoadMeter::default(),
             idle_at: Instant::now(),
             hurries: false,
+            records_version: false,
         }
     }
 
@@ -291,6 +295,7 @@ impl DeliveryLoop {
                         return Ok(());
                     }
                 };
+                self.records_version = self.records_version || query::format(view)? >= THIRD;
                 let probes = self.queue.is_probing(queue);
                 let batch = link.as_ref().map_or(Batch::SINGLE, |ready| ready.link.batch());
                 let rate = usize::try_from(limits_of(&due.destination.spec).rate).unwrap_or(usize::MAX);
@@ -344,6 +349,7 @@ impl DeliveryLoop {
                     epoch,
                     decided: now,
                     window_over,
+                    records_version: self.records_version,
                 };
                 // A delay under a rate limit is intentional, so it does not count as lateness.
                 let late = if rate == 0 {

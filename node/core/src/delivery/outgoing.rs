@@ -26,7 +26,9 @@ pub(super) struct Outgoing<'a> {
 pub(super) enum Withheld {
     /// A filter could not be evaluated.
     FilterFailed(String),
-    /// The transform failed. Unlike the messages of the other variants, this message may contain the payload.
+    /// A replay ran the filters again, and no route selected the event.
+    Excluded,
+    /// The transform failed. This is the only variant whose message may contain the payload.
     TransformFailed(String),
     /// The transform cancelled the delivery.
     Cancelled,
@@ -41,9 +43,10 @@ impl Withheld {
         let ((class, cause), why, detail) = match self {
             Self::FilterFailed(detail) => (
                 script,
-                "a route's filter failed; a replay sends the event without running the filter",
+                "a route's filter failed; fix it, and replay the event with the current filters",
                 detail.as_str(),
             ),
+            Self::Excluded => (script, "the current filters exclude the event", ""),
             Self::TransformFailed(detail) => (script, "the transform failed", detail.as_str()),
             Self::Cancelled => (script, "the transform cancelled the delivery", ""),
             Self::Unavailable(detail) => (
@@ -70,14 +73,19 @@ pub(super) fn runs_transform(due: &DueDelivery) -> bool {
     due.transformed.is_none() && !due.destination.spec.transform.is_empty()
 }
 
-/// Builds the content for each of a destination's deliveries, in order.
+/// Builds the content for each of a destination's deliveries, in order. `withheld` lists, by index, the deliveries that
+/// a replay's filters keep from being sent.
 pub(super) async fn make<'a>(
     scripts: &Scripts,
     keyring: &Keyring,
     tenant: &str,
     batch: &'a [DueDelivery],
+    withheld: Vec<(usize, Withheld)>,
 ) -> Vec<Result<Outgoing<'a>, Withheld>> {
     let mut made: Vec<_> = batch.iter().map(|due| stored(keyring, due)).collect();
+    for (place, why) in withheld {
+        made[place] = Err(why);
+    }
     let (mut places, mut events) = (Vec::new(), Vec::new());
     for (place, (due, outgoing)) in batch.iter().zip(&made).enumerate() {
         if let (true, Ok(outgoing)) = (runs_transform(due), outgoing) {
@@ -105,7 +113,7 @@ pub(super) async fn make<'a>(
 fn stored<'a>(keyring: &Keyring, due: &'a DueDelivery) -> Result<Outgoing<'a>, Withheld> {
     let event = &due.event.new;
     // A filter error applies only to the first run. A later run is a replay, in which a user has chosen to send the
-    // event.
+    // event, or to run the current filters.
     if due.delivery.run.0 == 1
         && let Some(why) = event.filter_error(due.destination.number)
     {
@@ -148,6 +156,6 @@ fn fresh<'a>(output: Output, kind: &str, sealing: Sealing<'a>) -> Option<Outgoin
     })
 }
 
-fn unreadable() -> Withheld {
+pub(super) fn unreadable() -> Withheld {
     Withheld::Unavailable("the payload cannot be decompressed".to_owned())
 }

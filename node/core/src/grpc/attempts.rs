@@ -21,6 +21,7 @@ use tonic::{Request, Response, Status};
 
 use crate::convert;
 use crate::grpc::page::{PageRequest, read_page};
+use crate::grpc::request_heads::RequestHeads;
 use crate::grpc::{deadline, filter, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
@@ -245,6 +246,7 @@ fn size(record: &AttemptRecord) -> usize {
 fn messages(view: &dyn Read, records: &[AttemptRecord]) -> Result<Vec<Attempt>, StoreError> {
     let mut places: HashMap<DeliveryKey, u16> = HashMap::new();
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
+    let mut heads = RequestHeads::new(view);
     let mut messages = Vec::with_capacity(records.len());
     for record in records {
         let key = record.attempt.delivery;
@@ -276,12 +278,10 @@ fn messages(view: &dyn Read, records: &[AttemptRecord]) -> Result<Vec<Attempt>, 
             .get(&key.destination)
             .map(String::as_str)
             .unwrap_or_default();
-        messages.push(convert::attempt(
-            record,
-            id,
-            name,
-            limits::EXCERPT_FAILED_BYTES_MAX,
-        ));
+        messages.push(Attempt {
+            request: heads.of(&record.attempt, None)?,
+            ..convert::attempt(record, id, name, limits::EXCERPT_FAILED_BYTES_MAX)
+        });
     }
     Ok(messages)
 }

@@ -22,6 +22,7 @@ use tonic::{Request, Response, Status};
 use crate::convert;
 use crate::grpc::deliveries::chosen;
 use crate::grpc::events::explain::{DestinationContext, ExplainInput};
+use crate::grpc::request_heads::RequestHeads;
 use crate::grpc::{caller, deadline, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
@@ -178,10 +179,14 @@ fn input(
     let Some(explained) = event::explain(view, tenant.number, id, explain::ATTEMPTS_MAX)? else {
         return Ok(None);
     };
+    let mut heads = RequestHeads::new(view);
     let contexts = explained
         .deliveries
         .iter()
-        .map(|one| destination_context(view, tenant, &one.destination))
+        .map(|one| {
+            let requests = heads.of_delivery(&one.attempts, &explained.event)?;
+            destination_context(view, tenant, &one.destination, requests)
+        })
         .collect::<Result<Vec<_>, StoreError>>()?;
     Ok(Some(ExplainInput {
         routes: routes(view, tenant, &explained.event)?,
@@ -196,6 +201,7 @@ pub(super) fn destination_context(
     view: &dyn Read,
     tenant: &Tenant,
     destination: &Destination,
+    requests: Vec<Option<pushrail_api::v1::RequestHead>>,
 ) -> Result<DestinationContext, StoreError> {
     let partition = Partition::of(&tenant.id);
     Ok(DestinationContext {
@@ -203,5 +209,6 @@ pub(super) fn destination_context(
         ownership: assignment::of(view, destination.shard)?,
         retention: tenant.retention,
         locked: String::new(),
+        requests,
     })
 }

@@ -5,8 +5,9 @@ mod samples;
 use std::sync::Arc;
 
 use pushrail_adapters::shares::Share;
+use pushrail_adapters::webhooks::outline::{About, Outline};
 use pushrail_api::v1::{
-    PreviewTransformRequest, PreviewTransformResponse, RecentEvents, TestRouteRequest, TestRouteResponse,
+    PreviewTransformRequest, PreviewTransformResponse, RecentEvents, RequestHead, TestRouteRequest, TestRouteResponse,
     TransformResult,
 };
 use pushrail_machine::query::config;
@@ -145,8 +146,11 @@ impl Operations {
         let mut answer = PreviewTransformResponse::default();
         if let Some(sample) = sample {
             answer.event.clone_from(&sample.id);
-            match run(vec![sample]).await.pop().transpose() {
-                Ok(output) => answer.result = output.map(result),
+            match run(vec![sample.clone()]).await.pop().transpose() {
+                Ok(output) => {
+                    answer.request = output.as_ref().and_then(|output| request_head(&spec, &sample, output));
+                    answer.result = output.map(result);
+                }
                 Err(error) => answer.error = error.to_string(),
             }
         }
@@ -260,6 +264,28 @@ fn count(recent: &mut RecentEvents, events: &[ScriptEvent], results: Vec<Result<
             }
         }
     }
+}
+
+/// Returns the request that would carry a transform's output to a webhook.
+fn request_head(spec: &DestinationSpec, event: &ScriptEvent, output: &Output) -> Option<RequestHead> {
+    if spec.kind != transform::WEBHOOK || output.cancel {
+        return None;
+    }
+    let outline = Outline::of_settings(&spec.settings)?;
+    let overrides = transform::Request::of(output).overrides(&spec.kind).ok()?;
+    let (method, url) = outline.target(overrides.as_ref());
+    let about = About {
+        id: &event.id,
+        event_type: &event.event_type,
+        content_type: &output.content_type,
+        attributes: &event.attributes,
+    };
+    Some(RequestHead {
+        url: url.to_string(),
+        method: method.to_string(),
+        headers: outline.shown_headers(about, overrides.as_ref()),
+        ..RequestHead::default()
+    })
 }
 
 fn result(output: Output) -> TransformResult {

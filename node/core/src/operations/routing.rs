@@ -9,11 +9,9 @@ use pushrail_machine::query::config;
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{DestinationNo, LogIndex, TenantId, TenantNo};
-use pushrail_model::route::{DecisionReason, Route, RoutingDecision};
+use pushrail_model::route::{DecisionReason, NOTICES, Route, RoutingDecision};
 use pushrail_model::tenant::Tenant;
 
-/// The prefix of the event types of notices, which are the events that Pushrail publishes itself.
-pub(crate) const NOTICES: &str = "pushrail.";
 /// The maximum number of tenants whose routes are cached. A tenant with a few routes uses about half a kilobyte.
 const TENANTS_MAX: usize = 32_768;
 

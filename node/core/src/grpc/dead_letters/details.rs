@@ -19,6 +19,7 @@ use crate::convert;
 use crate::grpc::events::{destination_context, explain};
 use crate::grpc::filter;
 use crate::grpc::page::PageRequest;
+use crate::grpc::request_heads::RequestHeads;
 use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
@@ -103,10 +104,12 @@ fn details(
     let (Some(letter), Some(delivery), Some(event), Some(destination)) = parts else {
         return Ok(None);
     };
-    let context = destination_context(view, tenant, &destination)?;
+    let attempts = attempts::of_delivery(view, &key, &delivery, ATTEMPTS_MAX)?;
+    let requests = RequestHeads::new(view).of_delivery(&attempts, &event)?;
+    let context = destination_context(view, tenant, &destination, requests)?;
     let explained = ExplainedDelivery {
         key,
-        attempts: attempts::of_delivery(view, &key, &delivery, ATTEMPTS_MAX)?,
+        attempts,
         behind: None,
         destination,
         delivery,

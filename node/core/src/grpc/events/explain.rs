@@ -46,6 +46,8 @@ pub(in crate::grpc) struct DestinationContext {
     pub(in crate::grpc) retention: Retention,
     /// Why this node cannot decrypt the destination's credential, or an empty string if it can.
     pub(in crate::grpc) locked: String,
+    /// The request of each of the delivery's attempts, in order.
+    pub(in crate::grpc) requests: Vec<Option<v1::RequestHead>>,
 }
 
 /// Builds the explanation of an event. The caller fills in `applied` and `age`, which describe the state that was read.
@@ -124,7 +126,11 @@ pub(in crate::grpc) fn delivery(
         attempts: one
             .attempts
             .iter()
-            .map(|record| convert::attempt(record, id, destination, excerpt_bytes))
+            .zip(&context.requests)
+            .map(|(record, request)| v1::Attempt {
+                request: request.clone(),
+                ..convert::attempt(record, id, destination, excerpt_bytes)
+            })
             .collect(),
         next: Some(NextStep {
             step: Some(match one.behind {
@@ -294,6 +300,7 @@ mod tests {
             ownership: None,
             retention: Retention::default(),
             locked: String::new(),
+            requests: Vec::new(),
         }
     }
 

@@ -1,0 +1,117 @@
+//! Runs a destination's current routes and filters on replayed deliveries whose filter failed at publishing.
+//!
+//! The result is the one that publishing would give now. The event is sent if any route to the destination selects it.
+//! Otherwise, a filter that fails creates a dead letter, and without such a filter the event is excluded.
+
+use std::sync::Arc;
+
+use pushrail_machine::query::config;
+use pushrail_machine::query::due::DueDelivery;
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::delivery::Filtering;
+use pushrail_model::event::NewEvent;
+use pushrail_model::hint::QueueKey;
+use pushrail_model::route::{NOTICES, Pattern, Route};
+use pushrail_raft::replica::Replica;
+use pushrail_scripts::{ScriptError, ScriptEvent, Scripts};
+
+use crate::delivery::outgoing::{Withheld, unreadable};
+use crate::delivery::sealing::Sealing;
+use crate::keyring::Keyring;
+use crate::transform;
+
+/// The start of the idempotency key of every notice.
+const NOTICE_KEYS: &str = "pushrail/";
+
+/// Whether an attempt of this delivery runs the filters.
+pub(super) fn applies(due: &DueDelivery) -> bool {
+    due.delivery.filtering == Filtering::Pending && due.event.new.filter_error(due.destination.number).is_some()
+}
+
+/// Returns the deliveries that must not be sent, each with its index in `batch` and the reason.
+pub(super) async fn withheld(
+    (replica, scripts, keyring): (&Replica, &Scripts, &Keyring),
+    tenant: &str,
+    queue: QueueKey,
+    batch: &[DueDelivery],
+) -> Vec<(usize, Withheld)> {
+    let view = replica.view();
+    let routes = tokio::task::spawn_blocking(move || active_routes(&view, queue)).await;
+    let (mut withheld, mut places, mut events) = (Vec::new(), Vec::new(), Vec::new());
+    for (place, due) in batch.iter().enumerate().filter(|(_, due)| applies(due)) {
+        let Ok(Ok(routes)) = &routes else {
+            withheld.push((place, Withheld::Unavailable("the routes cannot be read".to_owned())));
+            continue;
+        };
+        let matching = || routes.iter().filter(|route| has_type(route, &due.event.new));
+        if matching().any(|route| route.filter.is_empty()) {
+            continue;
+        }
+        let filters: Vec<Arc<str>> = matching().map(|route| route.filter.as_str().into()).collect();
+        if filters.is_empty() {
+            withheld.push((place, Withheld::Excluded));
+            continue;
+        }
+        match script_event(keyring, due) {
+            Ok(event) => {
+                places.push((place, due.event.new.payload.is_sealed()));
+                events.push((event, filters));
+            }
+            Err(why) => withheld.push((place, why)),
+        }
+    }
+    if !events.is_empty() {
+        for ((place, is_private), results) in places.into_iter().zip(scripts.filter(tenant, events).await) {
+            withheld.extend(conclude(results, is_private).map(|why| (place, why)));
+        }
+    }
+    withheld
+}
+
+/// Returns the routes to a destination that are switched on.
+fn active_routes(view: &dyn Read, queue: QueueKey) -> Result<Vec<Route>, StoreError> {
+    let Some(tenant) = config::tenant_by_number(view, queue.shard.partition(), queue.tenant)? else {
+        return Ok(Vec::new());
+    };
+    let mut routes = config::routes(view, &tenant)?;
+    routes.retain(|route| route.destination == queue.destination && !route.disabled);
+    Ok(routes)
+}
+
+/// Whether a route matches an event's type. As at publishing, a notice matches only patterns that name notices.
+fn has_type(route: &Route, event: &NewEvent) -> bool {
+    let key = event.idempotency.as_ref().map_or("", |one| one.key.as_str());
+    let is_notice = event.event_type.as_str().starts_with(NOTICES) && key.starts_with(NOTICE_KEYS);
+    let matches = |pattern: &Pattern| {
+        (!is_notice || pattern.as_str().starts_with(NOTICES)) && pattern.matches(&event.event_type)
+    };
+    route.patterns.as_slice().iter().any(matches)
+}
+
+/// Returns the event as filters receive it: with its published payload, and without an id.
+fn script_event(keyring: &Keyring, due: &DueDelivery) -> Result<ScriptEvent, Withheld> {
+    let sealing = Sealing::of(keyring, due).map_err(|locked| Withheld::Unavailable(locked.to_string()))?;
+    let payload = sealing.open(&due.event.new.payload).ok_or_else(unreadable)?;
+    Ok(ScriptEvent {
+        id: String::new(),
+        ..transform::script_event(&due.event, payload)
+    })
+}
+
+/// Combines the results of an event's filters. Returns `None` if the event is to be sent.
+fn conclude(results: Vec<Result<bool, ScriptError>>, is_private: bool) -> Option<Withheld> {
+    let mut failed = None;
+    let mut unavailable = None;
+    for result in results {
+        match result {
+            Ok(true) => return None,
+            Ok(false) => {}
+            Err(ScriptError::Unavailable(why)) => unavailable = Some(Withheld::Unavailable(why)),
+            // For a private event, keep only the summary of the error, because the full message may quote the payload.
+            Err(ScriptError::Failed { what, .. }) if is_private => failed = failed.or(Some(what)),
+            Err(error) => failed = failed.or(Some(error.to_string())),
+        }
+    }
+    let failed = failed.map(Withheld::FilterFailed);
+    Some(unavailable.or(failed).unwrap_or(Withheld::Excluded))
+}

@@ -1,0 +1,175 @@
+//! Reconstructs the URL, method and headers of recorded attempts. They come from the settings that the destination had
+//! at the attempt's version, and from the stored result of its transform.
+
+use std::collections::HashMap;
+use std::collections::hash_map::Entry;
+
+use prost::Message as _;
+use pushrail_adapters::webhooks::outline::{About, Outline};
+use pushrail_api::v1::RequestHead;
+use pushrail_api::v1::request_head::Gap;
+use pushrail_machine::query::delivery;
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::attempt::{Attempt, AttemptRecord, Sent};
+use pushrail_model::delivery::{AttemptMark, DeliveryKey};
+use pushrail_model::event::Event;
+use pushrail_model::ids::DestinationNo;
+
+use crate::convert;
+use crate::transform::{Request, WEBHOOK};
+
+/// The maximum total size of the requests in one response, which must stay below the message size limit of gRPC.
+const SHOWN_BYTES_MAX: usize = 384 * 1024;
+/// The maximum total size of the transform results that are read for one response.
+const READ_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// Builds the requests for one response of the API. All attempts must belong to one tenant.
+pub(super) struct RequestHeads<'v> {
+    view: &'v dyn Read,
+    targets: HashMap<(DestinationNo, u64), Option<Target>>,
+    /// The transform result that was read last. Consecutive attempts of a delivery usually share it.
+    last: Option<(DeliveryKey, AttemptMark, Result<Request, Gap>)>,
+    shown_bytes: usize,
+    read_bytes: usize,
+}
+
+/// Where one version of a destination sends its requests.
+enum Target {
+    Webhook(Box<Outline>),
+    /// The `url` setting of another destination type.
+    Url(String),
+}
+
+impl<'v> RequestHeads<'v> {
+    pub(super) fn new(view: &'v dyn Read) -> Self {
+        Self {
+            view,
+            targets: HashMap::new(),
+            last: None,
+            shown_bytes: 0,
+            read_bytes: 0,
+        }
+    }
+
+    /// Returns the request of each of a delivery's attempts, with headers. The newest attempts get room first.
+    pub(super) fn of_delivery(
+        &mut self,
+        records: &[AttemptRecord],
+        event: &Event,
+    ) -> Result<Vec<Option<RequestHead>>, StoreError> {
+        let heads = records.iter().rev().map(|one| self.of(&one.attempt, Some(event)));
+        let mut heads = heads.collect::<Result<Vec<_>, _>>()?;
+        heads.reverse();
+        Ok(heads)
+    }
+
+    /// Returns an attempt's request, if it was recorded. The headers are included only if `event` is given.
+    pub(super) fn of(
+        &mut self,
+        attempt: &Attempt,
+        event: Option<&Event>,
+    ) -> Result<Option<RequestHead>, StoreError> {
+        let Some(sent) = attempt.sent else {
+            return Ok(None);
+        };
+        if self.shown_bytes >= SHOWN_BYTES_MAX {
+            return Ok(Some(RequestHead {
+                gap: Gap::TooLarge.into(),
+                ..RequestHead::default()
+            }));
+        }
+        let key = attempt.delivery;
+        if let Some(by) = attempt.transformed_by
+            && (event.is_some() || sent.url_changed || sent.method_changed)
+            && self.last.as_ref().is_none_or(|last| (last.0, last.1) != (key, by))
+        {
+            self.last = Some((key, by, self.read_transformed(&key, &by)?));
+        }
+        let last = self.last.as_ref();
+        let last = last.filter(|last| last.0 == key && Some(last.1) == attempt.transformed_by);
+        let target = match self.targets.entry((key.destination, sent.destination_version)) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(vacant) => {
+                let found = delivery::settings_at(self.view, &key, sent.destination_version)?;
+                vacant.insert(found.and_then(|(kind, settings)| Target::of(&kind, &settings)))
+            }
+        };
+        let head = target.as_ref().map(|target| match target {
+            Target::Webhook(outline) => webhook(outline, sent, last.map(|last| &last.2), event),
+            Target::Url(url) => RequestHead {
+                url: url.clone(),
+                ..RequestHead::default()
+            },
+        });
+        self.shown_bytes += head.as_ref().map_or(0, |head| head.encoded_len());
+        Ok(head)
+    }
+
+    fn read_transformed(
+        &mut self,
+        key: &DeliveryKey,
+        by: &AttemptMark,
+    ) -> Result<Result<Request, Gap>, StoreError> {
+        if self.read_bytes >= READ_BYTES_MAX {
+            return Ok(Err(Gap::TooLarge));
+        }
+        let Some(kept) = delivery::transformed(self.view, key, by)? else {
+            return Ok(Err(Gap::Erased));
+        };
+        self.read_bytes += kept.body.bytes.len() + kept.request.bytes.len();
+        if kept.request.is_sealed() {
+            return Ok(Err(Gap::Sealed));
+        }
+        let request = convert::payload(&kept.request).and_then(|json| serde_json::from_slice(&json).ok());
+        Ok(request.ok_or(Gap::Erased))
+    }
+}
+
+impl Target {
+    fn of(kind: &str, settings: &[u8]) -> Option<Self> {
+        if kind == WEBHOOK {
+            return Outline::of_settings(settings).map(|outline| Self::Webhook(Box::new(outline)));
+        }
+        let settings = pushrail_model::json::parse(settings).ok()?;
+        Some(Self::Url(settings["url"].as_str()?.to_owned()))
+    }
+}
+
+/// Builds a webhook's request. `transformed` is the result of its transform, or why that result cannot be read.
+fn webhook(
+    outline: &Outline,
+    sent: Sent,
+    transformed: Option<&Result<Request, Gap>>,
+    event: Option<&Event>,
+) -> RequestHead {
+    let overrides = transformed.and_then(|result| result.as_ref().ok()?.overrides(WEBHOOK).ok()?);
+    let (method, url) = outline.target(overrides.as_ref());
+    let mut head = RequestHead {
+        url: url.to_string(),
+        method: method.to_string(),
+        ..RequestHead::default()
+    };
+    let is_changed = sent.url_changed || sent.method_changed || (sent.headers_changed && event.is_some());
+    if let Some(Err(gap)) = transformed.filter(|_| is_changed) {
+        head.set_gap(*gap);
+        if sent.url_changed {
+            head.url.clear();
+        }
+        if sent.method_changed {
+            head.method.clear();
+        }
+    } else if let Some(event) = event {
+        let about = About {
+            id: &event.id.to_string(),
+            event_type: event.new.event_type.as_str(),
+            content_type: match transformed {
+                None => event.new.content_type.as_str(),
+                Some(Ok(request)) => request.content_type.as_str(),
+                Some(Err(_)) => "",
+            },
+            attributes: &event.new.details.attributes,
+        };
+        head.headers = outline.shown_headers(about, overrides.as_ref());
+    }
+    head
+}
