@@ -66,6 +66,7 @@ mod publish;
 mod quota;
 mod reads;
 mod redirects;
+mod refilter;
 mod released;
 mod released_data;
 mod replay;

@@ -23,6 +23,7 @@ mod payloads;
 mod properties;
 mod queries;
 mod recorded;
+mod refilter;
 mod removals;
 mod render;
 mod replays;

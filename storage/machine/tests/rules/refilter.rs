@@ -1,0 +1,125 @@
+//! Tests replays that run the filters again, and the settings that are kept for recorded attempts.
+
+use pushrail_machine::command::{Command, StartReplay, UpdateDestination};
+use pushrail_machine::query;
+use pushrail_model::attempt::Sent;
+use pushrail_model::delivery::{DeliveryKey, Filtering};
+use pushrail_model::destination::DestinationSpec;
+use pushrail_model::format::{SECOND, THIRD};
+use pushrail_model::outcome::{Cause, FailureClass};
+use pushrail_model::replay::{ReplayAnswer, ReplayOf};
+use pushrail_model::response::Response;
+use pushrail_model::time::Span;
+use pushrail_model::verdict::{DeathReason, Verdict};
+
+use crate::health::{attempt, publish, tenant, world};
+use crate::samples;
+use crate::world::World;
+
+const DEAD: Verdict = Verdict::DeadLetter(DeathReason::Permanent);
+const RETRY: Verdict = Verdict::Retry {
+    after: Span::from_secs(60),
+    window: Span::DAY,
+    retries_max: 10,
+};
+
+fn fail(world: &mut World, key: DeliveryKey, verdict: Verdict) {
+    let outcome = samples::failed(FailureClass::Permanent, Cause::Script);
+    attempt(world, key, outcome, verdict);
+}
+
+fn replay(world: &mut World, key: DeliveryKey, of: ReplayOf, refilter: bool) -> ReplayAnswer {
+    let command = Command::StartReplay(StartReplay {
+        tenant: tenant(world).id,
+        request_id: String::new(),
+        deliveries: vec![key],
+        content_hash: 0,
+        actor: None,
+        by_destination: true,
+        of,
+        retransform: false,
+        refilter,
+        working_key: None,
+    });
+    assert_eq!(command.format() == THIRD, refilter);
+    let Response::Replay(answers) = world.run(command) else {
+        panic!("the replay was rejected")
+    };
+    answers[0]
+}
+
+fn filtering(world: &World, key: DeliveryKey) -> Filtering {
+    let delivery = query::delivery::delivery(&world.store, &key);
+    delivery.unwrap().unwrap().filtering
+}
+
+/// Changes the settings of the destination `hook`, and returns its new version.
+fn update(world: &mut World, settings: &'static str) -> u64 {
+    let tenant = tenant(world);
+    let hook = query::config::destination(&world.store, &tenant, &"hook".parse().unwrap());
+    let hook = hook.unwrap().unwrap();
+    world.run(Command::UpdateDestination(UpdateDestination {
+        tenant: tenant.id,
+        id: hook.id,
+        spec: DestinationSpec {
+            settings: settings.into(),
+            ..hook.spec
+        },
+        version: hook.version,
+        request_id: format!("update-{}", hook.version),
+        content_hash: 0,
+        actor: None,
+    }));
+    hook.version + 1
+}
+
+#[test]
+fn an_excluded_delivery_is_replayed_only_with_refilter() {
+    let mut world = world(THIRD);
+    let key = publish(&mut world);
+    fail(&mut world, key, DEAD);
+    replay(&mut world, key, ReplayOf::DeadLetters, true);
+
+    fail(&mut world, key, Verdict::Exclude);
+
+    assert_eq!(replay(&mut world, key, ReplayOf::Ended, false), ReplayAnswer::Excluded);
+    assert_eq!(replay(&mut world, key, ReplayOf::Ended, true), ReplayAnswer::Started);
+    assert_eq!(filtering(&world, key), Filtering::Pending);
+}
+
+#[test]
+fn the_filters_stay_pending_until_the_event_is_sent_or_replayed_without_them() {
+    let mut world = world(THIRD);
+    let key = publish(&mut world);
+    fail(&mut world, key, DEAD);
+    replay(&mut world, key, ReplayOf::DeadLetters, true);
+
+    fail(&mut world, key, RETRY);
+    assert_eq!(replay(&mut world, key, ReplayOf::Waiting, false), ReplayAnswer::Started);
+    assert_eq!(filtering(&world, key), Filtering::Pending);
+
+    fail(&mut world, key, DEAD);
+    replay(&mut world, key, ReplayOf::DeadLetters, false);
+    assert_eq!(filtering(&world, key), Filtering::AsPublished);
+
+    fail(&mut world, key, DEAD);
+    replay(&mut world, key, ReplayOf::DeadLetters, true);
+    let outcome = samples::failed(FailureClass::Transient, Cause::Server);
+    let mut sent = samples::attempt(&world.store, key, world.time, outcome, RETRY);
+    sent.sent = Some(Sent::default());
+    world.run(samples::record(vec![sent]));
+    assert_eq!(filtering(&world, key), Filtering::AsPublished);
+}
+
+#[test]
+fn the_settings_of_each_version_are_kept_from_format_3_on() {
+    for (format, expected) in [(SECOND, ["c", "c", "c", "c"]), (THIRD, ["a", "a", "b", "c"])] {
+        let mut world = world(format);
+        let key = publish(&mut world);
+
+        let versions = ["a", "a", "b", "c"].map(|settings| update(&mut world, settings));
+
+        let found = versions.map(|version| query::delivery::settings_at(&world.store, &key, version));
+        assert_eq!(found.map(|found| found.unwrap().unwrap().1), expected);
+    }
+}
