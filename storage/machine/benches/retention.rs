@@ -282,13 +282,15 @@ fn set_up(log: &mut Log) -> Vec<Tenant> {
                 concurrency: 16,
                 ..DestinationSpec::default()
             },
+            subscription: None,
             request_id: "r1".to_owned(),
             actor: None,
         }));
         log.apply(Command::PutRoute(PutRoute {
             tenant: id.parse().unwrap(),
             id: "all".parse().unwrap(),
-            pattern: "**".parse().unwrap(),
+            patterns: "**".parse().unwrap(),
+            disabled: false,
             destination: "hook".parse().unwrap(),
             request_id: "r1".to_owned(),
             actor: None,

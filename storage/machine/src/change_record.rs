@@ -122,13 +122,17 @@ fn state(state: &ObjectState) -> Object {
         }
         ObjectState::Destination { spec, state } => destination(&mut object, spec, state),
         ObjectState::Route {
-            pattern,
+            patterns,
+            disabled,
             destination,
             filter,
         } => {
-            object.text("pattern", &pattern.to_string());
+            object.text("pattern", &patterns.to_string());
             object.text("destination", destination.as_str());
             object.text("filter", filter);
+            if *disabled {
+                object.text("disabled", "true");
+            }
         }
         ObjectState::Job {
             kind,
@@ -411,7 +415,8 @@ mod tests {
             details: ChangeDetails {
                 version: 3,
                 before: Some(ObjectState::Route {
-                    pattern: "order.*".parse().unwrap(),
+                    patterns: "order.*".parse().unwrap(),
+                    disabled: false,
                     destination: "hook".parse().unwrap(),
                     filter: String::new(),
                 }),

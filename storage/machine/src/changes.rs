@@ -132,7 +132,8 @@ pub(crate) fn api_key(key: &ApiKey) -> Option<ObjectState> {
 /// Returns a snapshot of a route for the change log.
 pub(crate) fn route(route: &Route) -> Option<ObjectState> {
     Some(ObjectState::Route {
-        pattern: route.pattern.clone(),
+        patterns: route.patterns.clone(),
+        disabled: route.disabled,
         filter: route.filter.clone(),
         destination: route.destination_id.clone(),
     })

@@ -68,6 +68,7 @@ pub use crate::command::drop_buckets::Bucketed;
 pub use crate::command::drop_requests::{Left, RequestRow};
 pub use crate::command::expire_dead_letters::LetterRef;
 pub use crate::command::init_cluster::InitCluster;
+pub use crate::command::put_destination::Subscription;
 pub use crate::command::rewrap_credentials::Rewrap;
 pub use crate::command::rewrap_keys::SealedKey;
 pub use crate::command::set_destination_state::WantedState;

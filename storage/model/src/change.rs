@@ -11,7 +11,7 @@ use crate::member::NodeAddresses;
 use crate::outcome::Cause;
 use crate::quota::Quota;
 use crate::retention::Retention;
-use crate::route::Pattern;
+use crate::route::Patterns;
 use crate::time::Timestamp;
 
 /// The caller who requested a change. Unless callers are authenticated, the name is whatever the caller claims.
@@ -122,7 +122,9 @@ pub enum ObjectState {
     /// A route.
     Route {
         /// The event types that the route matches.
-        pattern: Pattern,
+        patterns: Patterns,
+        /// Whether the route was switched off.
+        disabled: bool,
         /// The route's destination.
         destination: DestinationId,
         /// The route's filter, or empty.

@@ -117,6 +117,12 @@ pub const DENIED_KEPT: Span = Span(90 * Span::DAY.0);
 pub const COMMAND_DENIED_MAX: usize = 256;
 /// Maximum routes per tenant. The number is limited because every event stores the decision of every route.
 pub const ROUTES_PER_TENANT_MAX: usize = 256;
+/// Maximum patterns in a route. Every published event is compared with all of them.
+pub const ROUTE_PATTERNS_MAX: usize = 256;
+/// Maximum patterns with a wildcard in a route. They cost far more to match than exact names.
+pub const ROUTE_WILDCARDS_MAX: usize = 32;
+/// Maximum total bytes of a route's patterns, which nodes cache and the change log stores.
+pub const ROUTE_PATTERNS_BYTES_MAX: usize = 16 * 1024;
 /// Maximum destinations per tenant.
 pub const DESTINATIONS_PER_TENANT_MAX: u32 = 100_000;
 /// Maximum bytes in a destination's settings.

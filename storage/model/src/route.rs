@@ -21,9 +21,14 @@ impl Pattern {
         &self.0
     }
 
+    /// Whether the pattern contains `*` or `**`.
+    pub fn has_wildcard(&self) -> bool {
+        self.0.contains('*')
+    }
+
     /// Whether the pattern matches `event_type`.
     pub fn matches(&self, event_type: &EventType) -> bool {
-        if !self.0.contains('*') {
+        if !self.has_wildcard() {
             return self.as_str() == event_type.as_str();
         }
         const _: () = assert!(limits::EVENT_TYPE_SEGMENTS_MAX < 64);
@@ -72,6 +77,56 @@ impl fmt::Display for Pattern {
     }
 }
 
+/// The patterns of a route, of which there is at least one. As a string, they are separated by commas, so a single
+/// pattern has the same stored form in every data format.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Patterns(Vec<Pattern>);
+
+impl Patterns {
+    /// Returns `None` if the list is empty.
+    pub fn new(patterns: Vec<Pattern>) -> Option<Self> {
+        (!patterns.is_empty()).then_some(Self(patterns))
+    }
+
+    /// Returns the first pattern.
+    pub fn first(&self) -> &Pattern {
+        &self.0[0]
+    }
+
+    /// Returns all patterns, in the order in which they were given.
+    pub fn as_slice(&self) -> &[Pattern] {
+        &self.0
+    }
+
+    /// Whether any of the patterns matches `event_type`.
+    pub fn matches(&self, event_type: &EventType) -> bool {
+        self.0.iter().any(|pattern| pattern.matches(event_type))
+    }
+
+    /// Returns the patterns as strings.
+    pub fn to_strings(&self) -> Vec<String> {
+        self.0.iter().map(Pattern::to_string).collect()
+    }
+}
+
+impl FromStr for Patterns {
+    type Err = InvalidId;
+
+    fn from_str(text: &str) -> Result<Self, InvalidId> {
+        // `split` yields at least one item, so the list is never empty.
+        text.split(',')
+            .map(str::parse)
+            .collect::<Result<_, _>>()
+            .map(Self)
+    }
+}
+
+impl fmt::Display for Patterns {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(&self.to_strings().join(","))
+    }
+}
+
 /// A route.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Route {
@@ -81,8 +136,10 @@ pub struct Route {
     /// identifies the exact version of the route.
     pub number: RouteNo,
     /// The event types that the route matches.
-    pub pattern: Pattern,
-    /// The filter: a JavaScript expression that must be true for an event to match. Empty if the route has no filter.
+    pub patterns: Patterns,
+    /// Whether the route is switched off, so that it sends no events.
+    pub disabled: bool,
+    /// A JavaScript expression that must be true for the event, or empty.
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationNo,
@@ -111,6 +168,8 @@ pub enum DecisionReason {
     FilterFalse,
     /// The pattern matches, and the filter could not be evaluated: the delivery becomes a dead letter.
     FilterFailed,
+    /// A pattern matches, but the route is switched off.
+    RouteDisabled,
 }
 
 /// What one route decided about one event.

@@ -224,13 +224,15 @@ fn set_up(log: &mut Log) -> Tenant {
             concurrency: 16,
             ..DestinationSpec::default()
         },
+        subscription: None,
         request_id: request_id.clone(),
         actor: None,
     }));
     log.apply(Command::PutRoute(PutRoute {
         tenant: "acme".parse().unwrap(),
         id: "all".parse().unwrap(),
-        pattern: "**".parse().unwrap(),
+        patterns: "**".parse().unwrap(),
+        disabled: false,
         destination: "hook".parse().unwrap(),
         request_id,
         actor: None,

@@ -174,13 +174,15 @@ impl Filled {
                 tenant: "acme".parse().unwrap(),
                 id: name.parse().unwrap(),
                 spec: spec(),
+                subscription: None,
                 request_id: name.clone(),
                 actor: None,
             }));
             self.apply(Command::PutRoute(PutRoute {
                 tenant: "acme".parse().unwrap(),
                 id: name.parse().unwrap(),
-                pattern: format!("hook-{number}.*").parse().unwrap(),
+                patterns: format!("hook-{number}.*").parse().unwrap(),
+                disabled: false,
                 destination: name.parse().unwrap(),
                 request_id: name.clone(),
                 actor: None,

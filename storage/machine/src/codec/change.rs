@@ -87,11 +87,13 @@ impl Wire for ObjectState {
                     state: state.to_field(),
                 }),
                 Self::Route {
-                    pattern,
+                    patterns,
+                    disabled,
                     destination,
                     filter,
                 } => Kind::Route(proto::RouteObject {
-                    pattern: pattern.to_field(),
+                    pattern: patterns.to_field(),
+                    disabled: *disabled,
                     filter: filter.clone(),
                     destination: destination.to_field(),
                 }),
@@ -135,7 +137,8 @@ impl Wire for ObjectState {
             },
             Kind::Route(route) => Self::Route {
                 filter: route.filter,
-                pattern: Field::from_field(route.pattern, "pattern")?,
+                patterns: Field::from_field(route.pattern, "pattern")?,
+                disabled: route.disabled,
                 destination: Field::from_field(route.destination, "destination id")?,
             },
             Kind::Job(job) => Self::Job {

@@ -20,7 +20,8 @@ choice!(
         AlreadyChosen,
         TypeDiffers,
         FilterFalse,
-        FilterFailed
+        FilterFailed,
+        RouteDisabled
     }
 );
 

@@ -11,7 +11,7 @@ use pushrail_model::ids::{
 };
 use pushrail_model::quota::Quota;
 use pushrail_model::retention::Retention;
-use pushrail_model::route::Pattern;
+use pushrail_model::route::Patterns;
 use pushrail_model::shard::{Partition, ShardId};
 use pushrail_model::time::{Span, Timestamp};
 
@@ -68,7 +68,7 @@ macro_rules! texts {
     )+};
 }
 
-texts!(TenantId, ApiKeyId, DestinationId, RouteId, EventType, Pattern);
+texts!(TenantId, ApiKeyId, DestinationId, RouteId, EventType, Patterns);
 
 impl Field<u32> for u16 {
     fn to_field(&self) -> u32 {

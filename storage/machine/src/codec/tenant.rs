@@ -30,7 +30,8 @@ message!(
     Route = Route {
         id,
         number,
-        pattern,
+        patterns: pattern,
+        disabled,
         destination,
         destination_id,
         version,

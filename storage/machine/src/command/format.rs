@@ -42,6 +42,15 @@ impl Command {
                 return SECOND;
             }
             Self::StartJob(command) if !command.is_of_first_format() => return SECOND,
+            Self::PutDestination(command) if command.subscription.is_some() => return THIRD,
+            Self::PutRoute(PutRoute {
+                patterns, disabled, ..
+            })
+            | Self::UpdateRoute(UpdateRoute {
+                patterns, disabled, ..
+            }) if *disabled || patterns.as_slice().len() > 1 => {
+                return THIRD;
+            }
             Self::PutDestination(PutDestination { spec, .. })
             | Self::UpdateDestination(UpdateDestination { spec, .. })
                 if spec.format() > FIRST =>

@@ -1,15 +1,17 @@
-//! `PutDestination` creates a destination, and advances the tenant's routing revision.
+//! `PutDestination` creates a destination and, optionally, its first route, and advances the tenant's routing revision.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::destination::{Destination, DestinationSpec, DestinationState};
-use pushrail_model::ids::{DestinationId, DestinationNo, TenantId};
+use pushrail_model::ids::{DestinationId, DestinationNo, RouteId, TenantId};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
+use pushrail_model::route::Patterns;
 use pushrail_model::shard::{Partition, ShardId};
 use pushrail_model::time::Span;
 
 use crate::changes;
 use crate::codec::wire::message;
+use crate::command::put_route::{self, PutRoute};
 use crate::context::Context;
 use crate::keys::DestinationNameKey;
 use crate::query::requests::creation_content;
@@ -29,6 +31,8 @@ pub struct PutDestination {
     pub id: DestinationId,
     /// The destination's configuration.
     pub spec: DestinationSpec,
+    /// The route to create together with the destination. If either is rejected, neither is created.
+    pub subscription: Option<Subscription>,
     /// The request id, which makes the command idempotent.
     pub request_id: String,
     /// The caller. If `None`, no change log entry is written.
@@ -41,7 +45,27 @@ message!(
         id,
         spec,
         request_id,
-        actor
+        actor,
+        subscription
+    }
+);
+
+/// The route that is created together with a destination.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Subscription {
+    /// The route's id.
+    pub route: RouteId,
+    /// The event types that the route matches.
+    pub patterns: Patterns,
+    /// A JavaScript expression that must be true for the event, or empty.
+    pub filter: String,
+}
+
+message!(
+    Subscription = Subscription {
+        route,
+        patterns,
+        filter
     }
 );
 
@@ -70,6 +94,12 @@ pub(super) fn handle(
     if tenant.destinations >= limits::DESTINATIONS_PER_TENANT_MAX {
         let limit = limits::DESTINATIONS_PER_TENANT_MAX.into();
         return Ok(reject::limit_reached("destinations of a tenant", limit));
+    }
+    if let Some(subscription) = &command.subscription {
+        let taken = put_route::id_taken(context, &tenant, &subscription.route)?;
+        if let Some(rejection) = taken.or_else(|| put_route::limit_reached(&tenant)) {
+            return Ok(rejection);
+        }
     }
 
     let (number, version) = (DestinationNo(tenant.next_destination), tenant.first_version());
@@ -105,6 +135,19 @@ pub(super) fn handle(
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::DestinationCreated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
+    if let Some(subscription) = &command.subscription {
+        let route = PutRoute {
+            tenant: command.tenant.clone(),
+            id: subscription.route.clone(),
+            patterns: subscription.patterns.clone(),
+            disabled: false,
+            filter: subscription.filter.clone(),
+            destination: command.id.clone(),
+            request_id: command.request_id.clone(),
+            actor: command.actor.clone(),
+        };
+        put_route::create(context, &mut tenant, number, &route);
+    }
     let led = Led {
         tenant: tenant.number,
         object: number.0,

@@ -1,11 +1,12 @@
 //! `PutRoute` creates a route, and advances the tenant's routing revision.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
-use pushrail_model::ids::{DestinationId, RouteId, RouteNo, TenantId};
+use pushrail_model::ids::{DestinationId, DestinationNo, RouteId, RouteNo, TenantId};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
-use pushrail_model::route::{Pattern, Route};
+use pushrail_model::route::{Patterns, Route};
 use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
 
 use crate::changes;
 use crate::codec::wire::message;
@@ -25,8 +26,10 @@ pub struct PutRoute {
     /// The route's id.
     pub id: RouteId,
     /// The event types that the route matches.
-    pub pattern: Pattern,
-    /// A JavaScript expression that an event must satisfy to match the route. Empty if the route has no filter.
+    pub patterns: Patterns,
+    /// Whether the route is switched off.
+    pub disabled: bool,
+    /// A JavaScript expression that must be true for the event, or empty.
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationId,
@@ -40,7 +43,8 @@ message!(
     PutRoute = PutRoute {
         tenant,
         id,
-        pattern,
+        patterns: pattern,
+        disabled,
         destination,
         request_id,
         actor,
@@ -67,50 +71,81 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutRoute) -> Resul
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let partition = Partition::of(&tenant.id);
-    let key = RouteKey {
-        partition,
-        tenant: tenant.number,
-        id: command.id.clone(),
-    };
-    if tables::exists(context.txn, &key)? {
-        return Ok(reject::already_exists("route", &command.id));
+    if let Some(rejection) = id_taken(context, &tenant, &command.id)? {
+        return Ok(rejection);
     }
     let named = names::destination(context.txn, partition, tenant.number, &command.destination)?;
     let Some(destination) = named else {
         return Ok(reject::not_found("destination", &command.destination));
     };
-    let routes_max = u32::try_from(limits::ROUTES_PER_TENANT_MAX).unwrap_or(u32::MAX);
-    if tenant.routes >= routes_max {
-        return Ok(reject::limit_reached("routes of a tenant", routes_max.into()));
+    if let Some(rejection) = limit_reached(&tenant) {
+        return Ok(rejection);
     }
 
+    let route = create(context, &mut tenant, destination.number, command);
+    let led = Led {
+        tenant: tenant.number,
+        object: route.number.0,
+        version: route.version,
+    };
+    Ok(requests::carried_out(context, &asked, content_hash, led))
+}
+
+/// Returns a rejection if the tenant already has a route with this id.
+pub(super) fn id_taken(
+    context: &mut Context<'_, '_>,
+    tenant: &Tenant,
+    id: &RouteId,
+) -> Result<Option<Response>, StoreError> {
+    let exists = tables::exists(context.txn, &key(tenant, id))?;
+    Ok(exists.then(|| reject::already_exists("route", id)))
+}
+
+/// Returns a rejection if the tenant cannot have another route.
+pub(super) fn limit_reached(tenant: &Tenant) -> Option<Response> {
+    let routes_max = u32::try_from(limits::ROUTES_PER_TENANT_MAX).unwrap_or(u32::MAX);
+    (tenant.routes >= routes_max).then(|| reject::limit_reached("routes of a tenant", routes_max.into()))
+}
+
+/// Stores the route and the updated tenant, and records the change. The caller has checked [`id_taken`] and
+/// [`limit_reached`].
+pub(super) fn create(
+    context: &mut Context<'_, '_>,
+    tenant: &mut Tenant,
+    destination: DestinationNo,
+    command: &PutRoute,
+) -> Route {
     let (number, version) = (RouteNo(tenant.next_route), tenant.first_version());
     let route = Route {
         id: command.id.clone(),
         number,
-        pattern: command.pattern.clone(),
+        patterns: command.patterns.clone(),
+        disabled: command.disabled,
         filter: command.filter.clone(),
-        destination: destination.number,
-        destination_id: destination.id,
+        destination,
+        destination_id: command.destination.clone(),
         version,
         created: context.now,
         first: number,
     };
-    tables::put(context.txn, &key, &route);
+    tables::put(context.txn, &key(tenant, &route.id), &route);
     tenant.routes += 1;
     tenant.next_route += 1;
     tenant.routing_revision = context.index;
-    context.put_tenant(partition, &tenant);
+    context.put_tenant(Partition::of(&tenant.id), tenant);
     let details = ChangeDetails {
         version,
         after: changes::route(&route),
         ..ChangeDetails::new(&tenant.id, route.id.as_str(), Action::RouteCreated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
+    route
+}
+
+fn key(tenant: &Tenant, id: &RouteId) -> RouteKey {
+    RouteKey {
+        partition: Partition::of(&tenant.id),
         tenant: tenant.number,
-        object: number.0,
-        version,
-    };
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+        id: id.clone(),
+    }
 }

@@ -7,7 +7,7 @@
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{DestinationId, RouteId, RouteNo, TenantId};
 use pushrail_model::response::Response;
-use pushrail_model::route::Pattern;
+use pushrail_model::route::Patterns;
 use pushrail_model::shard::Partition;
 
 use crate::changes;
@@ -28,8 +28,10 @@ pub struct UpdateRoute {
     /// The route's id.
     pub id: RouteId,
     /// The event types that the route matches.
-    pub pattern: Pattern,
-    /// A JavaScript expression that an event must satisfy to match the route. Empty if the route has no filter.
+    pub patterns: Patterns,
+    /// Whether the route is switched off.
+    pub disabled: bool,
+    /// A JavaScript expression that must be true for the event, or empty.
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationId,
@@ -48,7 +50,8 @@ message!(
     UpdateRoute = UpdateRoute {
         tenant,
         id,
-        pattern,
+        patterns: pattern,
+        disabled,
         destination,
         version,
         request_id,
@@ -96,7 +99,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateRoute) -> Re
     };
     tables::put(context.txn, &former, &route);
     route.number = RouteNo(tenant.next_route);
-    route.pattern = command.pattern.clone();
+    route.patterns = command.patterns.clone();
+    route.disabled = command.disabled;
     route.filter.clone_from(&command.filter);
     route.destination = destination.number;
     route.destination_id = destination.id;

@@ -448,8 +448,10 @@ fn picture(object: &ObjectState) -> String {
             format!("({} at a time, {state:?})", spec.concurrency)
         }
         ObjectState::Route {
-            pattern, destination, ..
-        } => format!("({pattern} to {destination})"),
+            patterns,
+            destination,
+            ..
+        } => format!("({patterns} to {destination})"),
         ObjectState::Member { addresses } => format!("({})", addresses.peer),
         ObjectState::ApiKey(key) => format!("({:?})", key.role),
         ObjectState::Job {

@@ -193,6 +193,7 @@ pub(crate) fn destination(tenant: &str, id: &str, request_id: &str) -> Command {
             concurrency: 16,
             ..DestinationSpec::default()
         },
+        subscription: None,
         request_id: request_id.to_owned(),
         actor: None,
     })
@@ -202,7 +203,8 @@ pub(crate) fn route(tenant: &str, id: &str, pattern: &str, destination: &str, re
     Command::PutRoute(PutRoute {
         tenant: tenant.parse().unwrap(),
         id: id.parse().unwrap(),
-        pattern: pattern.parse().unwrap(),
+        patterns: pattern.parse().unwrap(),
+        disabled: false,
         destination: destination.parse().unwrap(),
         request_id: request_id.to_owned(),
         actor: None,
@@ -221,8 +223,10 @@ pub(crate) fn event(
     let mut decisions = Vec::new();
     let mut destinations = Vec::new();
     for route in query::config::routes(read, tenant).unwrap() {
-        let reason = if !route.pattern.matches(event_type) {
+        let reason = if !route.patterns.matches(event_type) {
             DecisionReason::TypeDiffers
+        } else if route.disabled {
+            DecisionReason::RouteDisabled
         } else if destinations.contains(&route.destination) {
             DecisionReason::AlreadyChosen
         } else {

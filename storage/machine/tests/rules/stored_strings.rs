@@ -58,7 +58,7 @@ const STORED: &[(&str, &[&str])] = &[
     ),
     (
         "command/put_route",
-        &["tenant", "route", "destination", "routes of a tenant"],
+        &["tenant", "destination", "route", "routes of a tenant"],
     ),
     ("command/put_tenant", &["tenant"]),
     ("command/record_attempts", &["receiver", "attempts in a command"]),
@@ -254,7 +254,8 @@ fn snapshot(state: ObjectState) -> String {
 #[test]
 fn the_fields_of_a_change_record_never_change() {
     let route = ObjectState::Route {
-        pattern: "order.*".parse().unwrap(),
+        patterns: "order.*".parse().unwrap(),
+        disabled: false,
         destination: "hook".parse().unwrap(),
         filter: "data.n".to_owned(),
     };

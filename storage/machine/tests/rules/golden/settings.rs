@@ -111,7 +111,8 @@ fn settings_world() -> World {
         Command::UpdateRoute(UpdateRoute {
             tenant: "acme".parse().unwrap(),
             id: "bill".parse().unwrap(),
-            pattern: "order.*".parse().unwrap(),
+            patterns: "order.*".parse().unwrap(),
+            disabled: false,
             destination: "bill".parse().unwrap(),
             version: 1,
             request_id: "u3".to_owned(),

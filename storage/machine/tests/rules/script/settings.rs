@@ -99,7 +99,8 @@ fn update(what: &str, words: &Words<'_>) -> Command {
         "route" => Command::UpdateRoute(UpdateRoute {
             tenant: words.plain(2).parse().unwrap(),
             id: words.plain(3).parse().unwrap(),
-            pattern: words.named["pattern"].parse().unwrap(),
+            patterns: words.named["pattern"].parse().unwrap(),
+            disabled: false,
             destination: words.named["to"].parse().unwrap(),
             version,
             request_id,
