@@ -14,6 +14,7 @@ use super::limits::{
     CACHED_SOURCE_BYTES_MAX, IDLE_BYTES_MAX, SETUP_TIME, TURN_TIME, cpu_time_max, memory_bytes_max,
 };
 use super::messages::{Answer, Output, Request, Run, ScriptEvent, ScriptKind};
+use super::mistakes;
 use super::runtime::{
     Stop, attempt, evaluate, json_output, new_context, parse, payload_text, resolve, text_output,
 };
@@ -47,6 +48,9 @@ impl Engine {
         let event = run.event.map(|index| &request.events[index as usize]);
         let answer = within(SETUP_TIME, || {
             let output = match (self.compile(run.kind(), source)?, event) {
+                (Compiled::Expression(_), None) if run.kind() == ScriptKind::Filter => {
+                    return mistakes::check(source).map(|()| Answer::default());
+                }
                 (Compiled::Expression(_), None) => return Ok(Answer::default()),
                 (Compiled::Program, None) => return handler::check(source).map(|()| Answer::default()),
                 (Compiled::Expression(function), Some(event)) if run.kind() == ScriptKind::Filter => {

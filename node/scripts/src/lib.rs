@@ -14,6 +14,7 @@ mod failure;
 mod handler;
 mod limits;
 mod messages;
+mod mistakes;
 mod runtime;
 mod syntax;
 mod watchdog;
@@ -56,7 +57,8 @@ impl Scripts {
         }
     }
 
-    /// Checks a script's length and syntax. If the script is a full program, also checks that it defines `handler`.
+    /// Checks a script's length and syntax, that a program defines `handler`, and that a filter has no assignment or
+    /// unknown name.
     pub async fn check(&self, tenant: &str, kind: ScriptKind, source: &str) -> Result<(), ScriptError> {
         let job = Job {
             kind,

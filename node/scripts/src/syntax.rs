@@ -36,7 +36,9 @@ pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failu
             (ScriptKind::Transform, true) => None,
             (_, false) => match find_expression(&ctx, source) {
                 Ok(expression) => return Ok(Form::Expression(expression)),
-                Err(error) if kind == ScriptKind::Filter => return Err(describe(&error, source)),
+                Err(error) if kind == ScriptKind::Filter => {
+                    return Err(with_advice(describe(&error, source)));
+                }
                 Err(error) => Some(error),
             },
         };
@@ -48,6 +50,16 @@ pub(crate) fn classify(kind: ScriptKind, source: &str) -> Result<Form<'_>, Failu
         let further = expression_error.filter(|other| position(other, source) > position(&error, source));
         Err(describe(&further.unwrap_or(error), source))
     })
+}
+
+/// Adds advice to the syntax error that `a && b = 1` causes.
+fn with_advice(mut failure: Failure) -> Failure {
+    if failure.message.contains("invalid assignment left-hand side") {
+        failure
+            .message
+            .push_str("; to compare, write `===` instead of `=`");
+    }
+    failure
 }
 
 fn find_expression<'a, 'js>(ctx: &Ctx<'js>, source: &'a str) -> Result<&'a str, Value<'js>> {
@@ -69,10 +81,9 @@ fn find_expression<'a, 'js>(ctx: &Ctx<'js>, source: &'a str) -> Result<&'a str, 
     check(source).or_else(|error| candidates.find_map(|(text, _)| check(text).ok()).ok_or(error))
 }
 
-/// Checks the syntax of `text` without running it. `before` must contain `throw 0`. If the whole source parses, that
-/// statement runs first and keeps `text` from running. Any other exception is therefore a syntax error, and is
-/// returned.
-fn parse<'js>(ctx: &Ctx<'js>, before: &str, text: &str, after: &str) -> Result<(), Value<'js>> {
+/// Checks the syntax of `text` without running it. `before` must contain `throw 0`, which executes first and only if
+/// the whole source parses. Any other exception is the syntax error, and is returned.
+pub(crate) fn parse<'js>(ctx: &Ctx<'js>, before: &str, text: &str, after: &str) -> Result<(), Value<'js>> {
     drop(evaluate(ctx, before, text, after));
     let thrown = ctx.catch();
     if thrown.is_int() { Ok(()) } else { Err(thrown) }
