@@ -27,6 +27,8 @@ pub(crate) use show::target;
 const CREATE_EXAMPLES: &str = "\
 Examples:
   pushrail destinations create shop --tenant acme --url https://example.com/hooks
+  pushrail destinations create billing --tenant acme --url https://example.com/billing \\
+    --pattern order.paid,invoice.sent --filter 'data.total > 100'
   pushrail destinations create --tenant acme --url https://example.com/hooks --test-only
   pushrail destinations create orders --tenant acme --kind postgres --set table=events \\
     --url postgres://db.example.com/shop --credential-file credential.json";
@@ -207,6 +209,7 @@ async fn make(session: &Session, create: &create::Create) -> Result<(), CliError
             None => format!("create a destination for tenant {tenant}"),
         }
     };
+    let is_subscribed = request.subscription.is_some();
     let make = |request_id| {
         session.client.create_destination(CreateDestinationRequest {
             request_id,
@@ -216,5 +219,11 @@ async fn make(session: &Session, create: &create::Create) -> Result<(), CliError
     let answer = session.change(tried, &create.request, make).await;
     let answer = answer.map_err(|error| error.of_kind(&create.kind))?;
     let credential = answer.credential.clone();
-    create::once(session, answer, &create.kind, &credential)
+    let route = answer.route.clone();
+    if is_subscribed && route.is_none() {
+        session.warn(
+            "warning: the destination has no route for --pattern; add one with `pushrail routes create`",
+        );
+    }
+    create::once(session, answer, &create.kind, &credential, route.as_ref())
 }

@@ -135,12 +135,25 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
             DecisionReason::TypeDiffers => ("-", "the type does not match"),
             DecisionReason::FilterFalse => ("-", "its filter returned false"),
             DecisionReason::FilterFailed => ("!", "its filter failed"),
+            DecisionReason::RouteDisabled => ("-", "the route was disabled"),
             DecisionReason::Unspecified => ("?", "the reason is unknown to this version of pushrail"),
         };
         text.push_str(&format!(
             "  {mark} {:ids$}  {:patterns$} → {:targets$}  {why}\n",
             decision.route, decision.pattern, decision.destination
         ));
+        if decision.reason() == DecisionReason::TypeDiffers && decision.pattern_count > 1 {
+            let more = (decision.pattern_count as usize).saturating_sub(decision.patterns.len());
+            let more = if more > 0 {
+                format!(" and {more} more")
+            } else {
+                String::new()
+            };
+            text.push_str(&format!(
+                "      its patterns: {}{more}\n",
+                decision.patterns.join(", ")
+            ));
+        }
         if !decision.filter_error.is_empty() {
             text.push_str(&format!("      {}\n", format::one_line(&decision.filter_error)));
         }

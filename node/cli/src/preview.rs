@@ -13,12 +13,12 @@ use pushrail_model::text;
 use crate::connection_args::{TenantFlag, text};
 use crate::error::CliError;
 use crate::session::{Output, Session, Trying as _};
-use crate::{format, input, stdout};
+use crate::{format, input, routes, stdout};
 
 const NO_EVENT: &str = "no stored event to test; supply a sample with --type and --data\n";
 
 /// A route's filter.
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct FilterFlags {
     /// JavaScript expression that an event must satisfy, such as 'data.total > 100'. It can use data, type, attributes
     /// and time
@@ -128,9 +128,10 @@ pub(crate) struct TestRoute {
     route: Option<String>,
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Pattern of event types, such as 'order.*' [default: the route's pattern, or all types]
+    /// Pattern of event types, such as 'order.*'. Repeat the flag, or separate several patterns with commas [default:
+    /// the route's patterns, or all types]
     #[arg(long, value_parser = text)]
-    pattern: Option<String>,
+    pattern: Vec<String>,
     #[command(flatten)]
     filter: FilterFlags,
     #[command(flatten)]
@@ -155,7 +156,8 @@ pub(crate) async fn route(session: &Session, test: TestRoute) -> Result<(), CliE
     let request = TestRouteRequest {
         tenant: test.tenant.tenant,
         route: test.route.unwrap_or_default(),
-        pattern: test.pattern,
+        pattern: (!test.pattern.is_empty()).then(|| test.pattern.join(",")),
+        patterns: Vec::new(),
         filter: test.filter.source(),
         sample: test.sample.message()?,
     };
@@ -173,6 +175,10 @@ pub(crate) async fn route(session: &Session, test: TestRoute) -> Result<(), CliE
         Some(false) => format!("{event} does not match: its type is not covered by the pattern\n"),
     };
     text.extend(answer.recent.as_ref().map(|events| recent(events, "match")));
+    if answer.disabled {
+        text.push_str("the route is disabled, so it sends no events until you enable it\n");
+    }
+    routes::warn(session, &answer.warnings);
     session.show(&Output {
         text,
         json: of(&answer),

@@ -32,6 +32,7 @@ pub(crate) enum Verb {
     #[command(after_help = "\
 Examples:
   pushrail routes create orders --tenant acme --pattern 'order.*' --destination shop
+  pushrail routes create --tenant acme --pattern order.paid,invoice.sent --destination shop
   pushrail routes create --tenant acme --pattern '**' --destination shop --filter 'data.total > 9'")]
     Create {
         /// The route's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
@@ -40,9 +41,12 @@ Examples:
         #[command(flatten)]
         tenant: TenantFlag,
         /// Pattern of event types, such as order.paid or 'order.*'. A * matches one segment, and ** matches any number
-        /// of segments
-        #[arg(long, value_parser = text)]
-        pattern: String,
+        /// of segments. Repeat the flag, or separate several patterns with commas
+        #[arg(long, required = true, value_parser = text)]
+        pattern: Vec<String>,
+        /// Create the route switched off
+        #[arg(long)]
+        disabled: bool,
         /// The destination's ID
         #[arg(long, value_parser = text)]
         destination: String,
@@ -76,9 +80,9 @@ Examples:
         #[command(flatten)]
         tenant: TenantFlag,
         /// Pattern of event types, such as order.paid or 'order.*'. A * matches one segment, and ** matches any number
-        /// of segments
+        /// of segments. Repeat the flag, or separate several patterns with commas. Replaces all current patterns
         #[arg(long, value_parser = text)]
-        pattern: Option<String>,
+        pattern: Vec<String>,
         /// The destination's ID
         #[arg(long, value_parser = text)]
         destination: Option<String>,
@@ -89,6 +93,10 @@ Examples:
         #[command(flatten)]
         request: RequestId,
     },
+    /// Switch a route off. It will never send the events that are published while it is off
+    Disable(Switch),
+    /// Switch a route on again, for events that are published from now on
+    Enable(Switch),
     /// Delete a route; its existing deliveries continue
     Delete {
         /// The route's ID
@@ -107,11 +115,28 @@ Examples:
     List {
         #[command(flatten)]
         tenant: TenantFlag,
+        /// Only routes to this destination
+        #[arg(long, value_parser = text)]
+        destination: Option<String>,
         #[command(flatten)]
         pages: Pages,
         #[command(flatten)]
         fresh: Fresh,
     },
+}
+
+/// The route to switch on or off.
+#[derive(Debug, Args)]
+pub(crate) struct Switch {
+    /// The route's ID
+    #[arg(value_parser = text)]
+    route: String,
+    #[command(flatten)]
+    tenant: TenantFlag,
+    #[command(flatten)]
+    version: Version,
+    #[command(flatten)]
+    request: RequestId,
 }
 
 pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
@@ -121,10 +146,12 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             route,
             tenant,
             pattern,
+            disabled,
             filter,
             destination,
             request,
         } => {
+            let pattern = pattern.join(",");
             let tried = || format!("create route {pattern} → {destination}");
             let make = |request_id| {
                 client.create_route(CreateRouteRequest {
@@ -133,10 +160,14 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     pattern: pattern.clone(),
                     destination: destination.clone(),
                     filter: filter.source().unwrap_or_default(),
+                    patterns: Vec::new(),
+                    disabled,
                     request_id,
                 })
             };
-            session.show_change(session.change(tried, &request, make).await?)
+            let answer = session.change(tried, &request, make).await?;
+            warn(session, answer.route.iter().flat_map(|route| &route.warnings));
+            session.show_change(answer)
         }
         Verb::Test(test) => preview::route(session, test).await,
         Verb::Get { route, tenant, fresh } => {
@@ -146,7 +177,9 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 consistency: Some(fresh.consistency),
             };
             let answer = client.get_route(request).await;
-            session.show_one(answer.trying(|| format!("show route {route}"))?)
+            let answer = answer.trying(|| format!("show route {route}"))?;
+            warn(session, answer.route.iter().flat_map(|route| &route.warnings));
+            session.show_one(answer)
         }
         Verb::Update {
             route,
@@ -157,31 +190,21 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             version,
             request,
         } => {
-            let tried = || format!("update route {route}");
-            let version = match version.version {
-                Some(version) => version,
-                None => {
-                    let seen = client.get_route(GetRouteRequest {
-                        tenant: tenant.tenant.clone(),
-                        route: route.clone(),
-                        consistency: linearizable(),
-                    });
-                    seen.await.trying(tried)?.route.unwrap_or_default().version
-                }
+            // `pattern` alone would keep the list if it equals the first pattern. `patterns` alone would be ignored by
+            // a node of an earlier release.
+            let changes = UpdateRouteRequest {
+                tenant: tenant.tenant,
+                route,
+                pattern: (!pattern.is_empty()).then(|| pattern.join(",")),
+                patterns: pattern,
+                filter: filter.source(),
+                destination,
+                ..UpdateRouteRequest::default()
             };
-            let update = |request_id| {
-                client.update_route(UpdateRouteRequest {
-                    tenant: tenant.tenant,
-                    route: route.clone(),
-                    version,
-                    pattern,
-                    filter: filter.source(),
-                    destination,
-                    request_id,
-                })
-            };
-            session.show_change(session.change(tried, &request, update).await?)
+            update(session, changes, &version, &request).await
         }
+        Verb::Disable(which) => switch(session, which, true).await,
+        Verb::Enable(which) => switch(session, which, false).await,
         Verb::Delete {
             route,
             tenant,
@@ -202,11 +225,17 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             let answer = session.change(|| tried, &request, delete).await?;
             removed(session, "route", &route, &answer.token)
         }
-        Verb::List { tenant, pages, fresh } => {
+        Verb::List {
+            tenant,
+            destination,
+            pages,
+            fresh,
+        } => {
             let tried = || format!("list routes of {}", tenant.tenant);
             let page = |page_size, page_token| {
                 client.list_routes(ListRoutesRequest {
                     tenant: tenant.tenant.clone(),
+                    destination: destination.clone().unwrap_or_default(),
                     page_size,
                     page_token,
                     consistency: Some(fresh.consistency.clone()),
@@ -214,6 +243,63 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             };
             session.list(&pages, tried, page).await
         }
+    }
+}
+
+async fn switch(session: &Session, which: Switch, disabled: bool) -> Result<(), CliError> {
+    let changes = UpdateRouteRequest {
+        tenant: which.tenant.tenant,
+        route: which.route,
+        disabled: Some(disabled),
+        ..UpdateRouteRequest::default()
+    };
+    update(session, changes, &which.version, &which.request).await
+}
+
+/// Applies `changes` to the given version of the route, or else to its current version.
+async fn update(
+    session: &Session,
+    changes: UpdateRouteRequest,
+    version: &Version,
+    request: &RequestId,
+) -> Result<(), CliError> {
+    let (client, route) = (&session.client, changes.route.clone());
+    let tried = || format!("update route {route}");
+    let version = match version.version {
+        Some(version) => version,
+        None => {
+            let seen = client.get_route(GetRouteRequest {
+                tenant: changes.tenant.clone(),
+                route: route.clone(),
+                consistency: linearizable(),
+            });
+            seen.await.trying(tried)?.route.unwrap_or_default().version
+        }
+    };
+    let send = |request_id| {
+        client.update_route(UpdateRouteRequest {
+            version,
+            request_id,
+            ..changes
+        })
+    };
+    let answer = session.change(tried, request, send).await?;
+    warn(session, answer.route.iter().flat_map(|route| &route.warnings));
+    session.show_change(answer)
+}
+
+/// Prints the warnings about a route's patterns to stderr.
+pub(crate) fn warn<'a>(session: &Session, warnings: impl IntoIterator<Item = &'a String>) {
+    for warning in warnings {
+        session.warn(&format!("warning: {warning}"));
+    }
+}
+
+/// Returns a route's patterns as one line. A node of an earlier release returns only `pattern`.
+pub(crate) fn patterns(route: &Route) -> String {
+    match route.patterns.is_empty() {
+        true => route.pattern.clone(),
+        false => route.patterns.join(", "),
     }
 }
 
@@ -227,9 +313,18 @@ impl Resource for Route {
     }
 
     fn row(&self, times: &Times) -> Vec<String> {
+        let mut pattern = match self.patterns.len() {
+            0..=3 => patterns(self),
+            count => format!("{} and {} more", self.pattern, count - 1),
+        };
+        if self.disabled {
+            pattern.push_str(" (disabled)");
+        } else if !self.warnings.is_empty() {
+            pattern.push_str(" (has warnings)");
+        }
         vec![
             self.route.clone(),
-            self.pattern.clone(),
+            pattern,
             self.destination.clone(),
             times.moment(self.created),
             format::beginning(&self.filter),
@@ -246,13 +341,14 @@ impl Detailed for Route {
         vec![
             ("route", self.route.clone()),
             ("tenant", self.tenant.clone()),
-            ("pattern", self.pattern.clone()),
+            ("pattern", patterns(self)),
             ("destination", self.destination.clone()),
             ("created", times.with_distance(self.created)),
             ("version", self.version.to_string()),
         ]
         .into_iter()
         .chain((!self.filter.is_empty()).then(|| ("filter", self.filter.clone())))
+        .chain(self.disabled.then(|| ("state", "disabled".to_owned())))
         .collect()
     }
 }

@@ -39,6 +39,9 @@ pub trait Backend: Send + Sync {
     /// Whether callers need an API key.
     fn requires_key(&self) -> bool;
 
+    /// Returns the cluster's data format, which determines the features that pages offer.
+    fn data_format(&self) -> u32;
+
     /// Returns the portal's settings from this node's state. Visitors without a session may see them.
     fn portal_settings(&self) -> Result<PortalSettings, Status>;
 

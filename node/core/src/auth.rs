@@ -65,6 +65,11 @@ struct Inner {
 }
 
 impl Guard {
+    /// Returns the cluster's data format, or the first format if the state cannot be read.
+    pub(crate) fn data_format(&self) -> u32 {
+        pushrail_machine::query::format(&self.0.replica.view()).unwrap_or(pushrail_model::format::FIRST)
+    }
+
     /// Creates a guard, which requires API keys if `is_on` is true.
     pub(crate) fn new(
         replica: Replica,

@@ -37,6 +37,10 @@ impl Backend for ConsoleBackend {
         self.admission.guard.is_on()
     }
 
+    fn data_format(&self) -> u32 {
+        self.admission.guard.data_format()
+    }
+
     fn sign_in(&self, key: &str, from: &Parts) -> Result<String, Status> {
         let deny = |error| {
             self.admission

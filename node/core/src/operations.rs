@@ -10,6 +10,7 @@ pub(crate) mod follow;
 pub(crate) mod log;
 pub(crate) mod pack;
 pub(crate) mod parse;
+pub(crate) mod patterns;
 pub(crate) mod prepare;
 pub(crate) mod preview;
 pub(crate) mod private;

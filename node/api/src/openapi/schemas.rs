@@ -37,7 +37,7 @@ pub(super) fn limited(name: &str) -> Json {
                 "examples": ["order.paid"],
             });
         }
-        "pattern" => (r"^[A-Za-z0-9_*-]+(\.[A-Za-z0-9_*-]+){0,15}$", "order.*"),
+        "pattern" => ("^[A-Za-z0-9_*., -]*$", "order.*"),
         "request_id" | "ordering_key" => ("^.{0,128}$", "order-17"),
         "idempotency_key" => ("^.{0,256}$", "order-17-paid"),
         "settings" => return json!({ "type": "object", "examples": [{ "url": "https://example.com/hook" }] }),

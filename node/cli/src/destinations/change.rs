@@ -172,7 +172,7 @@ pub(super) async fn rotate(session: &Session, rotate: Rotate) -> Result<(), CliE
     let kind = kind
         .map(|destination| destination.kind.clone())
         .unwrap_or_default();
-    once(session, answer, &kind, &credential)
+    once(session, answer, &kind, &credential, None)
 }
 
 #[cfg(test)]

@@ -4,16 +4,18 @@ use std::path::Path;
 
 use clap::Args;
 use pushrail_adapters::registry;
-use pushrail_api::v1::CreateDestinationRequest;
+use pushrail_api::json::of;
+use pushrail_api::v1::{CreateDestinationRequest, Route, Subscription};
 use serde_json::{Map, Value, json};
 
 use crate::connection_args::{RequestId, TenantFlag, text};
 use crate::destinations::field_args::FieldArgs;
 use crate::destinations::setting_args::SettingArgs;
 use crate::error::CliError;
-use crate::input;
+use crate::preview::FilterFlags;
 use crate::resource::ChangeResponse;
 use crate::session::Session;
+use crate::{input, routes};
 
 /// The new destination.
 #[derive(Debug, Args)]
@@ -37,6 +39,15 @@ pub(crate) struct Create {
     /// With --test-type: send that type's example from the catalogue as the payload
     #[arg(long, requires = "test_type")]
     pub(super) example: bool,
+    /// Event types to send, such as order.paid, 'order.*', or '**' for all. Repeat the flag, or separate several
+    /// patterns with commas. Creates the destination's route in the same step [default: no route]
+    #[arg(long, visible_alias = "event-types", value_parser = text)]
+    pattern: Vec<String>,
+    #[command(flatten)]
+    filter: FilterFlags,
+    /// ID of the route that --pattern creates [default: generated]
+    #[arg(long, requires = "pattern", value_parser = text)]
+    route: Option<String>,
     #[command(flatten)]
     pub(super) request: RequestId,
     #[command(flatten)]
@@ -57,7 +68,21 @@ impl Create {
             kind: self.kind.clone(),
             settings,
             credential,
+            subscription: self.subscription()?,
             ..CreateDestinationRequest::default()
+        }))
+    }
+
+    fn subscription(&self) -> Result<Option<Subscription>, CliError> {
+        let filter = self.filter.clone().source().unwrap_or_default();
+        if self.pattern.is_empty() && !filter.is_empty() {
+            let why = "a filter needs --pattern; use --pattern '**' for all event types";
+            return Err(CliError::usage("create a destination", why));
+        }
+        Ok((!self.pattern.is_empty()).then(|| Subscription {
+            patterns: self.pattern.clone(),
+            filter,
+            route: self.route.clone().unwrap_or_default(),
         }))
     }
 }
@@ -110,12 +135,14 @@ pub(super) fn object(text: &str, what: &str) -> Result<Map<String, Value>, CliEr
 }
 
 /// Prints a destination with its new credential. The text output shows only the credential fields that Pushrail
-/// generated. The user already knows the other fields, and the terminal session might be recorded.
+/// generated. The user already knows the other fields, and the terminal session might be recorded. `route` is the
+/// route that was created with the destination.
 pub(super) fn once(
     session: &Session,
     answer: impl ChangeResponse,
     kind: &str,
     credential: &str,
+    route: Option<&Route>,
 ) -> Result<(), CliError> {
     let made = registry::made_fields(kind, credential.as_bytes());
     if credential.is_empty() {
@@ -134,7 +161,16 @@ pub(super) fn once(
         None => "as given".to_owned(),
     };
     let whole = pushrail_model::json::parse(credential).unwrap_or_default();
-    session.show_change_with(answer, &[("credential", text, whole)])?;
+    let mut more = vec![("credential", text, whole)];
+    if let Some(route) = route {
+        more.push((
+            "route",
+            format!("{} ({})", route.route, routes::patterns(route)),
+            of(route),
+        ));
+        routes::warn(session, &route.warnings);
+    }
+    session.show_change_with(answer, &more)?;
     if made.is_some() {
         session.note("save the credential now: it is shown only once");
     }

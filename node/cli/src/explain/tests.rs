@@ -21,8 +21,7 @@ fn decision(route: &str, pattern: &str, destination: &str, reason: DecisionReaso
         pattern: pattern.to_owned(),
         destination: destination.to_owned(),
         reason: i32::from(reason),
-        filter: String::new(),
-        filter_error: String::new(),
+        ..RoutingDecision::default()
     }
 }
 

@@ -36,6 +36,7 @@ struct DestinationPage<'a> {
     latency: Bars,
     causes: Table,
     routes: Table,
+    route_warnings: Vec<String>,
     settings: Vec<(String, String)>,
     destination: Destination,
 }
@@ -98,6 +99,7 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
 
 async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outcome {
     let (destination, _) = load(visit, id).await?;
+    let routes = route::load(visit, id).await?;
     let window = Window::until(jiff::Timestamp::now(), chart::range_minutes(&visit.params), 60);
     let stats = visit
         .call(GetStatsRequest {
@@ -163,7 +165,8 @@ async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outco
         outcomes: destinations::outcomes(window, &stats.rows),
         latency: window.bars(label, &stats.rows, millis),
         causes: dead_letters::by_cause(visit, &causes),
-        routes: route::table(visit, id).await?,
+        routes: route::table(visit, &routes),
+        route_warnings: route::warnings(&routes),
         settings: settings(&destination),
         destination,
     };

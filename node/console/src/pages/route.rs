@@ -4,43 +4,88 @@ use pushrail_api::v1::{
     CreateRouteRequest, DeleteRouteRequest, GetRouteRequest, ListEventTypesRequest, ListRoutesRequest,
     RecentEvents, Route, TestRouteRequest, UpdateRouteRequest,
 };
+use pushrail_model::format::THIRD;
 use tonic::Status;
 
 use crate::frame::{self, Outcome};
 use crate::pages::destination;
+use crate::params::invalid;
 use crate::view::form::{Control, Field, Form};
+use crate::view::marks::Shape;
 use crate::view::table::{Cell, Row, Table};
 use crate::view::{type_picker, words};
 use crate::visit::Visit;
 
-/// Lists the routes to a destination.
-pub(super) async fn table(visit: &Visit, destination: &str) -> Result<Table, Status> {
-    let all = visit
-        .call(ListRoutesRequest {
+/// The name of the form field for the route's patterns.
+const PATTERNS: &str = "patterns";
+/// The maximum number of a route's patterns that the table shows.
+const PATTERNS_SHOWN_MAX: usize = 6;
+
+/// Returns all routes to a destination.
+pub(super) async fn load(visit: &Visit, destination: &str) -> Result<Vec<Route>, Status> {
+    let (mut routes, mut page_token) = (Vec::new(), String::new());
+    loop {
+        let request = ListRoutesRequest {
+            destination: destination.to_owned(),
             page_size: 1000,
+            page_token,
             ..Default::default()
-        })
-        .await?
-        .routes;
-    let rows = all
-        .iter()
-        .filter(|route| route.destination == destination)
-        .map(|route| {
-            let name = match visit.writes() {
-                true => Cell::link(&route.route, visit.object("routes", &route.route)),
-                false => Cell::text(&route.route),
-            };
-            Row::of([
-                Cell::text(&route.pattern),
-                Cell::Text(words::body(route.filter.as_bytes(), 200)),
-                name,
-            ])
-        });
-    Ok(Table::new(
-        &[("Event types", "id"), ("Filter", "id"), ("Route", "soft")],
-        rows,
-    )
-    .empty("This destination has no routes, so it receives no events."))
+        };
+        let page = visit.call(request).await?;
+        routes.extend(page.routes);
+        page_token = page.next_page_token;
+        if page_token.is_empty() {
+            return Ok(routes);
+        }
+    }
+}
+
+/// Returns the reasons why a destination with these routes may not receive the events that its owner expects.
+pub(super) fn warnings(routes: &[Route]) -> Vec<String> {
+    if !routes.is_empty() && routes.iter().all(|route| route.disabled) {
+        return vec![
+            "All routes to this destination are switched off, so it receives no new events.".to_owned(),
+        ];
+    }
+    let active = routes.iter().filter(|route| !route.disabled);
+    let mut warnings: Vec<String> = active
+        .flat_map(|route| &route.warnings)
+        .map(|text| words::sentence(text))
+        .collect();
+    warnings.sort();
+    warnings.dedup();
+    warnings
+}
+
+/// Lists the routes to a destination.
+pub(super) fn table(visit: &Visit, routes: &[Route]) -> Table {
+    let rows = routes.iter().map(|route| {
+        let name = match visit.writes() {
+            true => Cell::link(&route.route, visit.object("routes", &route.route)),
+            false => Cell::text(&route.route),
+        };
+        let state = match route.disabled {
+            true => Shape::Waiting.says("Off"),
+            false => Shape::Delivered.says("On"),
+        };
+        let patterns = match route.patterns.as_slice() {
+            [only] if only == "**" => "** (all events)".to_owned(),
+            all => words::first_of(all, PATTERNS_SHOWN_MAX, all.len()),
+        };
+        Row::of([
+            Cell::Text(patterns),
+            Cell::Text(words::body(route.filter.as_bytes(), 200)),
+            Cell::State(state),
+            name,
+        ])
+    });
+    let columns = &[
+        ("Event types", "id"),
+        ("Filter", "id"),
+        ("Status", "tight"),
+        ("Route", "soft"),
+    ];
+    Table::new(columns, rows).empty("This destination has no routes, so it receives no events.")
 }
 
 pub(super) async fn add(visit: &Visit, id: &str) -> Outcome {
@@ -106,34 +151,33 @@ pub(super) fn pattern() -> Field {
     )
 }
 
+/// Whether a route can have several patterns and can be switched off.
+fn has_lists(visit: &Visit) -> bool {
+    visit.console.backend.data_format() >= THIRD
+}
+
 async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
     let mut values = visit.params.clone();
     if !visit.is_post() {
-        values.set("pattern", &route.pattern);
+        values.set(PATTERNS, route.patterns.join(","));
         values.set("filter", &route.filter);
+        values.set("disabled", if route.disabled { "on" } else { "" });
         values.set("version", route.version);
     }
-    let filter = Field::new("filter", "Filter", Control::Lines).hint(
-        "A JavaScript condition, such as `data.total > 100`. An event is sent only if the condition is true.",
-    );
-    let mut form = form
-        .section("", vec![pattern().required(), filter])
-        .hidden("version", values.get("version"));
+    let filter = Field::new("filter", "Filter", Control::Lines)
+        .hint("A JavaScript condition, such as `data.total > 100`. An event is sent only if it is true.");
+    let mut fields = vec![event_types(visit, PATTERNS).await?, filter];
+    if has_lists(visit) && !route.route.is_empty() {
+        let hint = "While the route is off, it sends no new events. They are not sent later either.";
+        fields.push(Field::new("disabled", "Switch this route off", Control::Check).hint(hint));
+    }
+    let mut form = form.section("", fields).hidden("version", values.get("version"));
     form.back = visit.object("destinations", &route.destination);
     form.trial = "Test on recent events";
     let refusal = if !visit.is_post() {
         None
     } else if values.has("try") {
-        let request = TestRouteRequest {
-            pattern: Some(values.text("pattern")),
-            filter: Some(values.text("filter")),
-            ..Default::default()
-        };
-        visit
-            .call(request)
-            .await
-            .map(|tried| form.tried = recent(&tried.recent.unwrap_or_default()))
-            .err()
+        test(visit, route).await.map(|tried| form.tried = tried).err()
     } else {
         match save(visit, route).await {
             Ok((what, token)) => return frame::done(&form.back, what, &token),
@@ -143,38 +187,78 @@ async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
     form.page(&values, refusal)
 }
 
+/// Returns the submitted patterns. Those that the route already has keep their order.
+fn submitted_patterns(visit: &Visit, present: &Route) -> Result<Vec<String>, Status> {
+    let mut patterns = type_picker::chosen(&visit.params, PATTERNS);
+    if patterns.is_empty() {
+        return Err(invalid(PATTERNS, "select or enter at least one event type"));
+    }
+    let position = |pattern: &String| present.patterns.iter().position(|own| own == pattern);
+    patterns.sort_by_cached_key(|pattern| position(pattern).unwrap_or(usize::MAX));
+    Ok(patterns)
+}
+
+/// Tests the submitted values on recent events, and describes the result.
+async fn test(visit: &Visit, present: &Route) -> Result<String, Status> {
+    let request = TestRouteRequest {
+        route: present.route.clone(),
+        patterns: submitted_patterns(visit, present)?,
+        filter: Some(visit.params.text("filter")),
+        ..Default::default()
+    };
+    let tried = visit.call(request).await?;
+    let mut lines = vec![recent(&tried.recent.unwrap_or_default())];
+    lines.extend(
+        tried
+            .warnings
+            .iter()
+            .map(|warning| words::sentence(&warning.replace('`', "\""))),
+    );
+    Ok(lines.join("\n"))
+}
+
 /// Creates, updates or deletes the route. Returns the confirmation to show and the change's consistency token.
 async fn save(visit: &Visit, present: &Route) -> Result<(&'static str, String), Status> {
     let form = &visit.params;
-    let (pattern, filter, request_id) = (form.text("pattern"), form.text("filter"), form.text("request_id"));
+    let (filter, request_id) = (form.text("filter"), form.text("request_id"));
     let (route, version) = (present.route.clone(), form.number("version")?);
-    if route.is_empty() {
-        let request = CreateRouteRequest {
-            pattern,
-            filter,
-            destination: present.destination.clone(),
-            request_id,
-            ..Default::default()
-        };
-        Ok(("saved", visit.call(request).await?.token))
-    } else if form.has("remove") {
+    if !route.is_empty() && form.has("remove") {
         let request = DeleteRouteRequest {
             route,
             version,
             ..Default::default()
         };
-        Ok(("removed", visit.call(request).await?.token))
+        return Ok(("removed", visit.call(request).await?.token));
+    }
+    let patterns = submitted_patterns(visit, present)?;
+    if patterns.len() > 1 && !has_lists(visit) {
+        return Err(invalid(
+            PATTERNS,
+            "select one type or pattern, and add another route for each of the others",
+        ));
+    }
+    let token = if route.is_empty() {
+        let request = CreateRouteRequest {
+            patterns,
+            filter,
+            destination: present.destination.clone(),
+            request_id,
+            ..Default::default()
+        };
+        visit.call(request).await?.token
     } else {
         let request = UpdateRouteRequest {
             route,
             version,
-            pattern: Some(pattern),
+            patterns,
             filter: Some(filter),
+            disabled: Some(form.has("disabled")),
             request_id,
             ..Default::default()
         };
-        Ok(("saved", visit.call(request).await?.token))
-    }
+        visit.call(request).await?.token
+    };
+    Ok(("saved", token))
 }
 
 /// Summarizes the results of testing a route against the most recent events.

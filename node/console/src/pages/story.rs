@@ -128,7 +128,12 @@ fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
             DecisionReason::FilterFailed => {
                 format!("The filter of a route to {destination} failed: {filter_error}")
             }
+            DecisionReason::RouteDisabled => {
+                format!("Not routed to {destination}: the route for {pattern} was switched off")
+            }
             DecisionReason::TypeDiffers | DecisionReason::Unspecified => {
+                let pattern =
+                    words::first_of(&decision.patterns, usize::MAX, decision.pattern_count as usize);
                 stop.other_routes.push(format!(
                     "Not routed to {destination}: the event type does not match {pattern}"
                 ));

@@ -75,7 +75,17 @@ pub(crate) fn capital(text: &str) -> String {
 
 /// Capitalizes the first character and ends the string with a full stop.
 pub(crate) fn sentence(text: &str) -> String {
-    format!("{}.", capital(text.trim_end_matches('.')))
+    let end = if text.ends_with('?') { "" } else { "." };
+    format!("{}{end}", capital(text.trim_end_matches('.')))
+}
+
+/// Lists up to `shown_max` of `items`, which are the first of `total`, and counts the rest.
+pub(crate) fn first_of(items: &[String], shown_max: usize, total: usize) -> String {
+    let shown = items.get(..shown_max).unwrap_or(items);
+    match total.saturating_sub(shown.len()) {
+        0 => shown.join(", "),
+        rest => format!("{} and {rest} more", shown.join(", ")),
+    }
 }
 
 /// Returns the first `bytes_max` bytes of a body as text. Escapes control characters, and characters that change the

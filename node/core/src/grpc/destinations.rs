@@ -9,8 +9,8 @@ use pushrail_api::v1::{
     Destination, GetDestinationRequest, GetDestinationResponse, ListDestinationsRequest,
     ListDestinationsResponse, PauseDestinationRequest, PauseDestinationResponse, PreviewTransformRequest,
     PreviewTransformResponse, ResumeDestinationRequest, ResumeDestinationResponse, RotateCredentialRequest,
-    RotateCredentialResponse, TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestDraftResponse, UpdateDestinationRequest,
-    UpdateDestinationResponse,
+    RotateCredentialResponse, TestDestinationRequest, TestDestinationResponse, TestDraftRequest,
+    TestDraftResponse, UpdateDestinationRequest, UpdateDestinationResponse,
 };
 use pushrail_machine::command::WantedState;
 use pushrail_machine::store::Read;
@@ -23,7 +23,7 @@ use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::grpc::deadline::call_deadline;
-use crate::grpc::{caller, destination_test, service};
+use crate::grpc::{caller, destination_test, routes, service};
 use crate::operations::error::{ApiError, applied_but};
 use crate::operations::parse;
 use crate::operations::settings::Removal;
@@ -48,12 +48,19 @@ impl destinations_server::Destinations for Destinations {
             caller::scoped(&self.operations, request, |request| &mut request.request_id).map_err(failed)?;
         let tenant = request.tenant.clone();
         let made = self.operations.create_destination(request, actor, deadline).await;
-        let made = made.map_err(failed)?;
+        let (made, route) = made.map_err(failed)?;
+        let route = match route {
+            Some(id) => routes::subscription(&self.operations, &tenant, id, &made, deadline)
+                .await
+                .map_err(failed)?,
+            None => None,
+        };
         let destination = self
             .with_counters(&tenant, made.destination, made.token, deadline)
             .await
             .map_err(failed)?;
         Ok(Response::new(CreateDestinationResponse {
+            route,
             destination: Some(destination),
             credential: String::from_utf8_lossy(&made.credential).into_owned(),
             token: made.token.to_string(),

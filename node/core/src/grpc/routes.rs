@@ -7,18 +7,24 @@ use pushrail_api::v1::{
     UpdateRouteRequest, UpdateRouteResponse,
 };
 use pushrail_machine::query::config;
-use pushrail_model::ids::{RouteId, TenantId};
+use pushrail_machine::store::Read;
+use pushrail_model::ids::{DestinationId, RouteId, TenantId};
 use pushrail_model::route;
+use pushrail_model::tenant::Tenant;
+use pushrail_raft::state::view::Freshness;
+use tokio::time::Instant;
 use tonic::{Request, Response, Status};
 
 use crate::convert;
 use crate::grpc::deadline::call_deadline;
 use crate::grpc::page::{PageRequest, fit_page};
 use crate::grpc::{caller, service};
-use crate::operations::error::{ApiError, ObjectType};
-use crate::operations::parse;
+use crate::operations::error::{ApiError, ObjectType, applied_but};
+use crate::operations::patterns::PatternCheck;
 use crate::operations::settings::Removal;
+use crate::operations::settings::destinations::DestinationWithCredential;
 use crate::operations::status;
+use crate::operations::{Operations, parse};
 
 service!(
     /// Manages routes.
@@ -43,7 +49,7 @@ impl routes_server::Routes for Routes {
             .await
             .map_err(failed)?;
         Ok(Response::new(CreateRouteResponse {
-            route: Some(message(&tenant, &made)),
+            route: Some(checked(&self.operations, &tenant, &made).await),
             token: token.to_string(),
         }))
     }
@@ -88,7 +94,7 @@ impl routes_server::Routes for Routes {
             .await
             .map_err(status::write)?;
         Ok(Response::new(UpdateRouteResponse {
-            route: Some(message(&tenant, &current)),
+            route: Some(checked(&self.operations, &tenant, &current).await),
             token: token.to_string(),
         }))
     }
@@ -135,7 +141,7 @@ impl Routes {
             id: request.route,
         })?;
         Ok(GetRouteResponse {
-            route: Some(message(&request.tenant, &route)),
+            route: Some(checked(&self.operations, &request.tenant, &route).await),
             applied: answered.token.to_string(),
             age: answered.age.and_then(convert::length),
         })
@@ -144,11 +150,12 @@ impl Routes {
     async fn list_page(&self, request: ListRoutesRequest) -> Result<ListRoutesResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let page_request = PageRequest::read(
-            request.page_size,
-            &request.page_token,
-            &["routes", &request.tenant],
-        )?;
+        let mut scope = vec!["routes", request.tenant.as_str()];
+        if !request.destination.is_empty() {
+            scope.push(&request.destination);
+            parse::id::<DestinationId>("destination", &request.destination)?;
+        }
+        let page_request = PageRequest::read(request.page_size, &request.page_token, &scope)?;
         let answered = self
             .operations
             .query_tenant(freshness, &tenant, config::routes)
@@ -159,8 +166,14 @@ impl Routes {
             .value
             .into_iter()
             .filter(|route| route.id.as_str() > after)
+            .filter(|route| {
+                request.destination.is_empty() || route.destination_id.as_str() == request.destination
+            })
             .collect();
-        let (routes, more) = fit_page(rest, page_request.rows, |route| 1024 + route.filter.len());
+        // A warning quotes its pattern and a similar type, so a pattern can appear up to three times.
+        let size = |route: &route::Route| 2048 + route.filter.len() + 3 * route.patterns.to_string().len();
+        let (routes, more) = fit_page(rest, page_request.rows, size);
+        let mut check = self.operations.pattern_check(&tenant).await;
         let last = routes
             .last()
             .filter(|_| more)
@@ -169,7 +182,7 @@ impl Routes {
             next_page_token: page_request.next(last),
             routes: routes
                 .iter()
-                .map(|route| message(&request.tenant, route))
+                .map(|route| message(&request.tenant, route, &mut check))
                 .collect(),
             applied: answered.token.to_string(),
             age: answered.age.and_then(convert::length),
@@ -177,12 +190,44 @@ impl Routes {
     }
 }
 
-fn message(tenant: &str, route: &route::Route) -> Route {
+/// Reads the route that was created with a destination. Returns `None` if it no longer leads to that destination.
+pub(super) async fn subscription(
+    operations: &Operations,
+    tenant: &str,
+    id: RouteId,
+    created: &DestinationWithCredential,
+    deadline: Instant,
+) -> Result<Option<Route>, ApiError> {
+    let tenant_id: TenantId = parse::id("tenant", tenant)?;
+    let query = move |view: &dyn Read, tenant: &Tenant| config::route(view, tenant, &id);
+    let read = operations.query_tenant_by(Freshness::AtLeast(created.token), deadline, &tenant_id, query);
+    let route = read.await.map_err(applied_but)?.value;
+    Ok(
+        match route.filter(|route| route.destination == created.destination.number) {
+            Some(route) => Some(checked(operations, tenant, &route).await),
+            None => None,
+        },
+    )
+}
+
+/// Converts one route, with the warnings about its patterns.
+async fn checked(operations: &Operations, tenant: &str, route: &route::Route) -> Route {
+    let mut check = match tenant.parse() {
+        Ok(tenant) => operations.pattern_check(&tenant).await,
+        Err(_) => PatternCheck::new([]),
+    };
+    message(tenant, route, &mut check)
+}
+
+fn message(tenant: &str, route: &route::Route, check: &mut PatternCheck) -> Route {
     Route {
         tenant: tenant.to_owned(),
         route: route.id.to_string(),
         filter: route.filter.clone(),
-        pattern: route.pattern.to_string(),
+        pattern: route.patterns.first().to_string(),
+        patterns: route.patterns.to_strings(),
+        disabled: route.disabled,
+        warnings: check.warnings(&route.patterns),
         destination: route.destination_id.to_string(),
         version: route.version,
         created: convert::moment(route.created),

@@ -60,6 +60,7 @@ impl State {
                 concurrency: 16,
                 ..DestinationSpec::default()
             },
+            subscription: None,
             request_id: "d".to_owned(),
             actor: None,
         }));

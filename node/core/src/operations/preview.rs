@@ -14,14 +14,15 @@ use pushrail_machine::query::config;
 use pushrail_machine::store::Read;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::ids::{DestinationId, TenantId};
-use pushrail_model::route::{Pattern, Route};
+use pushrail_model::route::{Patterns, Route};
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
-use pushrail_scripts::{Output, ScriptError, ScriptEvent, ScriptKind};
+use pushrail_scripts::{Output, SOURCE_BYTES_MAX, ScriptError, ScriptEvent, ScriptKind};
 
 use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
-use crate::operations::parse;
+use crate::operations::settings::validator::Validator;
+use crate::operations::{parse, patterns};
 use crate::transform;
 
 /// The maximum number of concurrent previews and route tests on one node. Each holds up to 8 MiB of recent events. One
@@ -62,6 +63,36 @@ impl Operations {
         })
     }
 
+    /// Checks a filter unless it is the `saved` one, which may predate some of the checks. Forms change a script's line
+    /// endings and surrounding white space, so those differences do not count.
+    pub(super) async fn check_changed_filter(
+        &self,
+        tenant: &TenantId,
+        filter: &str,
+        saved: &str,
+    ) -> Result<(), ApiError> {
+        let is_saved = !saved.is_empty() && filter.trim().lines().eq(saved.trim().lines());
+        if is_saved && filter.len() <= SOURCE_BYTES_MAX {
+            return Ok(());
+        }
+        self.check_script(tenant, ScriptKind::Filter, filter).await
+    }
+
+    /// Checks the filter of a new destination's subscription.
+    pub(super) async fn check_subscription_filter(
+        &self,
+        tenant: &TenantId,
+        filter: &str,
+    ) -> Result<(), ApiError> {
+        let mut checked = self.check_script(tenant, ScriptKind::Filter, filter).await;
+        if let Err(ApiError::Invalid(errors)) = &mut checked {
+            for error in errors {
+                error.field.insert_str(0, "subscription.");
+            }
+        }
+        checked
+    }
+
     /// Tests a route against sample events.
     pub(crate) async fn test_route(&self, request: TestRouteRequest) -> Result<TestRouteResponse, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
@@ -74,32 +105,38 @@ impl Operations {
                 id: request.route,
             });
         }
-        let pattern = request
-            .pattern
-            .as_deref()
-            .or(saved.map(|route| route.pattern.as_str()));
-        let pattern: Pattern = parse::id("pattern", pattern.unwrap_or("**"))?;
-        let filter = request
-            .filter
-            .as_deref()
-            .or(saved.map(|route| route.filter.as_str()))
-            .unwrap_or_default();
-        self.check_script(&tenant, ScriptKind::Filter, filter).await?;
-        events.retain(|event| type_matches(&pattern, event));
+        let patterns = match saved.filter(|_| request.pattern.is_none() && request.patterns.is_empty()) {
+            Some(route) => route.patterns.clone(),
+            None => {
+                let all = request.patterns.is_empty().then(|| "**".to_owned());
+                let mut validator = Validator::default();
+                let given =
+                    patterns::requested(&mut validator, request.pattern.or(all), &request.patterns, None);
+                validator.finish(given)?
+            }
+        };
+        let saved_filter = saved.map_or("", |route| route.filter.as_str());
+        let filter = request.filter.as_deref().unwrap_or(saved_filter);
+        self.check_changed_filter(&tenant, filter, saved_filter).await?;
+        events.retain(|event| type_matches(&patterns, event));
         let sample = match request.sample {
             Some(sample) => Some(samples::chosen(self, &tenant, sample).await?),
             None => events.first().cloned(),
         };
 
-        let route = [(&pattern, filter)];
-        let mut answer = TestRouteResponse::default();
+        let route = [(&patterns, filter)];
+        let mut answer = TestRouteResponse {
+            disabled: saved.is_some_and(|route| route.disabled),
+            warnings: self.pattern_check(&tenant).await.warnings(&patterns),
+            ..TestRouteResponse::default()
+        };
         if let Some(sample) = sample {
             let result = self
                 .select(&tenant, &route, std::slice::from_ref(&sample))
                 .await
                 .pop();
             answer.matches = Some(matches!(result, Some(Ok(true))));
-            answer.type_matches = type_matches(&pattern, &sample);
+            answer.type_matches = type_matches(&patterns, &sample);
             answer.error = result
                 .and_then(Result::err)
                 .map(|error| error.to_string())
@@ -132,7 +169,9 @@ impl Operations {
         let own = routes
             .iter()
             .filter(|route| route.destination_id.as_str() == request.destination);
-        let own: Vec<_> = own.map(|route| (&route.pattern, route.filter.as_str())).collect();
+        let own: Vec<_> = own
+            .map(|route| (&route.patterns, route.filter.as_str()))
+            .collect();
         if !own.is_empty() {
             let mut selected = self.select(&tenant, &own, &events).await.into_iter();
             events.retain(|_| matches!(selected.next(), Some(Ok(true))));
@@ -197,11 +236,11 @@ impl Operations {
         })
     }
 
-    /// Returns, for each event, whether any of these routes selects it. A route is given as its pattern and its filter.
+    /// Returns, for each event, whether any of these routes selects it. A route is given as its patterns and filter.
     async fn select(
         &self,
         tenant: &TenantId,
-        routes: &[(&Pattern, &str)],
+        routes: &[(&Patterns, &str)],
         events: &[ScriptEvent],
     ) -> Vec<Result<bool, ScriptError>> {
         let sources: Vec<Arc<str>> = routes
@@ -212,7 +251,7 @@ impl Operations {
             let own = routes
                 .iter()
                 .zip(&sources)
-                .filter(|((pattern, _), _)| type_matches(pattern, event));
+                .filter(|((patterns, _), _)| type_matches(patterns, event));
             // Clear the id, because real filters run before an event has one.
             (
                 ScriptEvent {
@@ -247,11 +286,11 @@ fn is_literal(source: &str) -> bool {
     (source.starts_with('{') && source.ends_with('}')) || quoted('"') || quoted('\'')
 }
 
-fn type_matches(pattern: &Pattern, event: &ScriptEvent) -> bool {
+fn type_matches(patterns: &Patterns, event: &ScriptEvent) -> bool {
     event
         .event_type
         .parse()
-        .is_ok_and(|event_type| pattern.matches(&event_type))
+        .is_ok_and(|event_type| patterns.matches(&event_type))
 }
 
 fn count(recent: &mut RecentEvents, events: &[ScriptEvent], results: Vec<Result<bool, ScriptError>>) {

@@ -9,7 +9,7 @@ use pushrail_machine::query::config;
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{DestinationNo, LogIndex, TenantId, TenantNo};
-use pushrail_model::route::{DecisionReason, NOTICES, Route, RoutingDecision};
+use pushrail_model::route::{DecisionReason, NOTICES, Pattern, Route, RoutingDecision};
 use pushrail_model::tenant::Tenant;
 
 /// The maximum number of tenants whose routes are cached. A tenant with a few routes uses about half a kilobyte.
@@ -37,12 +37,12 @@ pub(crate) struct Routing {
     /// The public keys to which private payloads are encrypted.
     pub(crate) recipients: Vec<String>,
     routes: Vec<Route>,
-    /// The index and the filter's source code of each route that has a filter.
+    /// The index and the filter's source code of each route that has a filter and is switched on.
     filters: Vec<(usize, Arc<str>)>,
 }
 
 impl Routing {
-    /// Routes an event of this type. A notice matches only routes whose pattern starts with [`NOTICES`].
+    /// Routes an event of this type. A notice matches only patterns that start with [`NOTICES`].
     pub(crate) fn decide(&self, event_type: &EventType, is_notice: bool, filtered: Filtered) -> Routed {
         decide(&self.routes, event_type, is_notice, filtered)
     }
@@ -59,18 +59,22 @@ impl Routing {
 
     /// Whether any route subscribes to notices.
     pub(crate) fn wants_notices(&self) -> bool {
-        self.routes.iter().any(names_notices)
+        let active = self.routes.iter().filter(|route| !route.disabled);
+        active
+            .flat_map(|route| route.patterns.as_slice())
+            .any(names_notices)
     }
 }
 
-/// Whether a route subscribes to notices, which are Pushrail's own events. A route that matches all events does not
-/// count as a subscription. It may have been created before notices existed, so its receiver may not expect them.
-fn names_notices(route: &Route) -> bool {
-    route.pattern.as_str().starts_with(NOTICES)
+/// Whether a pattern subscribes to notices, which are Pushrail's own events. A pattern that matches all events does not
+/// subscribe, because its route may have been created before notices existed.
+pub(crate) fn names_notices(pattern: &Pattern) -> bool {
+    pattern.as_str().starts_with(NOTICES)
 }
 
 fn type_matches(route: &Route, event_type: &EventType, is_notice: bool) -> bool {
-    (!is_notice || names_notices(route)) && route.pattern.matches(event_type)
+    let matches = |pattern: &Pattern| (!is_notice || names_notices(pattern)) && pattern.matches(event_type);
+    route.patterns.as_slice().iter().any(matches)
 }
 
 /// Routes an event. Each matching route selects its destination, and each destination gets only one delivery. A route
@@ -80,7 +84,8 @@ fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: F
     let (mut matched, mut chosen) = (BTreeSet::new(), BTreeSet::new());
     let mut filtered = filtered.into_iter();
     for route in routes {
-        let passes = type_matches(route, event_type, is_notice).then(|| match route.filter.is_empty() {
+        let has_type = type_matches(route, event_type, is_notice);
+        let passes = (has_type && !route.disabled).then(|| match route.filter.is_empty() {
             true => Ok(true),
             false => filtered.next().expect("each filter has a result"),
         });
@@ -88,6 +93,7 @@ fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: F
             routed.destinations.push(route.destination);
         }
         let reason = match passes {
+            None if has_type => DecisionReason::RouteDisabled,
             None => DecisionReason::TypeDiffers,
             Some(Ok(false)) => DecisionReason::FilterFalse,
             Some(Ok(true)) if matched.insert(route.destination) => DecisionReason::Matched,
@@ -135,7 +141,7 @@ impl RoutingTables {
         let filtered = routes
             .iter()
             .enumerate()
-            .filter(|(_, route)| !route.filter.is_empty());
+            .filter(|(_, route)| !route.filter.is_empty() && !route.disabled);
         let routing = Arc::new(Routing {
             tenant: tenant.number,
             revision: tenant.routing_revision,
@@ -175,7 +181,8 @@ mod tests {
         Route {
             id: format!("route-{number}").parse().unwrap(),
             number: RouteNo(number),
-            pattern: pattern.parse().unwrap(),
+            patterns: pattern.parse().unwrap(),
+            disabled: false,
             destination: DestinationNo(destination),
             destination_id: format!("destination-{destination}").parse().unwrap(),
             version: 1,
@@ -211,7 +218,10 @@ mod tests {
 
     #[test]
     fn a_notice_goes_only_where_a_route_names_it() {
-        let routes = [route(1, "**", 7), route(2, "pushrail.destination.*", 8)];
+        let routes = [
+            route(1, "**,pushrail.other", 7),
+            route(2, "order.*,pushrail.destination.*", 8),
+        ];
         let event_type = "pushrail.destination.failing".parse().unwrap();
 
         assert_eq!(

@@ -77,6 +77,7 @@ impl World {
                 concurrency: 16,
                 ..DestinationSpec::default()
             },
+            subscription: None,
             request_id: "d".to_owned(),
             actor: None,
         }));

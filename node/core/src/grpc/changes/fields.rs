@@ -10,8 +10,9 @@ use pushrail_model::units::show_duration;
 use crate::convert::{self, destination, rfc3339};
 
 /// Fields that the first release did not have.
-const ADDED: [&str; 10] = [
+const ADDED: &[&str] = &[
     "filter",
+    "disabled",
     "transform",
     "recipients",
     "labels",
@@ -140,13 +141,15 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
         ],
         ObjectState::Destination { spec, state } => destination::fields(spec, state),
         ObjectState::Route {
-            pattern,
+            patterns,
+            disabled,
             destination,
             filter,
         } => vec![
-            ("pattern", pattern.to_string()),
+            ("pattern", patterns.to_strings().join(", ")),
             ("destination", destination.to_string()),
             ("filter", filter.clone()),
+            ("disabled", if *disabled { "true" } else { "" }.to_owned()),
         ],
         ObjectState::ApiKey(key) => vec![
             ("role", convert::role_name(key.role).to_owned()),

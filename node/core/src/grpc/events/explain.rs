@@ -26,6 +26,8 @@ pub(in crate::grpc) const ATTEMPTS_MAX: usize = 1000;
 const EXCERPTS_BYTES_WANTED: usize = 2 * 1024 * 1024;
 /// A receiver's response is never truncated to fewer than this many bytes.
 const EXCERPT_BYTES_MIN: usize = 1024;
+/// The maximum number of a route's patterns in a decision. An explanation has a decision for each route.
+const PATTERNS_SHOWN_MAX: usize = 5;
 
 /// The data from which an event's explanation is built.
 pub(super) struct ExplainInput {
@@ -81,10 +83,24 @@ fn decisions(input: &ExplainInput) -> Vec<RoutingDecision> {
                 DecisionReason::TypeDiffers => Reason::TypeDiffers,
                 DecisionReason::FilterFalse => Reason::FilterFalse,
                 DecisionReason::FilterFailed => Reason::FilterFailed,
+                DecisionReason::RouteDisabled => Reason::RouteDisabled,
             };
+            let patterns = route.map(|route| route.patterns.as_slice()).unwrap_or_default();
+            let event_type = &input.explained.event.new.event_type;
+            let matching = patterns.iter().find(|pattern| pattern.matches(event_type));
+            let matching = matching.filter(|_| reason != Reason::TypeDiffers);
             RoutingDecision {
                 route: route.map(|route| route.id.to_string()).unwrap_or_default(),
-                pattern: route.map(|route| route.pattern.to_string()).unwrap_or_default(),
+                pattern: matching
+                    .or(patterns.first())
+                    .map(ToString::to_string)
+                    .unwrap_or_default(),
+                patterns: patterns
+                    .iter()
+                    .take(PATTERNS_SHOWN_MAX)
+                    .map(ToString::to_string)
+                    .collect(),
+                pattern_count: u32::try_from(patterns.len()).unwrap_or(u32::MAX),
                 destination: route
                     .map(|route| route.destination_id.to_string())
                     .unwrap_or_default(),

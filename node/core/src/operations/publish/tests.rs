@@ -187,6 +187,7 @@ fn destination(id: &str) -> Command {
             concurrency: 1,
             ..DestinationSpec::default()
         },
+        subscription: None,
         request_id: format!("make-{id}"),
         actor: None,
     })
@@ -196,7 +197,8 @@ fn route(id: &str, pattern: &str) -> Command {
     Command::PutRoute(PutRoute {
         tenant: "acme".parse().unwrap(),
         id: id.parse().unwrap(),
-        pattern: pattern.parse().unwrap(),
+        patterns: pattern.parse().unwrap(),
+        disabled: false,
         destination: "hook".parse().unwrap(),
         request_id: format!("make-{id}"),
         actor: None,

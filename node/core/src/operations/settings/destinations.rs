@@ -13,7 +13,7 @@ use pushrail_machine::query::requests::{Act, creation_content};
 use pushrail_machine::store::Read;
 use pushrail_model::change::Actor;
 use pushrail_model::destination::{Destination, DestinationSpec};
-use pushrail_model::ids::{DestinationId, TenantId};
+use pushrail_model::ids::{DestinationId, RouteId, TenantId};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::tenant::Tenant;
@@ -31,7 +31,7 @@ use crate::operations::settings::destination_fields::DestinationFields;
 use crate::operations::settings::lookup::{Change, ObjectRef};
 use crate::operations::settings::redirects::FromConsole;
 use crate::operations::settings::validator::Validator;
-use crate::operations::settings::{Removal, read_back};
+use crate::operations::settings::{Removal, read_back, routes};
 
 /// A destination, with its credential if the caller may see it.
 pub(crate) struct DestinationWithCredential {
@@ -42,19 +42,24 @@ pub(crate) struct DestinationWithCredential {
 }
 
 impl Operations {
-    /// Creates a destination.
+    /// Creates a destination. If the request has a subscription, also returns the id of the route that was created.
     pub(crate) async fn create_destination(
         &self,
         mut request: CreateDestinationRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<DestinationWithCredential, ApiError> {
+    ) -> Result<(DestinationWithCredential, Option<RouteId>), ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(std::mem::take(&mut request.request_id));
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
         let parts = ["destination", &request.tenant, &request_id];
         let id: Option<DestinationId> = validator.id_or_derived("destination", &request.destination, &parts);
-        let plain = given_spec(&request.kind, &request.settings, &mut request.credential, &mut validator);
+        let plain = given_spec(
+            &request.kind,
+            &request.settings,
+            &mut request.credential,
+            &mut validator,
+        );
         let plain = DestinationFields::from(&request).over(plain, &mut validator);
         // Skip this check for an unknown destination type, which was already reported above.
         if registry::adapter(&plain.kind).is_some() {
@@ -64,6 +69,13 @@ impl Operations {
         self.check_fields_format(&plain)?;
         self.check_script(&tenant, ScriptKind::Transform, &request.transform)
             .await?;
+        if let Some(subscription) = &subscription {
+            self.check_subscription_filter(&tenant, &subscription.filter)
+                .await?;
+        }
+        let route = subscription
+            .as_ref()
+            .map(|subscription| subscription.route.clone());
         let credential = match self.seal(&tenant, &id, &plain.credential) {
             Ok(credential) => credential,
             Err(error) => {
@@ -71,6 +83,7 @@ impl Operations {
                     tenant: tenant.clone(),
                     id: id.clone(),
                     spec: plain,
+                    subscription,
                     request_id: String::new(),
                     actor: None,
                 });
@@ -89,6 +102,7 @@ impl Operations {
             tenant: tenant.clone(),
             id: id.clone(),
             spec: DestinationSpec { credential, ..plain },
+            subscription,
             request_id: request_id.clone(),
             actor: Some(actor),
         });
@@ -99,11 +113,12 @@ impl Operations {
             request_id: &request_id,
             complete: true,
         };
-        Ok(DestinationWithCredential {
+        let created = DestinationWithCredential {
             credential: self.visible_credential(&proposed, &tenant, &made, &given)?,
             destination: made,
             token: proposed.token,
-        })
+        };
+        Ok((created, route))
     }
 
     /// Updates a destination. Returns once no node starts attempts with the previous settings.

@@ -1,14 +1,14 @@
 //! Creates, updates and deletes routes.
 
-use pushrail_api::v1::{CreateRouteRequest, UpdateRouteRequest};
-use pushrail_machine::command::{Command, PutRoute, RemoveRoute, UpdateRoute};
+use pushrail_api::v1::{self, CreateRouteRequest, UpdateRouteRequest};
+use pushrail_machine::command::{Command, PutRoute, RemoveRoute, Subscription, UpdateRoute};
 use pushrail_machine::query::config;
 use pushrail_machine::query::requests::Act;
 use pushrail_machine::store::Read;
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, RouteId, TenantId};
 use pushrail_model::response::Response;
-use pushrail_model::route::{Pattern, Route};
+use pushrail_model::route::Route;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::token::Token;
 use pushrail_raft::state::view::Freshness;
@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use crate::convert;
 use crate::operations::Operations;
 use crate::operations::error::ApiError;
+use crate::operations::patterns;
 use crate::operations::settings::lookup::{Change, ObjectRef};
 use crate::operations::settings::validator::Validator;
 use crate::operations::settings::{Removal, read_back};
@@ -34,17 +35,18 @@ impl Operations {
         let request_id = validator.request_id(request.request_id);
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
         let id = validator.id_or_derived("route", &request.route, &["route", &request.tenant, &request_id]);
-        let pattern = validator.id("pattern", &request.pattern);
+        let patterns = patterns::requested(&mut validator, Some(request.pattern), &request.patterns, None);
         let destination = validator.id("destination", &request.destination);
-        let all = tenant.zip(id).zip(pattern.zip(destination));
-        let ((tenant, id), (pattern, destination)) = validator.finish(all)?;
+        let all = tenant.zip(id).zip(patterns.zip(destination));
+        let ((tenant, id), (patterns, destination)) = validator.finish(all)?;
         self.check_script(&tenant, ScriptKind::Filter, &request.filter)
             .await?;
         let command = Command::PutRoute(PutRoute {
             filter: request.filter,
             tenant: tenant.clone(),
             id: RouteId::clone(&id),
-            pattern,
+            patterns,
+            disabled: request.disabled,
             destination,
             request_id,
             actor: Some(actor),
@@ -69,25 +71,17 @@ impl Operations {
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
         let id: Option<RouteId> = validator.id("route", &request.route);
         validator.version(request.version);
-        let pattern: Option<Pattern> = request
-            .pattern
-            .and_then(|pattern| validator.id("pattern", &pattern));
         let destination: Option<DestinationId> = request
             .destination
             .and_then(|destination| validator.id("destination", &destination));
         let (tenant, id) = validator.finish(tenant.zip(id))?;
-        if pattern.is_none() && destination.is_none() && request.filter.is_none() {
+        let has_patterns = request.pattern.is_some() || !request.patterns.is_empty();
+        if !has_patterns && destination.is_none() && request.filter.is_none() && request.disabled.is_none() {
             return Err(ApiError::invalid(
                 "pattern",
                 "nothing to update: specify at least one field",
             ));
         }
-        self.check_script(
-            &tenant,
-            ScriptKind::Filter,
-            request.filter.as_deref().unwrap_or_default(),
-        )
-        .await?;
         let change = Change {
             tenant: tenant.clone(),
             object: ObjectRef::Route(id.clone()),
@@ -98,13 +92,29 @@ impl Operations {
             let id = id.clone();
             move |view: &dyn Read, tenant: &Tenant| config::route(view, tenant, &id)
         };
-        let present = self.present(&change, deadline, query).await?;
+        let mut route = self.present(&change, deadline, query).await?;
+        // A request for an older version is either a repeat or a conflict. The state machine responds to both without
+        // using the new values, so they are not compared with a route that the caller has not seen.
+        if request.version >= route.version {
+            if has_patterns {
+                let mut validator = Validator::default();
+                let current = Some(&route.patterns);
+                let patterns =
+                    patterns::requested(&mut validator, request.pattern, &request.patterns, current);
+                route.patterns = validator.finish(patterns)?;
+            }
+            if let Some(filter) = request.filter {
+                self.check_changed_filter(&tenant, &filter, &route.filter).await?;
+                route.filter = filter;
+            }
+        }
         let command = Command::UpdateRoute(UpdateRoute {
             tenant: tenant.clone(),
             id: id.clone(),
-            pattern: pattern.unwrap_or(present.pattern),
-            filter: request.filter.unwrap_or(present.filter),
-            destination: destination.unwrap_or(present.destination_id),
+            patterns: route.patterns,
+            disabled: request.disabled.unwrap_or(route.disabled),
+            filter: route.filter,
+            destination: destination.unwrap_or(route.destination_id),
             version: request.version,
             request_id: change.request_id,
             content_hash,
@@ -155,4 +165,23 @@ impl Operations {
             proposed.token,
         ))
     }
+}
+
+/// Validates the subscription of a new destination, except for its filter. `parts` identify the request, and are used to
+/// derive the route's id.
+pub(super) fn subscription(
+    validator: &mut Validator,
+    given: v1::Subscription,
+    parts: &[&str],
+) -> Option<Subscription> {
+    let route = match given.route.as_str() {
+        "" => validator.id_or_derived("route", "", parts),
+        id => validator.id("subscription.route", id),
+    };
+    let patterns = patterns::parse(validator, "subscription.patterns", &given.patterns);
+    Some(Subscription {
+        route: route?,
+        patterns: patterns?,
+        filter: given.filter,
+    })
 }
