@@ -98,7 +98,7 @@ scenario(
     await press(page, "Delete route");
     await sees(page, "This destination has no routes");
     await press(page, "Add route");
-    await field(page, "Event types").fill("order.*");
+    await page.getByLabel(/types or patterns/i).fill("order.*");
     await press(page, "Add route");
 
     await page.goto(`${shop.base}/events/${await shop.publish("order.paid")}`);

@@ -9,6 +9,7 @@ import "./deliveries.js";
 import "./destinations.js";
 import "./replay-choices.js";
 import "./replays.js";
+import "./routes.js";
 
 after(async () => {
   await browser.close();

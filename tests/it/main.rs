@@ -76,6 +76,7 @@ mod restore;
 mod retention;
 mod rollback;
 mod rolling;
+mod routes;
 mod rows;
 mod run;
 mod s3;

@@ -218,12 +218,7 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
             )
         });
     }
-    let format = crate::query::format(read)?;
     for (key, route) in all::<RouteKey>(read)? {
-        let is_plain = !route.disabled && route.patterns.as_slice().len() == 1;
-        check.expect(is_plain || format >= pushrail_model::format::THIRD, || {
-            format!("{key:?} is switched off or has several patterns in data format {format}")
-        });
         check.expect(route.first <= route.number, || {
             format!(
                 "the route {key:?} has the number {}, which is below the number {} that it was created with",

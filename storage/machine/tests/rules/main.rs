@@ -28,6 +28,7 @@ mod removals;
 mod render;
 mod replays;
 mod retention;
+mod routes;
 mod samples;
 mod scenarios;
 mod script;

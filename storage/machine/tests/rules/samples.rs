@@ -199,6 +199,19 @@ pub(crate) fn destination(tenant: &str, id: &str, request_id: &str) -> Command {
     })
 }
 
+/// Creates a destination together with its route.
+pub(crate) fn subscribed(tenant: &str, id: &str, route: &str, patterns: &str, request_id: &str) -> Command {
+    let mut command = destination(tenant, id, request_id);
+    if let Command::PutDestination(put) = &mut command {
+        put.subscription = Some(pushrail_machine::command::Subscription {
+            route: route.parse().unwrap(),
+            patterns: patterns.parse().unwrap(),
+            filter: String::new(),
+        });
+    }
+    command
+}
+
 pub(crate) fn route(tenant: &str, id: &str, pattern: &str, destination: &str, request_id: &str) -> Command {
     Command::PutRoute(PutRoute {
         tenant: tenant.parse().unwrap(),

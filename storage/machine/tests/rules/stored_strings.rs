@@ -252,6 +252,24 @@ fn snapshot(state: ObjectState) -> String {
 }
 
 #[test]
+fn the_record_of_a_disabled_route_with_several_patterns_never_changes() {
+    let route = ObjectState::Route {
+        patterns: "order.*,invoice.sent".parse().unwrap(),
+        disabled: true,
+        destination: "hook".parse().unwrap(),
+        filter: String::new(),
+    };
+
+    let text = record(ChangeDetails {
+        after: Some(route),
+        ..details(Action::RouteCreated)
+    });
+
+    let expected = r#""after":{"pattern":"order.*,invoice.sent","destination":"hook","disabled":"true"}"#;
+    assert!(text.contains(expected), "{text}");
+}
+
+#[test]
 fn the_fields_of_a_change_record_never_change() {
     let route = ObjectState::Route {
         patterns: "order.*".parse().unwrap(),

@@ -34,7 +34,7 @@ use crate::world::World;
 
 const TENANTS: [&str; 3] = ["acme", "globex", "initech"];
 const DESTINATIONS: [&str; 3] = ["hook", "bill", "lake"];
-const PATTERNS: [&str; 4] = ["**", "order.*", "*.paid", "user.made"];
+const PATTERNS: [&str; 4] = ["**", "order.*", "*.paid", "user.made,order.*"];
 const TYPES: [&str; 3] = ["order.paid", "order.lost", "user.made"];
 const REQUESTS: [&str; 5] = ["r1", "r2", "r3", "r4", ""];
 
@@ -486,6 +486,9 @@ impl Game {
         let command = match op.c % 3 {
             0 if request == "r1" => tenant_as_played(tenant),
             0 => samples::tenant(tenant, request),
+            1 if op.d % 4 == 3 => {
+                samples::subscribed(tenant, destination, "route-1", "order.*,*.paid", request)
+            }
             1 => samples::destination(tenant, destination, request),
             _ => {
                 let route = format!("route-{}", op.d % 5);

@@ -91,7 +91,7 @@ impl Game {
                     tenant: id,
                     id: route,
                     patterns: of(&PATTERNS, op.d).parse().unwrap(),
-                    disabled: false,
+                    disabled: op.d % 4 == 1,
                     destination: of(&DESTINATIONS, op.d).parse().unwrap(),
                     request_id: Self::request(op),
                     content_hash: u128::from(op.d % 4),
