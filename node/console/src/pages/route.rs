@@ -144,13 +144,6 @@ pub(super) async fn known_types(visit: &Visit) -> Result<Vec<pushrail_api::v1::E
     }
 }
 
-/// Returns the form field for a route's pattern.
-pub(super) fn pattern() -> Field {
-    Field::new("pattern", "Event types", Control::Line).hint(
-        "A pattern for the event types to send, such as `order.paid` or `order.*`. Use `**` for all events.",
-    )
-}
-
 /// Whether a route can have several patterns and can be switched off.
 fn has_lists(visit: &Visit) -> bool {
     visit.console.backend.data_format() >= THIRD

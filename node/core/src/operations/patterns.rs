@@ -3,9 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use pushrail_model::event::EventType;
+use pushrail_model::ids::TenantId;
 use pushrail_model::limits::{ROUTE_PATTERNS_BYTES_MAX, ROUTE_PATTERNS_MAX, ROUTE_WILDCARDS_MAX};
 use pushrail_model::route::{Pattern, Patterns};
+use pushrail_raft::state::view::Freshness;
 
+use crate::operations::Operations;
+use crate::operations::event_types::known_types;
 use crate::operations::routing::names_notices;
 use crate::operations::settings::validator::Validator;
 
@@ -80,6 +84,15 @@ pub(super) fn requested(
         );
     }
     Some(list)
+}
+
+impl Operations {
+    /// Reads the event types that a tenant is known to have. If they cannot be read, the check knows no types, because
+    /// a call must not fail for the sake of a warning.
+    pub(crate) async fn pattern_check(&self, tenant: &TenantId) -> PatternCheck {
+        let known = self.query_tenant(Freshness::Local, tenant, known_types).await;
+        PatternCheck::new(known.map(|known| known.value).unwrap_or_default())
+    }
 }
 
 /// Checks patterns against the event types that a tenant is known to have.
