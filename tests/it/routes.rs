@@ -7,10 +7,10 @@ use crate::terminal::{Terminal, has};
 use crate::world::World;
 
 fn deliveries(terminal: &Terminal, event_type: &str) -> (String, u64) {
-    let published = terminal.json(&format!(
+    let receipt = terminal.json(&format!(
         "pushrail publish --type {event_type} --data '{{\"total\": 5}}'"
     ));
-    let receipt = &published["receipt"];
+
     (
         receipt["event"].as_str().unwrap().to_owned(),
         receipt["deliveries"].as_u64().unwrap(),
