@@ -3,11 +3,13 @@
 
 use harness::behaviour::Behaviour;
 use harness::cluster::Shape;
+use harness::process::pushrail;
+use harness::released::program;
 use serde_json::Value;
 
 use crate::private::OLD_KEY;
 use crate::terminal::{Terminal, has};
-use crate::world::World;
+use crate::world::{SOON, World};
 
 const MAKE_PRIVATE: &str =
     "age-keygen -o me.key; pushrail tenants update acme --recipient $(age-keygen -y me.key)";
@@ -47,7 +49,10 @@ async fn a_replay_with_refilter_sends_what_the_current_routes_select() {
     assert_eq!(world.receiver.count("/acme/hook"), 1);
     has(&terminal.runs("pushrail deliveries list"), "excluded");
     has(&terminal.runs("pushrail changes list -o json"), "refilter");
-    has(&terminal.fails(&format!("pushrail events replay {unwanted}")), "--refilter");
+    has(
+        &terminal.fails(&format!("pushrail events replay {unwanted}")),
+        "--refilter",
+    );
     let count = "pushrail deliveries replay --since 1h --dry-run";
     has(&terminal.runs(count), "to replay: 2");
     has(&terminal.runs(&format!("{count} --refilter")), "to replay: 3");
@@ -74,16 +79,22 @@ async fn a_private_event_is_refiltered_without_revealing_its_payload() {
     let event = dead(&terminal, r#"{"card":"Zq7xV3mK9p"}"#).await;
     let replay = format!("pushrail events replay {event} --refilter");
 
-    terminal.runs(&format!("{UPDATE_ROUTE} --filter '(() => {{ throw new Error(data.card) }})()'"));
+    terminal.runs(&format!(
+        "{UPDATE_ROUTE} --filter '(() => {{ throw new Error(data.card) }})()'"
+    ));
     terminal.runs(&replay);
     terminal.story_says(&event, "replayed: run 2\n").await;
-    let shown = terminal.runs(&format!("pushrail events explain {event} -o json; pushrail dlq list -o json"));
+    let shown = terminal.runs(&format!(
+        "pushrail events explain {event} -o json; pushrail dlq list -o json"
+    ));
     assert!(!shown.contains("Zq7xV3mK9p"), "{shown}");
 
     terminal.runs("pushrail routes delete main --yes");
     terminal.runs(&replay);
     terminal.story_says(&event, "⇒ excluded").await;
-    terminal.runs("pushrail routes create main --pattern '**' --destination hook --filter 'data.card.length == 10'");
+    terminal.runs(
+        "pushrail routes create main --pattern '**' --destination hook --filter 'data.card.length == 10'",
+    );
     has(&terminal.fails(&replay), "--identity");
     terminal.runs(&format!("{replay} --identity me.key"));
     terminal.story_says(&event, "⇒ delivered").await;
@@ -93,7 +104,10 @@ async fn a_private_event_is_refiltered_without_revealing_its_payload() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_attempt_shows_the_request_that_it_sent() {
     let (world, terminal) = with_hook().await;
-    let (old, new) = (world.receiver.url("/acme/hook"), world.receiver.url("/acme/moved"));
+    let (old, new) = (
+        world.receiver.url("/acme/hook"),
+        world.receiver.url("/acme/moved"),
+    );
     let requests = |line: &str| -> Vec<Value> {
         let story = terminal.json(&format!("pushrail events explain {line}"));
         let attempts = story["deliveries"][0]["attempts"].as_array().unwrap();
@@ -121,7 +135,10 @@ async fn an_attempt_shows_the_request_that_it_sent() {
 
     // A URL that a transform set is erased and sealed like the payload.
     terminal.runs("pushrail destinations update hook --transform 'function handler(w) { w.url += `/${w.payload.id}`; return w }'");
-    has(&terminal.runs("pushrail destinations preview hook"), "x-event-type: hook.made");
+    has(
+        &terminal.runs("pushrail destinations preview hook"),
+        "x-event-type: hook.made",
+    );
     let erased = terminal.publish(r#"{"id":"first"}"#);
     terminal.story_says(&erased, &format!("PUT {new}/first")).await;
     has(&terminal.runs("pushrail attempts list --wide"), "/moved/first");
@@ -131,6 +148,52 @@ async fn an_attempt_shows_the_request_that_it_sent() {
     terminal.story_says(&sealed, "set by the transform; sealed").await;
     terminal.story_says(&erased, "set by the transform; erased").await;
     let listed = terminal.runs("pushrail attempts list -o json");
-    assert!(!listed.contains("/first") && !listed.contains("/second"), "{listed}");
-    assert_eq!(requests(&format!("{sealed} --identity me.key"))[0]["url"], format!("{new}/second"));
+    assert!(
+        !listed.contains("/first") && !listed.contains("/second"),
+        "{listed}"
+    );
+    assert_eq!(
+        requests(&format!("{sealed} --identity me.key"))[0]["url"],
+        format!("{new}/second")
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refilter_and_the_urls_of_attempts_wait_for_format_3() {
+    let aside = tempfile::tempdir().unwrap();
+    let Some(old) = program("9aaaee1", aside.path()) else {
+        return;
+    };
+    let mut world = World::of(Shape::three().nodes(1).program(&old)).await;
+    world.webhook("acme", "hook", Behaviour::default()).await;
+    world.cluster.node(1).terminate(SOON).await;
+    world.cluster.node(1).run_with(&pushrail());
+    world.cluster.restart(1);
+    world.cluster.ready().await;
+    let terminal = Terminal::of(&mut world);
+    let event = terminal.publish("{}");
+
+    has(
+        &terminal.story_says(&event, "⇒ delivered").await,
+        "URL (not recorded)",
+    );
+    for replay in [
+        format!("events replay {event}"),
+        "dlq replay --all --destination hook".to_owned(),
+        "deliveries replay --since 1h".to_owned(),
+    ] {
+        has(
+            &terminal.exits(5, &format!("pushrail {replay} --refilter")),
+            "format 3",
+        );
+    }
+
+    terminal.runs(&format!(
+        "pushrail cluster raise-format; pushrail events replay {event} --refilter"
+    ));
+    let url = world.receiver.url("/acme/hook");
+    has(
+        &terminal.story_says(&event, &format!("POST {url}")).await,
+        "URL (not recorded)",
+    );
 }

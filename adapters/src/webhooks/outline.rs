@@ -165,6 +165,9 @@ mod tests {
 
         assert_eq!(with(r#","headers":{"X-Event-Type":"own"}"#, &[]).unwrap(), "own");
         assert_eq!(with("", &[("x-event-type", "script")]).unwrap(), "script");
-        assert_eq!(with(r#","attribute_headers":{"x-event-type":"missing"}"#, &[]), None);
+        assert_eq!(
+            with(r#","attribute_headers":{"x-event-type":"missing"}"#, &[]),
+            None
+        );
     }
 }

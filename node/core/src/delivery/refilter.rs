@@ -25,7 +25,8 @@ const NOTICE_KEYS: &str = "pushrail/";
 
 /// Whether an attempt of this delivery runs the filters.
 pub(super) fn applies(due: &DueDelivery) -> bool {
-    due.delivery.filtering == Filtering::Pending && due.event.new.filter_error(due.destination.number).is_some()
+    due.delivery.filtering == Filtering::Pending
+        && due.event.new.filter_error(due.destination.number).is_some()
 }
 
 /// Returns the deliveries that must not be sent, each with its index in `batch` and the reason.
@@ -40,7 +41,10 @@ pub(super) async fn withheld(
     let (mut withheld, mut places, mut events) = (Vec::new(), Vec::new(), Vec::new());
     for (place, due) in batch.iter().enumerate().filter(|(_, due)| applies(due)) {
         let Ok(Ok(routes)) = &routes else {
-            withheld.push((place, Withheld::Unavailable("the routes cannot be read".to_owned())));
+            withheld.push((
+                place,
+                Withheld::Unavailable("the routes cannot be read".to_owned()),
+            ));
             continue;
         };
         let matching = || routes.iter().filter(|route| has_type(route, &due.event.new));

@@ -81,7 +81,10 @@ impl<'v> RequestHeads<'v> {
         let key = attempt.delivery;
         if let Some(by) = attempt.transformed_by
             && (event.is_some() || sent.url_changed || sent.method_changed)
-            && self.last.as_ref().is_none_or(|last| (last.0, last.1) != (key, by))
+            && self
+                .last
+                .as_ref()
+                .is_none_or(|last| (last.0, last.1) != (key, by))
         {
             self.last = Some((key, by, self.read_transformed(&key, &by)?));
         }

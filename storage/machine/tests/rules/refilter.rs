@@ -82,8 +82,14 @@ fn an_excluded_delivery_is_replayed_only_with_refilter() {
 
     fail(&mut world, key, Verdict::Exclude);
 
-    assert_eq!(replay(&mut world, key, ReplayOf::Ended, false), ReplayAnswer::Excluded);
-    assert_eq!(replay(&mut world, key, ReplayOf::Ended, true), ReplayAnswer::Started);
+    assert_eq!(
+        replay(&mut world, key, ReplayOf::Ended, false),
+        ReplayAnswer::Excluded
+    );
+    assert_eq!(
+        replay(&mut world, key, ReplayOf::Ended, true),
+        ReplayAnswer::Started
+    );
     assert_eq!(filtering(&world, key), Filtering::Pending);
 }
 
@@ -95,7 +101,10 @@ fn the_filters_stay_pending_until_the_event_is_sent_or_replayed_without_them() {
     replay(&mut world, key, ReplayOf::DeadLetters, true);
 
     fail(&mut world, key, RETRY);
-    assert_eq!(replay(&mut world, key, ReplayOf::Waiting, false), ReplayAnswer::Started);
+    assert_eq!(
+        replay(&mut world, key, ReplayOf::Waiting, false),
+        ReplayAnswer::Started
+    );
     assert_eq!(filtering(&world, key), Filtering::Pending);
 
     fail(&mut world, key, DEAD);
