@@ -64,6 +64,10 @@ reasons! {
     ROUTE_NOT_FOUND, NotFound,
         "The tenant has no route with this ID.",
         "List the tenant's routes to check the ID.";
+    /// The event type is not registered.
+    EVENT_TYPE_NOT_FOUND, NotFound,
+        "The catalogue has no event type with this name.",
+        "List the event types to check the name, or register the type.";
     /// The event was not found.
     EVENT_NOT_FOUND, NotFound,
         "The tenant has no event with this ID, the event's retention period has ended, or this node has not received \

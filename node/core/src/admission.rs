@@ -16,7 +16,7 @@ use pushrail_adapters::shares::{Share, Shares};
 use pushrail_api::access::{self, Method};
 use pushrail_api::v1::Access;
 use pushrail_api::{NODE_HEADER, shape};
-use pushrail_model::limits::REQUEST_BYTES_MAX;
+use pushrail_model::limits::{IMPORT_BYTES_MAX, REQUEST_BYTES_MAX};
 use pushrail_raft::port::Client;
 use tonic::Status;
 
@@ -34,9 +34,11 @@ const REQUEST_OVERHEAD_BYTES: usize = 32 * 1024;
 /// The size limit for a request that carries no event. It leaves room for settings, a credential and a transform, even
 /// if every byte is escaped.
 const SMALL_REQUEST_BYTES_MAX: usize = 512 * 1024;
-/// The largest request with a sample event.
+/// The largest request with a sample event, or with the schema and example of an event type.
 const SAMPLE_REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
-/// The size limit for a request that needs no API key: a health check, gRPC reflection, or the console's sign-in.
+/// The largest request with a document to import, including the request's other fields.
+pub(crate) const DOCUMENT_REQUEST_BYTES_MAX: usize = IMPORT_BYTES_MAX + 64;
+/// The largest request that needs no key: a health check, reflection, or the console's sign-in.
 pub(crate) const OPEN_REQUEST_BYTES_MAX: usize = 4 * 1024;
 /// A request's API key is checked again if this much time has passed since the last check. An earlier check is
 /// unnecessary, because revoking a key takes longer than this. A revocation that began after the last check cannot have
@@ -142,6 +144,8 @@ pub(crate) fn bytes_max(method: &Method) -> usize {
     match method.access {
         Access::Publish => REQUEST_BYTES_MAX,
         _ if method.has_sample => SAMPLE_REQUEST_BYTES_MAX,
+        _ if method.input.get_field_by_name("schema").is_some() => SAMPLE_REQUEST_BYTES_MAX,
+        _ if method.input.get_field_by_name("document").is_some() => DOCUMENT_REQUEST_BYTES_MAX,
         Access::Unspecified | Access::Anybody | Access::Read | Access::Write | Access::Operate => {
             SMALL_REQUEST_BYTES_MAX
         }

@@ -15,6 +15,7 @@ mod deadline;
 mod deliveries;
 mod destination_test;
 mod destinations;
+mod event_types;
 mod events;
 mod filter;
 mod format;
@@ -42,6 +43,7 @@ use pushrail_api::v1::cluster_server::ClusterServer;
 use pushrail_api::v1::dead_letters_server::DeadLettersServer;
 use pushrail_api::v1::deliveries_server::DeliveriesServer;
 use pushrail_api::v1::destinations_server::DestinationsServer;
+use pushrail_api::v1::event_types_server::EventTypesServer;
 use pushrail_api::v1::events_server::EventsServer;
 use pushrail_api::v1::kinds_server::KindsServer;
 use pushrail_api::v1::maintenance_server::MaintenanceServer;
@@ -92,6 +94,10 @@ pub(crate) async fn router(operations: &Operations, admission: Admission) -> (Ro
             operations,
         )))
         .add_service(RoutesServer::new(routes::Routes::new(operations)))
+        .add_service(
+            EventTypesServer::new(event_types::EventTypes::new(operations))
+                .max_decoding_message_size(admission::DOCUMENT_REQUEST_BYTES_MAX),
+        )
         .add_service(EventsServer::new(events::Events::new(operations)))
         .add_service(AttemptsServer::new(attempts::Attempts::new(operations)))
         .add_service(DeadLettersServer::new(dead_letters::DeadLetters::new(operations)))

@@ -4,6 +4,7 @@
 pub(crate) mod dead_letters;
 pub(crate) mod destination_test;
 pub(crate) mod error;
+pub(crate) mod event_types;
 pub(crate) mod expunge;
 pub(crate) mod filters;
 pub(crate) mod follow;
@@ -32,6 +33,7 @@ use pushrail_machine::store::StoreError;
 use pushrail_model::ids::TenantId;
 use pushrail_raft::replica::Replica;
 use pushrail_scripts::Scripts;
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use crate::keyring::Keyring;
@@ -66,6 +68,7 @@ struct Inner {
     publishing: Shares,
     followers: Shares,
     previews: Shares,
+    imports: Arc<Semaphore>,
     turns: Turns,
 }
 
@@ -93,6 +96,7 @@ impl Operations {
             publishing: Shares::new(publish::PUBLISHING_BYTES_MAX),
             followers: Shares::new(follow::FOLLOWERS_MAX),
             previews: Shares::new(preview::PREVIEWS_MAX),
+            imports: Arc::new(Semaphore::new(1)),
             turns: Turns::default(),
         };
         Self {

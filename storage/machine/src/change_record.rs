@@ -9,6 +9,7 @@ use std::fmt::Write as _;
 use pushrail_model::api_key::ApiKey;
 use pushrail_model::change::{Change, ChangeDetails, ObjectState};
 use pushrail_model::destination::{DestinationSpec, DestinationState};
+use pushrail_model::event_types::RegisteredType;
 use pushrail_model::ids::{ChangeId, JobId};
 use pushrail_model::member::NodeAddresses;
 use pushrail_model::retention::Retention;
@@ -164,6 +165,22 @@ fn state(state: &ObjectState) -> Object {
                     object.text("failed_only", "true");
                 }
             }
+        }
+        ObjectState::EventType(RegisteredType {
+            description,
+            deprecated,
+            schema_hash,
+            example_hash,
+            version: _,
+            first_version: _,
+            created: _,
+        }) => {
+            object.text("description", description);
+            if *deprecated {
+                object.text("deprecated", "true");
+            }
+            object.text("schema_sha256", schema_hash);
+            object.text("example_sha256", example_hash);
         }
         ObjectState::Member { addresses } => {
             let NodeAddresses { peer, client, http } = addresses;

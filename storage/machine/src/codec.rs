@@ -19,7 +19,7 @@ pub(crate) mod wire;
 pub(crate) use crate::codec::attempt::encode_attempt_record;
 pub use crate::codec::entry::{HEADER_BYTES, decode_batch, decode_entry, encode_batch, encode_entry_payload};
 pub use crate::codec::error::DecodeError;
-pub(crate) use crate::codec::event::{decode_event, encode_event};
+pub(crate) use crate::codec::event::{decode_event, decode_event_type, encode_event};
 pub(crate) use crate::codec::wire::{Wire, decode, encode};
 
 use bytes::Bytes;

@@ -27,6 +27,7 @@ mod index_attempts;
 mod init_cluster;
 mod put_api_key;
 mod put_destination;
+mod put_event_type;
 mod put_route;
 mod put_tenant;
 mod raise_format;
@@ -35,6 +36,7 @@ mod record_denied;
 mod release_shards;
 mod remove_api_key;
 mod remove_destination;
+mod remove_event_type;
 mod remove_route;
 mod remove_tenant;
 mod resume_cluster;
@@ -182,6 +184,10 @@ commands! {
     rewrap_credentials::RewrapCredentials,
     /// Cancels some of a removed destination's deliveries.
     cancel_deliveries::CancelDeliveries,
+    /// Registers or changes an event type.
+    put_event_type::PutEventType,
+    /// Removes an event type from the catalogue.
+    remove_event_type::RemoveEventType,
     /// Creates an API key.
     put_api_key::PutApiKey,
     /// Revokes an API key.

@@ -3,6 +3,7 @@
 
 mod change_chain;
 mod dead_letters;
+mod event_types;
 mod index;
 mod ordering;
 mod payloads;
@@ -90,6 +91,7 @@ impl Check {
         payloads::check(self, read)?;
         index::events(self, read)?;
         index::attempts(self, read)?;
+        event_types::check(self, read)?;
         change_chain::chains(self, read)?;
         self.idempotency(read)?;
         self.sessions(read)?;

@@ -9,6 +9,7 @@ mod part;
 pub(crate) mod related;
 
 use pushrail_model::delivery::DeliveryKey;
+use pushrail_model::event::EventType;
 use pushrail_model::ids::{
     ApiKeyId, AttemptNumber, BatchNumber, BootId, DestinationId, DestinationNo, Epoch, EventSeq, JobNo,
     NodeId, RouteId, RouteNo, Run, TenantId, TenantNo,
@@ -97,6 +98,18 @@ key!(
     /// The requests that a node denied in one minute. `key` is the id of the API key that the requests used, or empty
     /// if they had no valid key.
     Meta, DeniedKey { minute: u32, node: NodeId, key: String } tag 7
+);
+key!(
+    /// A registered event type.
+    Meta, EventTypeKey { name: EventType } tag 100
+);
+key!(
+    /// The schema and the example of a registered event type.
+    Meta, TypeDocumentsKey { name: EventType } tag 101
+);
+key!(
+    /// The counters of the catalogue of event types.
+    Meta, TypeCountsKey {} tag 102
 );
 key!(
     /// A tenant's recent use of its quota.

@@ -12,6 +12,7 @@ pub mod deliveries;
 pub mod delivery;
 pub mod due;
 pub mod event;
+pub mod event_types;
 pub mod events;
 pub mod expunges;
 pub mod health;

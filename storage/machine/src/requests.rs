@@ -8,13 +8,14 @@
 use prost::Message;
 use xxhash_rust::xxh3::xxh3_128;
 
+use pushrail_model::event::EventType;
 use pushrail_model::ids::{DestinationId, DestinationNo, RouteId, RouteNo, TenantId};
 use pushrail_model::response::{Rejection, Response};
 use pushrail_model::shard::{Partition, ShardId};
 
 use crate::codec::{Wire, encode};
 use crate::context::Context;
-use crate::keys::{Ended, RequestKey, RouteKey};
+use crate::keys::{Ended, EventTypeKey, RequestKey, RouteKey};
 use crate::reject;
 use crate::store::{Read, StoreError};
 use crate::tables::requests::{KnownRequest, Led};
@@ -42,6 +43,8 @@ pub enum Act {
 pub enum Object<'a> {
     /// The tenant itself.
     Tenant,
+    /// An event type in the catalogue, which belongs to no tenant.
+    EventType(&'a EventType),
     /// A destination.
     Destination(&'a DestinationId),
     /// A route.
@@ -125,6 +128,10 @@ pub(crate) fn known(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<KnownRe
 /// Whether the tenant, destination or route that the request applied to still exists. A newer object with the same id
 /// does not count.
 pub(crate) fn exists(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bool, StoreError> {
+    if let Object::EventType(name) = asked.object {
+        let present = tables::get(read, &EventTypeKey { name: name.clone() })?;
+        return Ok(present.is_some_and(|present| present.first_version <= led.version));
+    }
     let tenant = names::tenant(read, asked.tenant)?;
     let Some(tenant) = tenant.filter(|tenant| tenant.number == led.tenant) else {
         return Ok(false);
@@ -132,6 +139,7 @@ pub(crate) fn exists(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bo
     let partition = Partition::of(&tenant.id);
     Ok(match asked.object {
         Object::Tenant => true,
+        Object::EventType(_) => false,
         Object::Destination(id) => names::destination(read, partition, tenant.number, id)?
             .is_some_and(|destination| destination.number == DestinationNo(led.object)),
         Object::Route(id) => {
@@ -152,6 +160,7 @@ fn response(asked: &Asked<'_>, led: &Led) -> Response {
             number: led.tenant,
             version,
         },
+        Object::EventType(_) => Response::Done,
         Object::Destination(id) => Response::Destination {
             number: DestinationNo(led.object),
             version,
@@ -167,6 +176,7 @@ fn response(asked: &Asked<'_>, led: &Led) -> Response {
 fn key_of(asked: &Asked<'_>) -> RequestKey {
     let (sort, object) = match asked.object {
         Object::Tenant => (1, String::new()),
+        Object::EventType(name) => (100, name.to_string()),
         Object::Destination(id) => (2, id.to_string()),
         Object::Route(id) => (3, id.to_string()),
     };
@@ -184,6 +194,7 @@ impl<'a> Object<'a> {
     fn words(&self, tenant: &'a TenantId) -> (&'static str, &'a str) {
         match self {
             Self::Tenant => ("tenant", tenant.as_str()),
+            Self::EventType(name) => ("event type", name.as_str()),
             Self::Destination(id) => ("destination", id.as_str()),
             Self::Route(id) => ("route", id.as_str()),
         }

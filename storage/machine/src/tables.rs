@@ -5,6 +5,7 @@ pub(crate) mod api_keys;
 pub(crate) mod change_heads;
 pub(crate) mod cluster;
 pub(crate) mod counts;
+pub(crate) mod event_types;
 pub(crate) mod events;
 pub(crate) mod expunges;
 pub(crate) mod former_settings;

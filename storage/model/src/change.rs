@@ -5,6 +5,7 @@ use bytes::Bytes;
 
 use crate::api_key::ApiKey;
 use crate::destination::{DestinationSpec, DestinationState};
+use crate::event_types::RegisteredType;
 use crate::ids::{DeliveryId, DestinationId, JobNo, NodeId, TenantId};
 use crate::job::{JobKind, JobState, JobWindow};
 use crate::member::NodeAddresses;
@@ -78,6 +79,12 @@ pub enum Action {
     ApiKeyCreated,
     /// An API key was revoked.
     ApiKeyRevoked,
+    /// An event type was registered.
+    EventTypeCreated,
+    /// A registered event type was changed.
+    EventTypeUpdated,
+    /// An event type was removed from the catalogue.
+    EventTypeRemoved,
     /// Selected deliveries were replayed, regardless of how they had ended.
     DeliveriesReplayed,
     /// Selected deliveries that were waiting for a retry were made due immediately.
@@ -150,6 +157,8 @@ pub enum ObjectState {
         /// of an earlier transform.
         retransform: bool,
     },
+    /// A registered event type, with the hashes of its schema and example.
+    EventType(RegisteredType),
     /// A member of the cluster.
     Member {
         /// The member's addresses.

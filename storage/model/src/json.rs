@@ -29,7 +29,19 @@ pub fn parse_object(json: impl AsRef<[u8]>) -> Result<Map<String, Value>, Error>
 
 /// Deserializes a field of type `Value` with the limits of [`parse`], for `#[serde(deserialize_with)]`.
 pub fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
-    Builder(&Cell::new(JSON_VALUES_MAX)).deserialize(deserializer)
+    deserialize_up_to(deserializer, JSON_VALUES_MAX)
+}
+
+/// Deserializes a document of at most `values_max` values. The deserializer must limit the depth.
+pub fn deserialize_up_to<'de, D: Deserializer<'de>>(
+    deserializer: D,
+    values_max: usize,
+) -> Result<Value, D::Error> {
+    let builder = Builder {
+        values: &Cell::new(0),
+        values_max,
+    };
+    builder.deserialize(deserializer)
 }
 
 /// Counts the elements of an array or the members of an object, without storing them. Counting stops at the first
@@ -41,18 +53,21 @@ pub fn length(json: &[u8]) -> usize {
     length
 }
 
-/// Builds a `Value`. The cell counts how many more JSON values the document may contain.
+/// Builds a `Value`, and counts the document's values.
 #[derive(Clone, Copy)]
-struct Builder<'a>(&'a Cell<usize>);
+struct Builder<'a> {
+    values: &'a Cell<usize>,
+    values_max: usize,
+}
 
 impl<'de> DeserializeSeed<'de> for Builder<'_> {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
-        let Some(left) = self.0.get().checked_sub(1) else {
-            return Err(D::Error::custom(format!("more than {JSON_VALUES_MAX} values")));
-        };
-        self.0.set(left);
+        if self.values.get() >= self.values_max {
+            return Err(D::Error::custom(format!("more than {} values", self.values_max)));
+        }
+        self.values.set(self.values.get() + 1);
         deserializer.deserialize_any(self)
     }
 }

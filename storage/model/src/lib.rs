@@ -13,6 +13,7 @@ pub mod dead_letter;
 pub mod delivery;
 pub mod destination;
 pub mod event;
+pub mod event_types;
 pub mod format;
 pub mod health;
 pub mod hint;

@@ -8,6 +8,20 @@ pub const NAME_BYTES_MAX: usize = 128;
 pub const EVENT_TYPE_BYTES_MAX: usize = 256;
 /// Maximum segments in an event type or pattern, which bounds the time that matching takes.
 pub const EVENT_TYPE_SEGMENTS_MAX: usize = 16;
+/// Maximum event types in the catalogue. Forms list all of them; the largest public catalogues have a few hundred.
+pub const EVENT_TYPES_MAX: usize = 2000;
+/// Maximum bytes in the description of an event type. Descriptions in OpenAPI documents can have several paragraphs.
+pub const EVENT_TYPE_DESCRIPTION_BYTES_MAX: usize = 8 * 1024;
+/// Maximum bytes in the schema of an event type. With its example, a type must fit in one log entry.
+pub const EVENT_TYPE_SCHEMA_BYTES_MAX: usize = 512 * 1024;
+/// Maximum bytes in the example of an event type, which equals the default limit of a payload.
+pub const EVENT_TYPE_EXAMPLE_BYTES_MAX: usize = PAYLOAD_BYTES_DEFAULT;
+/// Maximum bytes in a document from which event types are imported. The largest public OpenAPI documents have 15 MB.
+pub const IMPORT_BYTES_MAX: usize = 32 * 1024 * 1024;
+/// The number of a tenant's newest events whose types are offered in addition to the catalogue.
+pub const RECENT_TYPES_EVENTS: usize = 1000;
+/// Maximum stored bytes of the events that are examined for their types. The store loads each event's whole row.
+pub const RECENT_TYPES_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Maximum bytes in a content type, which is sent as an HTTP header.
 pub const CONTENT_TYPE_BYTES_MAX: usize = 256;
 /// Maximum bytes in an idempotency key.

@@ -154,6 +154,9 @@ fn changed_objects(change: &Change) -> (&str, &str) {
         | Action::EventExpunged
         | Action::ExpungeStarted
         | Action::ExpungeDone
+        | Action::EventTypeCreated
+        | Action::EventTypeUpdated
+        | Action::EventTypeRemoved
         | Action::MemberAdded
         | Action::ClusterResumed
         | Action::MemberMoved
@@ -187,18 +190,26 @@ fn changed_objects(change: &Change) -> (&str, &str) {
 /// (empty if none).
 fn cluster_objects(change: &Change) -> (u64, String) {
     let object = &change.details.object;
-    // A change without a tenant concerns either an API key or the cluster. For a change to the cluster, the object is a
-    // node id.
+    // Among the changes without a tenant, only those to the cluster's members have a node id as their object.
     if matches!(
         change.details.action,
         Action::ApiKeyCreated | Action::ApiKeyRevoked
     ) {
         (0, object.clone())
-    } else if change.details.tenant == TenantId::none() {
+    } else if change.details.tenant == TenantId::none() && changed_event_type(change).is_empty() {
         (object.parse().unwrap_or_default(), String::new())
     } else {
         (0, String::new())
     }
+}
+
+/// Returns the name of the changed event type, or an empty string if the change affected none.
+fn changed_event_type(change: &Change) -> &str {
+    let is_of_type = matches!(
+        change.details.action,
+        Action::EventTypeCreated | Action::EventTypeUpdated | Action::EventTypeRemoved
+    );
+    if is_of_type { &change.details.object } else { "" }
 }
 
 fn change_fact(fact: Action) -> ChangeFact {
@@ -223,6 +234,9 @@ fn change_fact(fact: Action) -> ChangeFact {
         Action::JobDone => ChangeFact::JobDone,
         Action::JobCancelled => ChangeFact::JobCancelled,
         Action::DestinationDisabled => ChangeFact::DestinationDisabled,
+        Action::EventTypeCreated => ChangeFact::EventTypeCreated,
+        Action::EventTypeUpdated => ChangeFact::EventTypeUpdated,
+        Action::EventTypeRemoved => ChangeFact::EventTypeRemoved,
         Action::MemberAdded => ChangeFact::MemberAdded,
         Action::ClusterResumed => ChangeFact::ClusterResumed,
         Action::MemberMoved => ChangeFact::MemberMoved,
@@ -281,6 +295,7 @@ fn message(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
         request: request_tag(change, hash_key),
         node,
         api_key,
+        event_type: changed_event_type(change).to_owned(),
         event: if details.action == Action::EventExpunged {
             details.object.clone()
         } else {

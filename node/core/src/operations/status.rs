@@ -141,6 +141,7 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
             ObjectType::Destination => reasons::DESTINATION_NOT_FOUND,
             ObjectType::Route => reasons::ROUTE_NOT_FOUND,
             ObjectType::Event => reasons::EVENT_NOT_FOUND,
+            ObjectType::EventType => reasons::EVENT_TYPE_NOT_FOUND,
             ObjectType::Kind => reasons::KIND_NOT_FOUND,
             ObjectType::DeadLetter => reasons::DEAD_LETTER_NOT_FOUND,
             ObjectType::Job => reasons::JOB_NOT_FOUND,

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use prost::Message;
 
-use pushrail_model::event::{Details, Event, IdempotencyKey, NewEvent};
+use pushrail_model::event::{Details, Event, EventType, IdempotencyKey, NewEvent};
 use pushrail_model::ids::EventId;
 use pushrail_model::payload::{Encoding, Payload, Transformed, WorkingKey};
 use pushrail_model::route::{DecisionReason, RoutingDecision};
@@ -72,6 +72,12 @@ pub(crate) fn decode_event(id: EventId, bytes: Bytes) -> Result<Event, DecodeErr
         accepted: Timestamp(row.accepted),
         stripped: row.stripped.map(Timestamp),
     })
+}
+
+/// Decodes only the event type from the output of [`encode_event`], without copying the payload.
+pub(crate) fn decode_event_type(row: &[u8]) -> Result<EventType, DecodeError> {
+    let head = proto::EventHead::decode(row)?;
+    Field::from_field(head.new.unwrap_or_default().event_type, "event type")
 }
 
 impl Wire for NewEvent {

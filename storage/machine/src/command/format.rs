@@ -19,6 +19,7 @@ impl Command {
         let names: &[&str] = match self {
             Self::InitCluster(command) => return command.format,
             Self::RaiseFormat(command) => return command.format,
+            Self::PutEventType(_) | Self::RemoveEventType(_) => return THIRD,
             Self::ChangeMembers(_)
             | Self::PutApiKey(_)
             | Self::RemoveApiKey(_)

@@ -41,6 +41,8 @@ impl Command {
             | Self::ChangeMembers(_)
             | Self::PutTenant(_)
             | Self::PutDestination(_)
+            | Self::PutEventType(_)
+            | Self::RemoveEventType(_)
             | Self::SetDestinationState(_)
             | Self::PutRoute(_)
             | Self::StartJob(_)

@@ -1,6 +1,7 @@
 //! The encoding of key parts. Numbers are big-endian, so their bytes sort numerically. A string is stored as UTF-8 and
 //! takes up the rest of the key.
 
+use pushrail_model::event::EventType;
 use pushrail_model::ids::{
     ApiKeyId, AttemptNumber, BatchNumber, BootId, DestinationId, DestinationNo, Epoch, EventSeq, JobNo,
     NodeId, RouteId, RouteNo, Run, TenantId, TenantNo,
@@ -117,7 +118,7 @@ macro_rules! name_parts {
     )+};
 }
 
-name_parts!(ApiKeyId, DestinationId, RouteId, String);
+name_parts!(ApiKeyId, DestinationId, EventType, RouteId, String);
 
 impl Part for TenantId {
     fn write(&self, key: &mut Vec<u8>) {

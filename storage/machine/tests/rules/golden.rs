@@ -2,6 +2,7 @@
 //! log or state would be misread. Set `UPDATE=1` only to add new files, because existing ones must never change.
 
 mod asking_world;
+mod event_types;
 mod format;
 mod full_world;
 mod kept_world;
@@ -89,6 +90,8 @@ fn name_of(command: &Command) -> &'static str {
         Command::PutDestination(_) => "put_destination",
         Command::SetDestinationState(_) => "set_destination_state",
         Command::PutRoute(_) => "put_route",
+        Command::PutEventType(_) => "put_event_type",
+        Command::RemoveEventType(_) => "remove_event_type",
         Command::StartReplay(_) => "start_replay",
         Command::AssignShards(_) => "assign_shards",
         Command::ReleaseShards(_) => "release_shards",

@@ -9,6 +9,7 @@
 mod api_keys;
 mod bounds;
 mod disabled;
+mod event_types;
 mod format;
 mod golden;
 mod gone;

@@ -452,6 +452,7 @@ fn picture(object: &ObjectState) -> String {
             destination,
             ..
         } => format!("({patterns} to {destination})"),
+        ObjectState::EventType(registered) => format!("({})", registered.description),
         ObjectState::Member { addresses } => format!("({})", addresses.peer),
         ObjectState::ApiKey(key) => format!("({:?})", key.role),
         ObjectState::Job {

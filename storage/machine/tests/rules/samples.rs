@@ -33,6 +33,8 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
         Command::PutDestination(command) => &mut command.actor,
         Command::SetDestinationState(command) => &mut command.actor,
         Command::PutRoute(command) => &mut command.actor,
+        Command::PutEventType(command) => &mut command.actor,
+        Command::RemoveEventType(command) => &mut command.actor,
         Command::StartReplay(command) => &mut command.actor,
         Command::DiscardDeadLetters(command) => &mut command.actor,
         Command::StartJob(command) => &mut command.actor,
@@ -121,6 +123,8 @@ pub(crate) fn request(command: &Command) -> Option<String> {
         Command::InitCluster(_)
         | Command::RaiseFormat(_)
         | Command::ChangeMembers(_)
+        | Command::PutEventType(_)
+        | Command::RemoveEventType(_)
         | Command::PutApiKey(_)
         | Command::RemoveApiKey(_)
         | Command::RecordDenied(_)

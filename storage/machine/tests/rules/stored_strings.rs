@@ -12,6 +12,7 @@ use pushrail_machine::change_record;
 use pushrail_model::api_key::{ApiKey, Role};
 use pushrail_model::change::{Action, Actor, Change, ChangeDetails, ChangeLink, ObjectState};
 use pushrail_model::destination::{DestinationSpec, DestinationState};
+use pushrail_model::event_types::RegisteredType;
 use pushrail_model::ids::{ChangeId, DeliveryId, EventId, EventSeq, JobId, JobNo, NodeId, TenantId};
 use pushrail_model::job::{JobKind, JobState, JobWindow};
 use pushrail_model::member::NodeAddresses;
@@ -56,6 +57,7 @@ const STORED: &[(&str, &[&str])] = &[
         "command/put_destination",
         &["tenant", "destination", "destinations of a tenant"],
     ),
+    ("command/put_event_type", &["event type", "event type", "event types"]),
     (
         "command/put_route",
         &["tenant", "destination", "route", "routes of a tenant"],
@@ -65,6 +67,7 @@ const STORED: &[(&str, &[&str])] = &[
     ("command/record_denied", &["refused keys in a command"]),
     ("command/remove_api_key", &["API key"]),
     ("command/remove_destination", &["tenant", "destination"]),
+    ("command/remove_event_type", &["event type"]),
     ("command/remove_route", &["tenant", "route"]),
     (
         "command/remove_tenant",
@@ -105,7 +108,7 @@ const STORED: &[(&str, &[&str])] = &[
     ),
     ("command/update_route", &["tenant", "route", "destination"]),
     ("command/update_tenant", &["tenant"]),
-    ("requests", &["request", "tenant", "destination", "route"]),
+    ("requests", &["request", "tenant", "event type", "destination", "route"]),
 ];
 
 /// String literals that occur in the modules listed in `STORED`, but never end up in the state. They appear only in
@@ -340,6 +343,9 @@ fn the_names_of_actions_never_change() {
         (Action::MemberRemoved, "member_removed"),
         (Action::ApiKeyCreated, "api_key_created"),
         (Action::ApiKeyRevoked, "api_key_revoked"),
+        (Action::EventTypeCreated, "event_type_created"),
+        (Action::EventTypeUpdated, "event_type_updated"),
+        (Action::EventTypeRemoved, "event_type_removed"),
         (Action::DeliveriesReplayed, "deliveries_replayed"),
         (Action::DeliveriesRetried, "deliveries_retried"),
         (Action::JobPaused, "job_paused"),
@@ -353,6 +359,20 @@ fn the_names_of_actions_never_change() {
         let text = record(details(action));
         assert!(text.contains(&format!(r#""fact":"{name}""#)), "{text}");
     }
+}
+
+#[test]
+fn the_snapshot_of_an_event_type_never_changes() {
+    let text = snapshot(ObjectState::EventType(RegisteredType {
+        description: "d".to_owned(),
+        deprecated: true,
+        schema_hash: "ab".to_owned(),
+        example_hash: "cd".to_owned(),
+        ..RegisteredType::default()
+    }));
+
+    let expected = r#"{"description":"d","deprecated":"true","schema_sha256":"ab","example_sha256":"cd"}"#;
+    assert!(text.contains(expected), "{text}");
 }
 
 #[test]

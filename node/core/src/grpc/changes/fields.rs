@@ -86,6 +86,9 @@ pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
         | Action::DeliveriesReplayed
         | Action::DeliveriesRetried
         | Action::DestinationDisabled
+        | Action::EventTypeCreated
+        | Action::EventTypeUpdated
+        | Action::EventTypeRemoved
         | Action::MemberAdded
         | Action::ClusterResumed
         | Action::MemberMoved
@@ -109,6 +112,11 @@ fn limit(limit: u64) -> String {
         0 => String::new(),
         limit => limit.to_string(),
     }
+}
+
+/// Formats the hash that represents a large document. The result is empty if there is no document.
+fn short_hash(hash: &str) -> String {
+    hash.get(..12).map(|start| format!("sha256:{start}")).unwrap_or_default()
 }
 
 fn secret(field: &str) -> FieldChange {
@@ -159,6 +167,12 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             ),
             ("description", key.description.clone()),
             ("expires", key.expires.map(rfc3339).unwrap_or_default()),
+        ],
+        ObjectState::EventType(registered) => vec![
+            ("description", registered.description.clone()),
+            ("schema", short_hash(&registered.schema_hash)),
+            ("example", short_hash(&registered.example_hash)),
+            ("deprecated", registered.deprecated.to_string()),
         ],
         ObjectState::Member { addresses } => vec![
             ("peer", addresses.peer.clone()),

@@ -12,6 +12,7 @@ use pushrail_model::destination::Destination;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Span;
 
+use crate::event_types;
 use crate::properties::chance::{DESTINATIONS, Game, Op, PATTERNS, TENANTS, of};
 use crate::samples;
 
@@ -22,6 +23,7 @@ impl Game {
             2..=4 => self.remove(op),
             5..=7 => self.rotate(op),
             8 => self.rewrap(op),
+            9 if op.a.is_multiple_of(2) => self.change_event_type(op),
             _ => self.cancel(op),
         }
     }
@@ -143,6 +145,15 @@ impl Game {
             actor: None,
         });
         self.by(command, op);
+    }
+
+    fn change_event_type(&mut self, op: Op) {
+        let (name, request_id) = (of(&["order.paid", "order"], op.b), Self::request(op));
+        let version = of(&[None, Some(0), Some(0), Some(1), Some(2)], op.c);
+        self.gathered.push(match op.a % 3 {
+            0 => event_types::remove(name, version.unwrap_or_default(), &request_id),
+            _ => event_types::put(name, of(&["", "1", "2"], op.d), version, &request_id),
+        });
     }
 
     fn rewrap(&mut self, op: Op) {

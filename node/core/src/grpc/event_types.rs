@@ -1,0 +1,198 @@
+//! The `pushrail.v1.EventTypes` service, which manages the catalogue of event types.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use pushrail_api::v1::{
+    self, CreateEventTypeRequest, CreateEventTypeResponse, DeleteEventTypeRequest, DeleteEventTypeResponse,
+    GetEventTypeRequest, GetEventTypeResponse, ImportEventTypesRequest, ImportEventTypesResponse,
+    ListEventTypesRequest, ListEventTypesResponse, UpdateEventTypeRequest, UpdateEventTypeResponse,
+    event_types_server,
+};
+use pushrail_machine::query::event_types;
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::event::EventType;
+use pushrail_model::event_types::{RegisteredType, TypeDocuments};
+use pushrail_model::ids::TenantId;
+use pushrail_model::tenant::Tenant;
+use tonic::{Request, Response, Status};
+
+use crate::convert;
+use crate::grpc::deadline::{call_deadline, deadline};
+use crate::grpc::page::{PAGE_BYTES_WANTED, PageRequest};
+use crate::grpc::{caller, service};
+use crate::operations::error::{ApiError, ObjectType};
+use crate::operations::event_types::full_type;
+use crate::operations::{parse, status};
+
+/// The time limit of an import, which parses a large document and then proposes up to thousands of commands.
+const IMPORT_WITHIN: Duration = Duration::from_secs(110);
+
+service!(
+    /// Manages the catalogue of event types.
+    EventTypes
+);
+
+#[tonic::async_trait]
+impl event_types_server::EventTypes for EventTypes {
+    async fn create(
+        &self,
+        request: Request<CreateEventTypeRequest>,
+    ) -> Result<Response<CreateEventTypeResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        let name = request.get_ref().event_type.clone();
+        let created = self.operations.create_event_type(request.into_inner(), actor, deadline);
+        let ((registered, documents), token) = created.await.map_err(failed)?;
+        Ok(Response::new(CreateEventTypeResponse {
+            event_type: Some(message(name, registered, documents)),
+            token: token.to_string(),
+        }))
+    }
+
+    async fn get(&self, request: Request<GetEventTypeRequest>) -> Result<Response<GetEventTypeResponse>, Status> {
+        let found = self.find(request.into_inner()).await;
+        found.map(Response::new).map_err(status::read)
+    }
+
+    async fn list(
+        &self,
+        request: Request<ListEventTypesRequest>,
+    ) -> Result<Response<ListEventTypesResponse>, Status> {
+        let page = self.list_page(request.into_inner()).await;
+        page.map(Response::new).map_err(status::read)
+    }
+
+    async fn update(
+        &self,
+        request: Request<UpdateEventTypeRequest>,
+    ) -> Result<Response<UpdateEventTypeResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let name = request.get_ref().event_type.clone();
+        let updated = self.operations.update_event_type(request.into_inner(), actor, deadline);
+        let ((registered, documents), token) = updated.await.map_err(status::write)?;
+        Ok(Response::new(UpdateEventTypeResponse {
+            event_type: Some(message(name, registered, documents)),
+            token: token.to_string(),
+        }))
+    }
+
+    async fn delete(
+        &self,
+        request: Request<DeleteEventTypeRequest>,
+    ) -> Result<Response<DeleteEventTypeResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let deleted = self.operations.delete_event_type(request.into_inner(), actor, deadline);
+        let token = deleted.await.map_err(status::write)?;
+        Ok(Response::new(DeleteEventTypeResponse {
+            token: token.to_string(),
+        }))
+    }
+
+    async fn import(
+        &self,
+        request: Request<ImportEventTypesRequest>,
+    ) -> Result<Response<ImportEventTypesResponse>, Status> {
+        let deadline = deadline(&request, IMPORT_WITHIN);
+        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let imported = self.operations.import_event_types(request.into_inner(), actor, deadline);
+        imported.await.map(Response::new).map_err(status::write)
+    }
+}
+
+impl EventTypes {
+    async fn find(&self, request: GetEventTypeRequest) -> Result<GetEventTypeResponse, ApiError> {
+        let name: EventType = parse::id("event_type", &request.event_type)?;
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let answered = self.operations.query(freshness, move |view| full_type(view, &name)).await?;
+        let (registered, documents) = answered.value.ok_or_else(|| ApiError::NotFound {
+            object_type: ObjectType::EventType,
+            id: request.event_type.clone(),
+        })?;
+        Ok(GetEventTypeResponse {
+            event_type: Some(message(request.event_type, registered, documents)),
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+
+    async fn list_page(&self, request: ListEventTypesRequest) -> Result<ListEventTypesResponse, ApiError> {
+        let freshness = parse::freshness(request.consistency.as_ref())?;
+        let filter = ["event types", request.tenant.as_str()];
+        let page_request = PageRequest::read(request.page_size, &request.page_token, &filter)?;
+        let page = Page {
+            after: page_request.after_text()?.unwrap_or_default().to_owned(),
+            rows: page_request.rows,
+            is_brief: request.brief,
+        };
+        let answered = if request.tenant.is_empty() {
+            self.operations.query(freshness, move |view| page.read(view, None)).await?
+        } else {
+            let tenant: TenantId = parse::id("tenant", &request.tenant)?;
+            let query = move |view: &dyn Read, tenant: &Tenant| page.read(view, Some(tenant));
+            self.operations.query_tenant(freshness, &tenant, query).await?
+        };
+        let (event_types, more) = answered.value;
+        let last = event_types.last().filter(|_| more);
+        Ok(ListEventTypesResponse {
+            next_page_token: page_request.next(last.map(|last| last.event_type.as_bytes())),
+            event_types,
+            applied: answered.token.to_string(),
+            age: answered.age.and_then(convert::length),
+        })
+    }
+}
+
+/// The requested part of the list of event types.
+#[derive(Clone)]
+struct Page {
+    /// The last name of the previous page, or empty.
+    after: String,
+    rows: usize,
+    is_brief: bool,
+}
+
+impl Page {
+    /// Returns the page's event types, and whether more follow.
+    fn read(&self, view: &dyn Read, tenant: Option<&Tenant>) -> Result<(Vec<v1::EventType>, bool), StoreError> {
+        let mut known = BTreeMap::new();
+        if let Some(tenant) = tenant {
+            let recent = event_types::recent(view, tenant)?.into_iter();
+            known.extend(recent.map(|name| (name, RegisteredType::default())));
+        }
+        known.extend(event_types::all(view)?);
+        let (mut rows, mut bytes) = (Vec::new(), 0);
+        for (name, registered) in known.into_iter().filter(|(name, _)| name.as_str() > self.after.as_str()) {
+            if rows.len() >= self.rows || bytes >= PAGE_BYTES_WANTED {
+                return Ok((rows, true));
+            }
+            let documents = match self.is_brief || registered.version == 0 {
+                true => TypeDocuments::default(),
+                false => event_types::documents(view, &name)?,
+            };
+            bytes += 512 + registered.description.len() + documents.schema.len() + documents.example.len();
+            rows.push(message(name.to_string(), registered, documents));
+        }
+        Ok((rows, false))
+    }
+}
+
+/// Converts an event type to its message. A type that is not registered has the version 0.
+fn message(name: String, registered: RegisteredType, documents: TypeDocuments) -> v1::EventType {
+    let is_registered = registered.version > 0;
+    v1::EventType {
+        event_type: name,
+        description: registered.description,
+        schema: Some(documents.schema).filter(|schema| !schema.is_empty()),
+        example: Some(documents.example).filter(|example| !example.is_empty()),
+        deprecated: registered.deprecated,
+        registered: is_registered,
+        has_schema: !registered.schema_hash.is_empty(),
+        has_example: !registered.example_hash.is_empty(),
+        version: registered.version,
+        created: convert::moment(registered.created).filter(|_| is_registered),
+    }
+}

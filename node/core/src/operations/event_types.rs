@@ -1,0 +1,165 @@
+//! Reads and changes the catalogue of event types, and finds the types that a tenant can subscribe to.
+
+mod definition;
+mod document;
+mod import;
+mod openapi;
+mod references;
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use pushrail_api::v1::{CreateEventTypeRequest, DeleteEventTypeRequest, UpdateEventTypeRequest};
+use pushrail_machine::command::{Command, PutEventType, RemoveEventType};
+use pushrail_machine::query::event_types;
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::change::Actor;
+use pushrail_model::event::EventType;
+use pushrail_model::event_types::{RegisteredType, TypeDocuments};
+use pushrail_model::response::Response;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::token::Token;
+use pushrail_raft::state::view::Freshness;
+use tokio::time::Instant;
+
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, applied_but};
+use crate::operations::settings::validator::Validator;
+
+/// A registered event type with its schema and example.
+pub(crate) type FullType = (RegisteredType, TypeDocuments);
+
+/// Returns the names of the registered event types, and of the types of a tenant's newest events.
+pub(crate) fn known_types(view: &dyn Read, tenant: &Tenant) -> Result<BTreeSet<EventType>, StoreError> {
+    let mut names = event_types::recent(view, tenant)?;
+    names.extend(event_types::all(view)?.into_keys());
+    Ok(names)
+}
+
+/// Returns a registered event type with its schema and example.
+pub(crate) fn full_type(view: &dyn Read, name: &EventType) -> Result<Option<FullType>, StoreError> {
+    match event_types::find(view, name)? {
+        Some(registered) => Ok(Some((registered, event_types::documents(view, name)?))),
+        None => Ok(None),
+    }
+}
+
+impl Operations {
+    /// Returns the payload of a test event that asks for the example of `event_type`.
+    ///
+    /// Invariant: examples come only from the catalogue. A published payload is never used as an example.
+    pub(crate) async fn example_of(
+        &self,
+        freshness: Freshness,
+        event_type: Option<&EventType>,
+    ) -> Result<Bytes, ApiError> {
+        let Some(name) = event_type else {
+            return Err(ApiError::invalid("event_type", "required in order to send an example"));
+        };
+        let wanted = name.clone();
+        let found = self.query(freshness, move |view| full_type(view, &wanted)).await?;
+        let why = match found.value {
+            Some((_, documents)) if !documents.example.is_empty() => return Ok(documents.example.into()),
+            Some(_) => format!("`{name}` has no example"),
+            None => format!("`{name}` has no example, because it is not a registered event type"),
+        };
+        Err(ApiError::invalid("event_type", why))
+    }
+
+    /// Registers an event type.
+    pub(crate) async fn create_event_type(
+        &self,
+        request: CreateEventTypeRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<(FullType, Token), ApiError> {
+        let request = UpdateEventTypeRequest {
+            event_type: request.event_type,
+            version: 0,
+            description: Some(request.description),
+            schema: Some(request.schema),
+            example: Some(request.example),
+            deprecated: Some(request.deprecated),
+            request_id: request.request_id,
+        };
+        self.put_event_type(Validator::default(), request, actor, deadline).await
+    }
+
+    /// Changes a registered event type.
+    pub(crate) async fn update_event_type(
+        &self,
+        request: UpdateEventTypeRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<(FullType, Token), ApiError> {
+        let mut validator = Validator::default();
+        validator.version(request.version);
+        let has_text = request.description.is_some() || request.schema.is_some() || request.example.is_some();
+        if !has_text && request.deprecated.is_none() {
+            validator.reject("description", "nothing to update: specify at least one field");
+        }
+        self.put_event_type(validator, request, actor, deadline).await
+    }
+
+    /// Removes an event type from the catalogue.
+    pub(crate) async fn delete_event_type(
+        &self,
+        request: DeleteEventTypeRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<Token, ApiError> {
+        let mut validator = Validator::default();
+        let request_id = validator.request_id(request.request_id);
+        let name: Option<EventType> = validator.id("event_type", &request.event_type);
+        let command = Command::RemoveEventType(RemoveEventType {
+            name: validator.finish(name)?,
+            version: request.version,
+            request_id,
+            actor: Some(actor),
+        });
+        self.change_catalogue(command, deadline).await
+    }
+
+    /// Registers the type if the request's version is 0, and changes it otherwise.
+    async fn put_event_type(
+        &self,
+        mut validator: Validator,
+        request: UpdateEventTypeRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<(FullType, Token), ApiError> {
+        let request_id = validator.request_id(request.request_id);
+        let name: Option<EventType> = validator.id("event_type", &request.event_type);
+        let mut checked = |field: &str, result: Option<Result<String, String>>| {
+            result?.map_err(|why| validator.reject(field, why)).ok()
+        };
+        let description = checked("description", request.description.map(definition::description));
+        let schema = request.schema.map(|text| definition::schema(&definition::parse(&text)?));
+        let schema = checked("schema", schema);
+        let example = request.example.map(|text| definition::example(&definition::parse(&text)?));
+        let example = checked("example", example);
+        let name = validator.finish(name)?;
+        let command = Command::PutEventType(PutEventType {
+            name: name.clone(),
+            description,
+            schema,
+            example,
+            deprecated: request.deprecated,
+            version: Some(request.version),
+            request_id,
+            actor: Some(actor),
+        });
+        let token = self.change_catalogue(command, deadline).await?;
+        let read = self.query_by(Freshness::AtLeast(token), deadline, move |view| full_type(view, &name));
+        let current = read.await.map_err(applied_but)?.value;
+        Ok((current.ok_or(ApiError::Removed { what: "event type" })?, token))
+    }
+
+    async fn change_catalogue(&self, command: Command, deadline: Instant) -> Result<Token, ApiError> {
+        let proposed = self.propose(command, deadline).await?;
+        let Response::Done = proposed.response else {
+            return Err(ApiError::unexpected(&proposed.response));
+        };
+        Ok(proposed.token)
+    }
+}

@@ -1,0 +1,92 @@
+//! Validates the description, schema and example of an event type. The functions are pure, and an error is the reason.
+//!
+//! Invariant: a schema or example is stored without whitespace and with sorted keys, so that equal JSON values are equal
+//! strings however they were written.
+
+use pushrail_model::limits::{
+    EVENT_TYPE_DESCRIPTION_BYTES_MAX, EVENT_TYPE_EXAMPLE_BYTES_MAX, EVENT_TYPE_SCHEMA_BYTES_MAX,
+};
+use serde_json::Value;
+
+use crate::operations::settings::validator::too_long;
+
+/// The maximum nesting of a schema or example. A list of event types adds three levels, and must remain importable.
+const DEPTH_MAX: usize = 60;
+
+/// The content of an event type in an imported document. An absent schema or example is empty.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Definition {
+    pub(super) description: String,
+    pub(super) schema: String,
+    pub(super) example: String,
+    pub(super) deprecated: bool,
+}
+
+impl Definition {
+    /// Validates all fields. An error starts with the name of the invalid field.
+    pub(super) fn new(text: String, shape: &Value, sample: &Value, deprecated: bool) -> Result<Self, String> {
+        Ok(Self {
+            description: description(text).map_err(|why| format!("description: {why}"))?,
+            schema: schema(shape).map_err(|why| format!("schema: {why}"))?,
+            example: example(sample).map_err(|why| format!("example: {why}"))?,
+            deprecated,
+        })
+    }
+}
+
+/// Parses the JSON in a request's field. An empty field is null.
+pub(super) fn parse(text: &str) -> Result<Value, String> {
+    match text.trim() {
+        "" => Ok(Value::Null),
+        text => pushrail_model::json::parse(text).map_err(|error| format!("must be JSON: {error}")),
+    }
+}
+
+/// Checks a description.
+pub(super) fn description(text: String) -> Result<String, String> {
+    match text.len() > EVENT_TYPE_DESCRIPTION_BYTES_MAX {
+        true => Err(too_long(&text, EVENT_TYPE_DESCRIPTION_BYTES_MAX)),
+        false => Ok(text),
+    }
+}
+
+/// Returns the stored form of a schema, which is empty for null.
+pub(super) fn schema(schema: &Value) -> Result<String, String> {
+    match schema {
+        Value::Null | Value::Bool(_) | Value::Object(_) => stored(schema, EVENT_TYPE_SCHEMA_BYTES_MAX),
+        Value::Number(_) | Value::String(_) | Value::Array(_) => {
+            Err(r#"must be a JSON Schema, which is an object such as {"type": "object"}"#.to_owned())
+        }
+    }
+}
+
+/// Returns the stored form of an example, which is empty for null.
+pub(super) fn example(example: &Value) -> Result<String, String> {
+    stored(example, EVENT_TYPE_EXAMPLE_BYTES_MAX)
+}
+
+fn stored(value: &Value, bytes_max: usize) -> Result<String, String> {
+    if value.is_null() {
+        return Ok(String::new());
+    }
+    if depth(value) > DEPTH_MAX {
+        return Err(format!("has more than {DEPTH_MAX} levels of nesting, which is the limit"));
+    }
+    let text = value.to_string();
+    if text.len() > bytes_max {
+        return Err(too_long(&text, bytes_max));
+    }
+    // The HTTP API and the console parse the stored text with the ordinary limits, so it must be within them.
+    pushrail_model::json::parse(&text).map_err(|error| format!("has {error}"))?;
+    Ok(text)
+}
+
+/// Returns the levels of nesting. The parsers limit them, which bounds this recursion.
+fn depth(value: &Value) -> usize {
+    let inner = match value {
+        Value::Array(items) => items.iter().map(depth).max(),
+        Value::Object(members) => members.values().map(depth).max(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => return 0,
+    };
+    1 + inner.unwrap_or_default()
+}

@@ -1,0 +1,168 @@
+//! Reads the event types in an imported document: an OpenAPI document or a plain list, in JSON or YAML. The functions
+//! are pure.
+
+use std::collections::BTreeMap;
+
+use pushrail_model::event::EventType;
+use pushrail_model::limits::{EVENT_TYPES_MAX, IMPORT_BYTES_MAX};
+use pushrail_model::{json, text};
+use serde_json::{Map, Value};
+use serde_saphyr::budget::BudgetBreach;
+
+use crate::operations::event_types::definition::Definition;
+use crate::operations::event_types::openapi;
+
+/// The maximum number of values in a document, after YAML aliases are expanded. The largest public OpenAPI documents
+/// have less than half as many.
+const VALUES_MAX: usize = 1_000_000;
+/// The maximum nesting of a YAML document, whose parser needs much more stack for each level than that of JSON.
+const YAML_DEPTH_MAX: usize = 64;
+/// The maximum total size of a document's schemas and examples. References can make it far larger than the document.
+const CONTENT_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// The maximum number of characters of a document's own text that a result or an error repeats.
+const QUOTED_CHARS_MAX: usize = 400;
+/// The fields of an entry in a plain list.
+const FIELDS: [&str; 6] = ["event_type", "name", "description", "schema", "example", "deprecated"];
+/// The fields that `EventTypes.List` adds to an entry, and that an import ignores.
+const LISTED_FIELDS: [&str; 5] = ["registered", "has_schema", "has_example", "version", "created"];
+
+/// The event types of a document.
+#[derive(Debug, Default)]
+pub(super) struct Entries {
+    pub(super) valid: BTreeMap<EventType, Definition>,
+    /// The name of each invalid entry, and the reason.
+    pub(super) skipped: Vec<(String, String)>,
+}
+
+/// Returns the event types of a document, or the reason why the document as a whole cannot be imported.
+pub(super) fn read(document: Vec<u8>) -> Result<Entries, String> {
+    let text = text::decode(document).map_err(|error| error.to_string())?;
+    let root = parse(&text).map_err(|why| shortened(&why))?;
+    if let Some(list) = root.get("event_types").unwrap_or(&root).as_array() {
+        // A tenant's list also has the types of its recent events, which must stay unregistered.
+        let registered = list.iter().enumerate().filter(|(_, entry)| entry["registered"] != false);
+        return collect(list.len(), registered.map(|(index, entry)| listed(index, entry)));
+    }
+    let webhooks = openapi::webhooks(&root)?;
+    let mut reader = openapi::Reader::new(&root);
+    collect(webhooks.len(), webhooks.iter().map(|(key, item)| reader.webhook(key, item)))
+}
+
+fn collect(
+    count: usize,
+    entries: impl Iterator<Item = (String, Result<Definition, String>)>,
+) -> Result<Entries, String> {
+    if count > EVENT_TYPES_MAX {
+        return Err(format!("has {count} event types; the limit is {EVENT_TYPES_MAX}"));
+    }
+    let (mut found, mut bytes) = (Entries::default(), 0);
+    for (name, definition) in entries {
+        let event_type = name.parse::<EventType>().map_err(|invalid| invalid.to_string());
+        match event_type.and_then(|event_type| Ok((event_type, definition?))) {
+            Ok((event_type, _)) if found.valid.contains_key(&event_type) => {
+                return Err(format!("has the event type `{name}` more than once"));
+            }
+            Ok((event_type, definition)) => {
+                bytes += definition.schema.len() + definition.example.len();
+                found.valid.insert(event_type, definition);
+            }
+            Err(why) => found.skipped.push((shortened(&name), shortened(&why))),
+        }
+        if bytes > CONTENT_BYTES_MAX {
+            let limit = CONTENT_BYTES_MAX >> 20;
+            return Err(format!(
+                "has more than {limit} MiB of schemas and examples after resolving references, which is the limit"
+            ));
+        }
+    }
+    Ok(found)
+}
+
+fn shortened(text: &str) -> String {
+    text.chars().take(QUOTED_CHARS_MAX).collect()
+}
+
+fn parse(text: &str) -> Result<Value, String> {
+    if !text.trim_start().starts_with(['{', '[']) {
+        return parse_yaml(text);
+    }
+    let mut deserializer = serde_json::Deserializer::from_str(text);
+    let parsed = json::deserialize_up_to(&mut deserializer, VALUES_MAX);
+    match parsed.and_then(|value| deserializer.end().map(|()| value)) {
+        Ok(value) => Ok(value),
+        Err(error) if error.is_data() => Err(format!("has {error}")),
+        // YAML can also start with a bracket.
+        Err(error) => parse_yaml(text).map_err(|_| format!("is not valid JSON: {error}")),
+    }
+}
+
+fn parse_yaml(text: &str) -> Result<Value, String> {
+    // The parser counts keys as nodes, and the end of a mapping or sequence as an event. It charges an alias for
+    // everything that the alias expands to.
+    let budget = serde_saphyr::budget! {
+        max_depth: YAML_DEPTH_MAX,
+        max_nodes: 2 * VALUES_MAX,
+        max_events: 4 * VALUES_MAX,
+        max_total_scalar_bytes: IMPORT_BYTES_MAX,
+        enforce_alias_anchor_ratio: false,
+    };
+    // OpenAPI uses YAML 1.2, in which `no` and `on` are strings.
+    let options = serde_saphyr::options! {
+        budget: budget,
+        strict_booleans: true,
+        leading_zero_numbers_as_strings: true,
+        with_snippet: false,
+    };
+    let parsed = serde_saphyr::with_deserializer_from_str_with_options(text, options, |deserializer| {
+        json::deserialize_up_to(deserializer, VALUES_MAX)
+    });
+    parsed.map_err(|error| match error.budget_breach() {
+        Some(BudgetBreach::Depth { .. }) => {
+            format!("has more than {YAML_DEPTH_MAX} levels of nesting, which is the limit for YAML")
+        }
+        Some(_) => format!(
+            "is too large with its YAML aliases expanded; the limits are {VALUES_MAX} values, {} MiB of text and \
+             50000 aliases",
+            IMPORT_BYTES_MAX >> 20
+        ),
+        None => format!("cannot be read as YAML: {error}"),
+    })
+}
+
+/// Returns the name and the content of an entry in a plain list. An entry can be just a name.
+fn listed(index: usize, entry: &Value) -> (String, Result<Definition, String>) {
+    let name = entry.get("event_type").or(entry.get("name")).unwrap_or(entry);
+    match (name.as_str(), entry.as_object()) {
+        (Some(name), Some(fields)) => (name.to_owned(), definition(fields)),
+        (Some(name), None) => (name.to_owned(), Ok(Definition::default())),
+        (None, _) => (
+            format!("entry-{}", index + 1),
+            Err("event_type: required, and must be a string".to_owned()),
+        ),
+    }
+}
+
+fn definition(fields: &Map<String, Value>) -> Result<Definition, String> {
+    let is_known = |name: &str| FIELDS.contains(&name) || LISTED_FIELDS.contains(&name);
+    if let Some(unknown) = fields.keys().find(|name| !is_known(name)) {
+        return Err(format!("{unknown}: unknown field; valid fields: {}", FIELDS.join(", ")));
+    }
+    let given = |name: &str| fields.get(name).filter(|value| !value.is_null());
+    for name in ["schema", "example"] {
+        // Importing a brief list would otherwise delete the schemas and examples that the list omits.
+        if given(name).is_none() && given(&format!("has_{name}")).is_some_and(|has| *has == true) {
+            return Err(format!("{name}: missing although `has_{name}` is true"));
+        }
+    }
+    let description = given("description").map_or(Some(""), Value::as_str);
+    let deprecated = given("deprecated").map_or(Some(false), Value::as_bool);
+    Definition::new(
+        description.ok_or("description: must be a string")?.to_owned(),
+        given("schema").unwrap_or(&Value::Null),
+        given("example").unwrap_or(&Value::Null),
+        deprecated.ok_or("deprecated: must be true or false")?,
+    )
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,127 @@
+//! Tests the import of OpenAPI documents and plain lists.
+
+use pushrail_fuzzer::Fuzzer;
+use serde_json::json;
+
+use super::*;
+
+const OPENAPI: &str = r#"
+openapi: 3.1.0
+webhooks:
+  folder.created:
+    post:
+      summary: Folder created
+      description: Sent for each new folder.
+      deprecated: true
+      requestBody: { $ref: '#/components/requestBodies/Folder' }
+      responses: { 200: { description: OK } }
+  Files / deleted:
+    put:
+      operationId: file.deleted
+      requestBody:
+        content:
+          application/cloudevents+json:
+            schema: { $ref: '#/components/schemas/File' }
+  file.moved:
+    post:
+      requestBody: { $ref: 'other.yaml#/Moved' }
+components:
+  requestBodies:
+    Folder:
+      content:
+        application/json:
+          schema: { $ref: '#/components/schemas/Folder' }
+          examples:
+            a: { value: { country: CH } }
+            default: { $ref: '#/components/examples/Norway' }
+  examples:
+    Norway: { value: { country: NO, day: 2026-03-01 } }
+  schemas:
+    Folder:
+      properties:
+        parent: { $ref: '#/components/schemas/Folder' }
+        default: { $ref: '#/components/schemas/File' }
+    File:
+      properties:
+        copy: { $ref: '#/components/schemas/File' }
+      examples: [{ $ref: kept }]
+"#;
+
+fn entries(document: &str) -> Result<Entries, String> {
+    read(document.as_bytes().to_vec())
+}
+
+fn definition_of(entries: &Entries, name: &str) -> Definition {
+    entries.valid[&name.parse::<EventType>().unwrap()].clone()
+}
+
+#[test]
+fn a_webhook_becomes_a_type_whose_schema_stands_alone() {
+    let found = entries(OPENAPI).unwrap();
+
+    let file = json!({ "properties": { "copy": { "$ref": "#/$defs/File" } }, "examples": [{ "$ref": "kept" }] });
+    let schema = json!({
+        "properties": { "parent": { "$ref": "#" }, "default": { "$ref": "#/$defs/File" } },
+        "$defs": { "File": file },
+    });
+    let expected = Definition {
+        description: "Folder created\n\nSent for each new folder.".to_owned(),
+        schema: schema.to_string(),
+        example: r#"{"country":"NO","day":"2026-03-01"}"#.to_owned(),
+        deprecated: true,
+    };
+    assert_eq!(definition_of(&found, "folder.created"), expected);
+    assert_eq!(definition_of(&found, "file.deleted").example, r#"{"$ref":"kept"}"#);
+    assert_eq!(found.skipped.len(), 1);
+    assert!(found.skipped[0].1.contains("in another file"), "{found:?}");
+}
+
+#[test]
+fn a_plain_list_skips_invalid_entries_and_ignores_unregistered_ones() {
+    let list = json!({ "event_types": [
+        "order.sent",
+        { "event_type": "order.paid", "example": [1], "version": 3 },
+        { "event_type": "seen", "registered": false },
+        { "name": "brief", "has_schema": true },
+        { "name": "typo", "exmaple": 1 },
+        { "name": "a b" },
+        7,
+    ] });
+
+    let found = entries(&list.to_string()).unwrap();
+
+    assert_eq!(found.valid.len(), 2);
+    assert_eq!(definition_of(&found, "order.paid").example, "[1]");
+    let skipped: Vec<&str> = found.skipped.iter().map(|(name, _)| name.as_str()).collect();
+    assert_eq!(skipped, ["brief", "typo", "a b", "entry-7"]);
+}
+
+#[test]
+fn an_unusable_document_is_rejected_with_the_reason() {
+    let deep: String = (0..100).map(|level| format!("{}a:\n", " ".repeat(level))).collect();
+    let repeated = format!("a: &a {}\nb: [{}]", "x".repeat(1 << 20), "*a,".repeat(40));
+    for (document, reason) in [
+        ("", "must be an OpenAPI document"),
+        ("openapi: 3.0.0", "without `webhooks`"),
+        (r#"{"event_types": ["#, "not valid JSON"),
+        ("a: [", "cannot be read as YAML"),
+        ("[a, a]", "more than once"),
+        (deep.as_str(), "64 levels"),
+        (repeated.as_str(), "aliases expanded"),
+    ] {
+        let error = entries(document).unwrap_err();
+
+        assert!(error.contains(reason), "{reason}: {error}");
+    }
+}
+
+#[test]
+fn fuzz_any_document_is_read_within_limits() {
+    let list = r#"{"event_types":[{"event_type":"a.b","schema":{"type":"object"},"example":{"id":1}}]}"#;
+    let aliases = "event_types:\n- &a { name: a, example: &b [1, 2] }\n- { <<: *a, name: b, example: *b }";
+
+    Fuzzer::new([OPENAPI, list, aliases])
+        .cases(300)
+        .memory(8 * 1024 * 1024, 1024)
+        .run_text(|text| drop(entries(text)));
+}

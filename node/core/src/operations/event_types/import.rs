@@ -1,0 +1,128 @@
+//! Imports event types from a document. Only the types that differ from the catalogue are proposed, each in its own
+//! command, because all of them together can exceed a log entry. Repeating an interrupted import completes it.
+
+use std::sync::Arc;
+
+use futures::future::try_join_all;
+use pushrail_api::random_id;
+use pushrail_api::v1::{ImportEventTypesRequest, ImportEventTypesResponse, ImportOutcome, ImportedEventType};
+use pushrail_machine::command::{Command, PutEventType};
+use pushrail_machine::query::{self, event_types};
+use pushrail_model::change::Actor;
+use pushrail_model::format::THIRD;
+use pushrail_model::limits::EVENT_TYPES_MAX;
+use pushrail_model::token::Token;
+use pushrail_raft::state::view::Freshness;
+use tokio::time::{Instant, timeout_at};
+
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+use crate::operations::event_types::document;
+use crate::operations::settings::ANSWER_WITHIN;
+
+/// The number of commands that are proposed at the same time. It is low, so that large schemas do not delay publishing.
+const COMMANDS_IN_FLIGHT: usize = 8;
+/// The error for an import that has waited for other imports until its deadline.
+const BUSY: ApiError = ApiError::Busy {
+    with: "imports in progress (one at a time)",
+};
+
+impl Operations {
+    /// Registers or replaces the event types in a document.
+    pub(crate) async fn import_event_types(
+        &self,
+        request: ImportEventTypesRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<ImportEventTypesResponse, ApiError> {
+        // A parsed document can take hundreds of megabytes, so a node runs one import at a time. The parser's thread
+        // holds the permit, because it keeps running if the call is cancelled.
+        let permit = timeout_at(deadline, Arc::clone(&self.inner.imports).acquire_owned()).await;
+        let permit = permit.map_err(|_| BUSY)?.map_err(|_| ApiError::Stopping)?;
+        let bytes = request.document;
+        let parsing = tokio::task::spawn_blocking(move || (document::read(bytes.into()), permit));
+        let (entries, _permit) = parsing.await.map_err(|_| ApiError::Stopping)?;
+        let entries = entries.map_err(|why| ApiError::invalid("document", why))?;
+
+        let read = self.query(Freshness::Linearizable, |view| Ok((query::format(view)?, event_types::all(view)?)));
+        let read = read.await?;
+        let (present, catalogue) = read.value;
+        if present < THIRD {
+            return Err(ApiError::FormatNeeded { needed: THIRD, present });
+        }
+        let added = entries.valid.keys().filter(|name| !catalogue.contains_key(*name));
+        if catalogue.len() + added.count() > EVENT_TYPES_MAX {
+            return Err(ApiError::LimitReached {
+                what: "event types".to_owned(),
+                limit: u64::try_from(EVENT_TYPES_MAX).unwrap_or(u64::MAX),
+            });
+        }
+
+        let (mut results, mut commands, request_id) = (Vec::new(), Vec::new(), random_id("req"));
+        for (name, definition) in entries.valid {
+            let command = PutEventType {
+                name,
+                description: Some(definition.description),
+                schema: Some(definition.schema),
+                example: Some(definition.example),
+                deprecated: Some(definition.deprecated),
+                version: None,
+                request_id: request_id.clone(),
+                actor: Some(actor.clone()),
+            };
+            let outcome = match catalogue.get(&command.name) {
+                None => ImportOutcome::Created,
+                Some(registered) if command.over(registered) == *registered => ImportOutcome::Unchanged,
+                Some(_) => ImportOutcome::Updated,
+            };
+            results.push(result(command.name.to_string(), outcome, String::new()));
+            if outcome != ImportOutcome::Unchanged && !request.dry_run {
+                commands.push(Command::PutEventType(command));
+            }
+        }
+        let skipped = entries.skipped.into_iter();
+        results.extend(skipped.map(|(name, why)| result(name, ImportOutcome::Skipped, why)));
+        results.sort_by(|one, other| one.event_type.cmp(&other.event_type));
+        let token = self.propose_imports(commands, read.token, deadline).await?;
+        Ok(ImportEventTypesResponse {
+            results,
+            token: token.to_string(),
+        })
+    }
+
+    /// Proposes the commands in groups, and returns a token that includes all of them and `token`.
+    async fn propose_imports(
+        &self,
+        commands: Vec<Command>,
+        mut token: Token,
+        deadline: Instant,
+    ) -> Result<Token, ApiError> {
+        let (total, mut commands) = (commands.len(), commands.into_iter());
+        while commands.len() > 0 {
+            let saved = total - commands.len();
+            let deadline = deadline.min(Instant::now() + ANSWER_WITHIN);
+            let mut group = Vec::new();
+            for command in commands.by_ref().take(COMMANDS_IN_FLIGHT) {
+                group.push(self.change_catalogue(command, deadline));
+            }
+            let tokens = try_join_all(group).await.map_err(|error| {
+                if let ApiError::NotAccepted { why } | ApiError::Unknown { why } = &error {
+                    // Other commands may have been applied, so the import as a whole was not certainly rejected.
+                    let why = format!("{why}; at least {saved} of {total} changes were saved, so import again");
+                    return ApiError::Unknown { why };
+                }
+                error
+            })?;
+            token = tokens.into_iter().max_by_key(|token| token.index).unwrap_or(token);
+        }
+        Ok(token)
+    }
+}
+
+fn result(event_type: String, outcome: ImportOutcome, why: String) -> ImportedEventType {
+    ImportedEventType {
+        event_type,
+        outcome: outcome.into(),
+        why,
+    }
+}

@@ -1,0 +1,112 @@
+//! Converts the webhooks of an OpenAPI document to event types. The functions are pure.
+
+use pushrail_model::event::EventType;
+use serde_json::{Map, Value};
+
+use crate::operations::event_types::definition::Definition;
+use crate::operations::event_types::references::References;
+
+/// The operations of a path item, in the order in which they are preferred.
+const METHODS: [&str; 5] = ["post", "put", "patch", "get", "delete"];
+
+/// Returns the key and the path item of each webhook. OpenAPI 3.0 documents use the extension `x-webhooks`.
+pub(super) fn webhooks(root: &Value) -> Result<Vec<(&String, &Value)>, String> {
+    let section = |name: &str| root.get(name).and_then(Value::as_object);
+    let (standard, extension) = (section("webhooks"), section("x-webhooks"));
+    let is_new = |key: &String| standard.is_none_or(|standard| !standard.contains_key(key));
+    let extension = extension.into_iter().flatten().filter(|(key, _)| is_new(key));
+    let webhooks: Vec<_> = standard.into_iter().flatten().chain(extension).collect();
+    match (webhooks.is_empty(), root.get("openapi").or(root.get("swagger"))) {
+        (false, _) => Ok(webhooks),
+        (true, Some(_)) => Err("is an OpenAPI document without `webhooks` or `x-webhooks`".to_owned()),
+        (true, None) => {
+            Err("must be an OpenAPI document with `webhooks`, or have a list named `event_types`".to_owned())
+        }
+    }
+}
+
+/// Reads the webhooks of one document.
+pub(super) struct Reader<'a> {
+    references: References<'a>,
+}
+
+impl<'a> Reader<'a> {
+    pub(super) fn new(root: &'a Value) -> Self {
+        Self {
+            references: References::new(root),
+        }
+    }
+
+    /// Returns the name and the content of a webhook. The name is the webhook's key. If the key is not a valid event
+    /// type, the operation's id is used instead.
+    pub(super) fn webhook(&mut self, key: &str, item: &'a Value) -> (String, Result<Definition, String>) {
+        let item = match self.references.follow(item) {
+            Ok(item) => item,
+            Err(why) => return (key.to_owned(), Err(why)),
+        };
+        let Some(operation) = METHODS.iter().find_map(|method| item.get(method)) else {
+            return (key.to_owned(), Err("has no operation, such as `post`".to_owned()));
+        };
+        let mut names = [Some(key), operation["operationId"].as_str()].into_iter().flatten();
+        let name = names.find(|name| name.parse::<EventType>().is_ok()).unwrap_or(key);
+        (name.to_owned(), self.definition(name, item, operation))
+    }
+
+    fn definition(&mut self, name: &str, item: &'a Value, operation: &'a Value) -> Result<Definition, String> {
+        let body = self.references.follow(&operation["requestBody"])?;
+        let media = body["content"].as_object().and_then(json_media).unwrap_or(&Value::Null);
+        let schema = self.references.bundle(&media["schema"])?;
+        let example = self.example(name, media)?;
+        // A string in place of a structured example is the payload's text.
+        let text = example.as_str().and_then(|text| pushrail_model::json::parse(text).ok());
+        let structured = text.filter(|parsed| parsed.is_object() || parsed.is_array());
+        let description = [operation, item, body, &schema].into_iter().find_map(description);
+        Definition::new(
+            description.unwrap_or_default(),
+            &schema,
+            structured.as_ref().unwrap_or(example),
+            operation["deprecated"] == true,
+        )
+    }
+
+    /// Returns the example of a media type, or otherwise that of its schema. Among named examples, it prefers the one
+    /// that is named after the event type, then `default`, and then the first in alphabetical order.
+    fn example(&mut self, name: &str, media: &'a Value) -> Result<&'a Value, String> {
+        let mut chain = vec![media];
+        chain.extend(self.references.chain(&media["schema"])?);
+        for holder in chain {
+            let examples = &holder["examples"];
+            let mut found = holder.get("example").or(examples.get(0));
+            if let (None, Some(named)) = (found, examples.as_object()) {
+                let preferred = [name, "default"].into_iter().filter_map(|name| named.get(name));
+                for example in preferred.chain(named.values()) {
+                    let example = self.references.follow(example)?;
+                    found = example.get("value").or(example.get("dataValue"));
+                    if found.is_some() {
+                        break;
+                    }
+                }
+            }
+            if let Some(found) = found {
+                // An example is literal data, but many documents use a reference in its place.
+                let found = self.references.follow(found).unwrap_or(found);
+                return self.references.charge(found).map(|()| found);
+            }
+        }
+        Ok(&Value::Null)
+    }
+}
+
+/// Returns the media type that describes a JSON payload, or the first one if none does.
+fn json_media(content: &Map<String, Value>) -> Option<&Value> {
+    let other = || content.iter().find(|(name, _)| name.contains("json")).map(|(_, media)| media);
+    content.get("application/json").or_else(other).or_else(|| content.values().next())
+}
+
+/// Joins an object's summary and description as paragraphs. Returns `None` if it has neither.
+fn description(object: &Value) -> Option<String> {
+    let texts = ["summary", "description"].into_iter().filter_map(|name| object[name].as_str());
+    let mut texts: Vec<&str> = texts.map(str::trim).filter(|text| !text.is_empty()).collect();
+    texts.dedup();
+    (!texts.is_empty()).then(|| texts.join("\n\n"))
+}

@@ -1,0 +1,182 @@
+//! Resolves the local references (`$ref`) of an OpenAPI document, and makes a schema independent of that document.
+//!
+//! A referenced schema is copied once into `$defs` instead of being inlined. Recursive schemas therefore work, and the
+//! result grows only linearly. Other files and URLs are never read.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use percent_encoding::percent_decode_str;
+use pushrail_model::limits::EVENT_TYPE_SCHEMA_BYTES_MAX;
+use serde_json::{Map, Value};
+
+/// The maximum number of references that may lead to each other before one leads to a value.
+const CHAIN_MAX: usize = 32;
+/// The maximum number of bytes that one import may visit, which bounds its time even if every webhook is skipped.
+const WORK_BYTES_MAX: usize = 256 * 1024 * 1024;
+/// The work that visiting a value is charged, in addition to the bytes of its text.
+const VALUE_WORK_BYTES: usize = 8;
+/// The keywords whose value is data, in which a `$ref` is not a reference.
+const DATA_KEYWORDS: [&str; 5] = ["const", "default", "enum", "example", "examples"];
+/// The keywords whose value maps names to schemas. These names are not keywords.
+const MAP_KEYWORDS: [&str; 3] = ["properties", "patternProperties", "dependentSchemas"];
+/// The keywords that are not copied. An id would change what `#` refers to, and definitions are copied on demand.
+const DROPPED_KEYWORDS: [&str; 3] = ["$id", "$defs", "definitions"];
+
+/// Resolves references within one document.
+pub(super) struct References<'a> {
+    root: &'a Value,
+    work_bytes: usize,
+}
+
+/// The definitions that one schema needs.
+#[derive(Default)]
+struct Definitions<'a> {
+    /// The name in `$defs` of each reference that was seen.
+    names: BTreeMap<&'a str, String>,
+    taken: BTreeSet<String>,
+    /// The definitions that still have to be copied, with their names.
+    pending: Vec<(String, &'a Value)>,
+}
+
+impl<'a> References<'a> {
+    pub(super) fn new(root: &'a Value) -> Self {
+        Self { root, work_bytes: 0 }
+    }
+
+    /// Returns the value that `value` refers to, or `value` itself if it is not a reference.
+    pub(super) fn follow(&mut self, value: &'a Value) -> Result<&'a Value, String> {
+        Ok(self.chain(value)?.pop().unwrap_or(value))
+    }
+
+    /// Returns `value`, followed by each value that its chain of references leads to.
+    pub(super) fn chain(&mut self, mut value: &'a Value) -> Result<Vec<&'a Value>, String> {
+        let mut chain = vec![value];
+        while let Some(reference) = value["$ref"].as_str() {
+            if chain.len() > CHAIN_MAX {
+                return Err(format!("`{reference}` leads to itself, or through more than {CHAIN_MAX} references"));
+            }
+            value = self.target(reference)?;
+            chain.push(value);
+        }
+        Ok(chain)
+    }
+
+    /// Returns a copy of `schema` that contains everything that it refers to.
+    pub(super) fn bundle(&mut self, mut schema: &'a Value) -> Result<Value, String> {
+        let mut definitions = Definitions::default();
+        // A schema that is only a reference is replaced by its target, which then refers to itself as `#`.
+        let is_only_reference = schema.as_object().is_some_and(|members| members.len() == 1);
+        if let Some(reference) = schema["$ref"].as_str().filter(|_| is_only_reference) {
+            schema = self.target(reference)?;
+            definitions.names.insert(reference, String::new());
+        }
+        let start = self.work_bytes;
+        let mut bundled = self.copy(schema, &mut definitions)?;
+        let mut copied = Map::new();
+        while let Some((name, target)) = definitions.pending.pop() {
+            // Work is charged at a few times the size of the text at most, so this schema is certainly too large.
+            if self.work_bytes - start > 2 * VALUE_WORK_BYTES * EVENT_TYPE_SCHEMA_BYTES_MAX {
+                return Err(format!("schema: has more than {EVENT_TYPE_SCHEMA_BYTES_MAX} bytes, which is the limit"));
+            }
+            copied.insert(name, self.copy(target, &mut definitions)?);
+        }
+        if let Some(members) = bundled.as_object_mut().filter(|_| !copied.is_empty()) {
+            members.insert("$defs".to_owned(), Value::Object(copied));
+        }
+        Ok(bundled)
+    }
+
+    /// Counts a value that is about to be copied against the work limit of the import.
+    pub(super) fn charge(&mut self, value: &Value) -> Result<(), String> {
+        self.spend(value.as_str().map_or(0, str::len))?;
+        for (key, member) in value.as_object().into_iter().flatten() {
+            self.spend(key.len())?;
+            self.charge(member)?;
+        }
+        value.as_array().into_iter().flatten().try_for_each(|item| self.charge(item))
+    }
+
+    fn spend(&mut self, bytes: usize) -> Result<(), String> {
+        self.work_bytes += VALUE_WORK_BYTES + bytes;
+        if self.work_bytes > WORK_BYTES_MAX {
+            let limit = WORK_BYTES_MAX >> 20;
+            return Err(format!("the document's references expand to more than {limit} MiB, which is the limit"));
+        }
+        Ok(())
+    }
+
+    fn target(&mut self, reference: &str) -> Result<&'a Value, String> {
+        self.spend(reference.len())?;
+        let Some(pointer) = reference.strip_prefix('#') else {
+            return Err(format!("`{reference}` is in another file: bundle the document into one file first"));
+        };
+        let target = self.root.pointer(&percent_decode_str(pointer).decode_utf8_lossy());
+        target.ok_or_else(|| format!("`{reference}` is not in the document"))
+    }
+
+    /// Copies a schema or a list of schemas. The recursion follows only the document's own nesting, which its parser
+    /// limits.
+    fn copy(&mut self, schema: &'a Value, definitions: &mut Definitions<'a>) -> Result<Value, String> {
+        if let Some(items) = schema.as_array() {
+            self.spend(0)?;
+            return items.iter().map(|item| self.copy(item, definitions)).collect();
+        }
+        let Some(members) = schema.as_object() else {
+            return self.charge(schema).map(|()| schema.clone());
+        };
+        self.spend(0)?;
+        let mut copy = Map::new();
+        for (keyword, value) in members {
+            self.spend(keyword.len())?;
+            let word = keyword.as_str();
+            let value = if DROPPED_KEYWORDS.contains(&word) {
+                continue;
+            } else if DATA_KEYWORDS.contains(&word) || word.starts_with("x-") {
+                self.charge(value).map(|()| value.clone())?
+            } else if let ("$ref", Some(reference)) = (word, value.as_str()) {
+                self.relocate(reference, definitions)?
+            } else if let Some(named) = value.as_object().filter(|_| word == "mapping" || MAP_KEYWORDS.contains(&word)) {
+                self.copy_named(named, definitions)?
+            } else {
+                self.copy(value, definitions)?
+            };
+            copy.insert(keyword.clone(), value);
+        }
+        Ok(Value::Object(copy))
+    }
+
+    /// Copies a map of schemas, or the `mapping` of a discriminator, whose values are references in plain strings.
+    fn copy_named(&mut self, named: &'a Map<String, Value>, definitions: &mut Definitions<'a>) -> Result<Value, String> {
+        let mut copy = Map::new();
+        for (name, value) in named {
+            self.spend(name.len())?;
+            let value = match value.as_str().filter(|text| text.starts_with("#/")) {
+                Some(reference) => self.relocate(reference, definitions)?,
+                None => self.copy(value, definitions)?,
+            };
+            copy.insert(name.clone(), value);
+        }
+        Ok(Value::Object(copy))
+    }
+
+    /// Returns the reference that replaces `reference` in the bundled schema.
+    fn relocate(&mut self, reference: &'a str, definitions: &mut Definitions<'a>) -> Result<Value, String> {
+        let target = self.target(reference)?;
+        let Definitions { names, taken, pending } = definitions;
+        let name = names.entry(reference).or_insert_with(|| {
+            let last = reference.rsplit('/').next().unwrap_or_default();
+            let is_plain = |letter: &char| letter.is_ascii_alphanumeric() || "._-".contains(*letter);
+            let mut name: String = last.chars().filter(is_plain).collect();
+            while name.is_empty() || taken.contains(&name) {
+                name = format!("{name}_{}", taken.len());
+            }
+            taken.insert(name.clone());
+            pending.push((name.clone(), target));
+            name
+        });
+        Ok(match name.as_str() {
+            "" => "#".into(),
+            name => format!("#/$defs/{name}").into(),
+        })
+    }
+}

@@ -1,0 +1,33 @@
+//! Checks the catalogue of event types.
+
+use pushrail_model::event::EventType;
+
+use crate::invariants::Check;
+use crate::keys::{TypeCountsKey, TypeDocumentsKey};
+use crate::query::event_types::{all, hash};
+use crate::store::{KeyRange, Read, StoreError};
+use crate::tables;
+use crate::tables::event_types::DOCUMENTS_TAG;
+
+/// Checks that the count is correct, and that each type has exactly the documents whose hashes it holds.
+pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+    let types = all(read)?;
+    let counts = tables::get(read, &TypeCountsKey {})?.unwrap_or_default();
+    check.expect(usize::try_from(counts.registered) == Ok(types.len()), || {
+        format!("there are {} event types, but {counts:?}", types.len())
+    });
+    let mut wanted: Vec<(EventType, String, String)> = Vec::new();
+    for (name, registered) in types {
+        let highest_first = registered.version.min(counts.spent_version + 1);
+        check.expect((1..=highest_first).contains(&registered.first_version), || {
+            format!("event type {name} has impossible versions: {registered:?}")
+        });
+        wanted.push((name, registered.schema_hash, registered.example_hash));
+    }
+    let found = tables::rows::<TypeDocumentsKey>(read, KeyRange::prefix(&[DOCUMENTS_TAG]), usize::MAX)?;
+    let found = found
+        .into_iter()
+        .map(|(key, documents)| (key.name, hash(&documents.schema), hash(&documents.example)));
+    check.same("documents of event types", &wanted.into_iter().collect(), &found.collect());
+    Ok(())
+}

@@ -1,0 +1,62 @@
+//! Queries for the catalogue of event types, and for the types of a tenant's recent events.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sha2::{Digest as _, Sha256};
+
+use pushrail_model::event::EventType;
+use pushrail_model::event_types::{RegisteredType, TypeDocuments};
+use pushrail_model::limits;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+
+use crate::change_record::hex;
+use crate::codec::decode_event_type;
+use crate::keys::{EventKey, EventTypeKey, Key, TypeDocumentsKey, prefix};
+use crate::store::{KeyRange, Read, StoreError};
+use crate::tables::event_types::{DOCUMENTS_TAG, TYPES_TAG};
+use crate::tables::{self, more, unreadable};
+
+/// Returns the registered type with this name.
+pub fn find(read: &dyn Read, name: &EventType) -> Result<Option<RegisteredType>, StoreError> {
+    tables::get(read, &EventTypeKey { name: name.clone() })
+}
+
+/// Returns all registered types.
+pub fn all(read: &dyn Read) -> Result<BTreeMap<EventType, RegisteredType>, StoreError> {
+    let rows = tables::rows::<EventTypeKey>(read, KeyRange::prefix(&[TYPES_TAG]), usize::MAX)?;
+    Ok(rows.into_iter().map(|(key, row)| (key.name, row)).collect())
+}
+
+/// Returns the schema and the example of a type. Both are empty if the type is not registered.
+pub fn documents(read: &dyn Read, name: &EventType) -> Result<TypeDocuments, StoreError> {
+    // A scan bypasses the store's row cache, from which large schemas would evict the rows that publishing needs.
+    let range = KeyRange {
+        start: TypeDocumentsKey { name: name.clone() }.encode(),
+        ..KeyRange::prefix(&[DOCUMENTS_TAG])
+    };
+    let first = tables::rows::<TypeDocumentsKey>(read, range, 1)?.pop();
+    let own = first.filter(|(key, _)| key.name == *name);
+    Ok(own.map(|(_, documents)| documents).unwrap_or_default())
+}
+
+/// Returns the types of a tenant's newest events. Payloads are neither copied nor decompressed.
+pub fn recent(read: &dyn Read, tenant: &Tenant) -> Result<BTreeSet<EventType>, StoreError> {
+    let range = KeyRange::prefix(&prefix(&[&Partition::of(&tenant.id), &tenant.number])).descending();
+    let (mut types, mut events, mut bytes) = (BTreeSet::new(), 0, 0);
+    read.scan(EventKey::TABLE, range, &mut |key, row| {
+        types.insert(decode_event_type(row).map_err(|error| unreadable(EventKey::TABLE, key, &error))?);
+        events += 1;
+        bytes += row.len();
+        Ok(more(events < limits::RECENT_TYPES_EVENTS && bytes < limits::RECENT_TYPES_BYTES_MAX))
+    })?;
+    Ok(types)
+}
+
+/// Returns the hash by which a schema or an example is compared and recorded. An empty document has an empty hash.
+pub(crate) fn hash(document: &str) -> String {
+    match document {
+        "" => String::new(),
+        _ => hex(&Sha256::digest(document)),
+    }
+}
