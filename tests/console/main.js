@@ -7,6 +7,7 @@ import "./access.js";
 import "./add.js";
 import "./deliveries.js";
 import "./destinations.js";
+import "./event-types.js";
 import "./replay-choices.js";
 import "./replays.js";
 import "./routes.js";

@@ -27,6 +27,7 @@ mod drivers;
 mod early;
 mod erasure;
 mod escapes;
+mod event_types;
 mod expiry;
 mod failures;
 mod fairness;

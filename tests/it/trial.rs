@@ -12,8 +12,7 @@ async fn tested(world: &World, node: u64, destination: &str) -> v1::TestDestinat
     let request = v1::TestDestinationRequest {
         tenant: "acme".to_owned(),
         destination: destination.to_owned(),
-        event_type: String::new(),
-        consistency: None,
+        ..Default::default()
     };
     let response = world.cluster.api(node).destinations().test(request).await;
     response.unwrap().into_inner()
@@ -129,8 +128,7 @@ async fn a_test_honours_the_guard_and_says_what_is_not_there() {
     let unknown = v1::TestDestinationRequest {
         tenant: "acme".to_owned(),
         destination: "nothing".to_owned(),
-        event_type: String::new(),
-        consistency: None,
+        ..Default::default()
     };
     let refused = world
         .cluster

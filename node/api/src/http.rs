@@ -7,7 +7,7 @@ use std::sync::LazyLock;
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
 use prost::Message as _;
-use prost_reflect::{DynamicMessage, MessageDescriptor, MethodDescriptor, Value};
+use prost_reflect::{DynamicMessage, FieldDescriptor, MessageDescriptor, MethodDescriptor, Value};
 use pushrail_model::limits::{QUERY_NAME_PARTS_MAX, QUERY_PARAMETERS_MAX};
 use serde_json::{Map, Value as Json};
 
@@ -23,6 +23,8 @@ pub struct Binding {
     pub path: String,
     /// Whether the request's fields are in its body instead of the query string.
     pub has_body: bool,
+    /// The `bytes` field that receives the whole body, if the body is a document instead of the request's fields.
+    pub document: Option<FieldDescriptor>,
     /// The method's path over gRPC.
     pub grpc_path: String,
     /// The protobuf descriptor of the API method.
@@ -111,7 +113,8 @@ impl Binding {
             });
         Some(Self {
             method: http,
-            has_body: text("body").is_some(),
+            has_body: text("body").is_some_and(|body| body == "*"),
+            document: text("body").and_then(|name| method.input().get_field_by_name(&name)),
             grpc_path: format!("/{}/{}", method.parent_service().full_name(), method.name()),
             segments: segments.collect(),
             verb: verb.to_owned(),
@@ -172,6 +175,16 @@ impl Binding {
         }
         let message = read::message(&self.input(), &all)?;
         Ok(message.encode_to_vec().into())
+    }
+
+    /// Adds the HTTP body to an encoded request, if this endpoint's body is a document.
+    pub fn with_document(&self, request: Bytes, body: &Bytes) -> Bytes {
+        let Some(field) = &self.document else {
+            return request;
+        };
+        let mut request = Vec::from(request);
+        prost::encoding::bytes::encode(field.number(), body, &mut request);
+        request.into()
     }
 
     /// Converts an encoded response to JSON.

@@ -109,7 +109,16 @@ fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
         operation["requestBody"] = json!({ "content": { "application/json": { "schema": body } } });
     } else {
         for field in input.fields().filter(|field| !in_path.contains(&field.name())) {
-            parameters.extend(query(schemas, &field));
+            if binding.document.as_ref() != Some(&field) {
+                parameters.extend(query(schemas, &field));
+                continue;
+            }
+            let content = json!({
+                "application/json": { "schema": { "type": "object" } },
+                "application/yaml": { "schema": { "type": "string" } },
+            });
+            let description = comment(field.full_name());
+            operation["requestBody"] = json!({ "description": description, "required": true, "content": content });
         }
     }
     operation["parameters"] = json!(parameters);

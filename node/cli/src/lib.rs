@@ -21,6 +21,7 @@ mod count;
 mod deliveries;
 mod destinations;
 mod dlq;
+mod event_types;
 mod events;
 mod explain;
 mod export;
@@ -66,6 +67,8 @@ pub enum Verb {
     Destinations(destinations::Noun),
     /// Manage routes from event types to destinations
     Routes(routes::Noun),
+    /// Manage the catalogue of event types that tenants can subscribe to
+    EventTypes(event_types::Noun),
     /// Publish events
     Publish(publish::Publish),
     /// List, show, explain and replay events
@@ -104,6 +107,9 @@ pub fn run(verb: Verb) -> Result<(), CliError> {
         }),
         Verb::Routes(noun) => run_client(noun.connection, |session| {
             Box::pin(routes::run(session, noun.verb))
+        }),
+        Verb::EventTypes(noun) => run_client(noun.connection, |session| {
+            Box::pin(event_types::run(session, noun.verb))
         }),
         Verb::Publish(publish) => run_client(publish.connection, |session| {
             Box::pin(publish::run(session, publish.what))

@@ -158,6 +158,7 @@ pages! {
     ListTenantsResponse.tenants: Tenant;
     ListDestinationsResponse.destinations: Destination;
     ListRoutesResponse.routes: Route;
+    ListEventTypesResponse.event_types: EventType;
     ListAttemptsResponse.attempts: Attempt, searched_to;
     ListDeadLettersResponse.dead_letters: DeadLetter;
     ListDeadLetterCausesResponse.causes: DeadLetterCause;
@@ -172,6 +173,7 @@ found! {
     GetTenantResponse.tenant: Tenant;
     GetDestinationResponse.destination: Destination;
     GetRouteResponse.route: Route;
+    GetEventTypeResponse.event_type: EventType;
     GetDeadLetterJobResponse.job: DeadLetterJob;
     GetApiKeyResponse.api_key: ApiKey;
 }
@@ -180,6 +182,8 @@ changed! {
     CreateTenantResponse.tenant: Tenant;
     CreateDestinationResponse.destination: Destination;
     PauseDestinationResponse.destination: Destination;
+    CreateEventTypeResponse.event_type: EventType;
+    UpdateEventTypeResponse.event_type: EventType;
     ResumeDestinationResponse.destination: Destination;
     CreateRouteResponse.route: Route;
     StartDeadLetterJobResponse.job: DeadLetterJob;

@@ -12,10 +12,11 @@ use crate::visit::{Visit, base_of};
 
 /// The navigation entries for a tenant's pages. Each has a label, the page that it links to, and the other pages on
 /// which it is marked as current.
-const PLACES: [(&str, &str, &[&str]); 6] = [
+const PLACES: [(&str, &str, &[&str]); 7] = [
     ("Live", "live", &["waiting"]),
     ("Events", "events", &[]),
     ("Destinations", "destinations", &["catalogue", "routes"]),
+    ("Event types", "event-types", &[]),
     ("Dead letters", "dead-letters", &[]),
     ("Replay", "replay", &["jobs"]),
     ("Changes", "changes", &[]),

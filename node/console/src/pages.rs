@@ -12,6 +12,7 @@ mod destinations;
 mod draft_test;
 mod event;
 mod event_replay;
+mod event_types;
 mod events;
 mod jobs;
 mod live;
@@ -56,6 +57,8 @@ fn view<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
         ["events"] => events::list(visit).boxed(),
         ["events", id] => event::show(visit, id).boxed(),
         ["events", id, "curl"] => event::as_curl(visit, id).boxed(),
+        ["event-types"] => event_types::list(visit).boxed(),
+        ["event-types", name] => event_types::show(visit, name).boxed(),
         ["destinations"] => destinations::list(visit).boxed(),
         ["destinations", id] => destination::show(visit, id).boxed(),
         ["catalogue"] => catalogue::list(visit).boxed(),
@@ -85,6 +88,7 @@ fn action<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
         ["events", id, "replay"] => event::send_again(visit, id).boxed(),
         ["events", id, "retry"] => event::try_now(visit, id).boxed(),
         ["catalogue", kind, "setup"] => setup::fragment(visit, kind).boxed(),
+        ["event-types", _] => event_types::send_test(visit).boxed(),
         ["destinations", id] => destination::act(visit, id).boxed(),
         ["dead-letters"] => dead_letters::start(visit).boxed(),
         ["replay"] => replay::start(visit).boxed(),

@@ -5,6 +5,7 @@
 pub(super) mod chart;
 pub(super) mod form;
 pub(super) mod marks;
+pub(super) mod schema_fields;
 pub(super) mod table;
 pub(super) mod type_names;
 pub(super) mod type_picker;

@@ -114,12 +114,15 @@ impl HttpApi {
         let query = parts.uri.query().unwrap_or_default().as_bytes();
         let query: Vec<(String, String)> = form_urlencoded::parse(query).into_owned().collect();
         http::check_query(&query).map_err(Problem::unreadable)?;
-        let (body, _share) = self.admit(&binding.grpc_path, &mut parts, body).await?;
-        let body = object(&body)?;
+        let (bytes, _share) = self.admit(&binding.grpc_path, &mut parts, body).await?;
+        let body = match binding.document {
+            Some(_) => Map::new(),
+            None => object(&bytes)?,
+        };
         let headers = fields_of(binding, &parts.headers, &body)?;
         let fields = fields.into_iter().chain(headers);
         let message = binding.request(body, &query, fields);
-        let message = message.map_err(Problem::unreadable)?;
+        let message = binding.with_document(message.map_err(Problem::unreadable)?, &bytes);
         let json = self.call(binding, message, &parts).await?;
         Ok(respond(&json))
     }

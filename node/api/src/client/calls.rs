@@ -10,6 +10,7 @@ use crate::v1::cluster_client::ClusterClient;
 use crate::v1::dead_letters_client::DeadLettersClient;
 use crate::v1::deliveries_client::DeliveriesClient;
 use crate::v1::destinations_client::DestinationsClient;
+use crate::v1::event_types_client::EventTypesClient;
 use crate::v1::events_client::EventsClient;
 use crate::v1::kinds_client::KindsClient;
 use crate::v1::maintenance_client::MaintenanceClient;
@@ -114,6 +115,23 @@ calls! {
     get_route = RoutesClient.get(GetRouteRequest) -> GetRouteResponse, |_| Repeat::Read;
     /// Lists a tenant's routes.
     list_routes = RoutesClient.list(ListRoutesRequest) -> ListRoutesResponse, |_| Repeat::Read;
+
+    /// Registers an event type.
+    create_event_type = EventTypesClient.create(CreateEventTypeRequest) -> CreateEventTypeResponse,
+        |request| named(&mut request.request_id);
+    /// Returns a registered event type.
+    get_event_type = EventTypesClient.get(GetEventTypeRequest) -> GetEventTypeResponse, |_| Repeat::Read;
+    /// Lists event types.
+    list_event_types = EventTypesClient.list(ListEventTypesRequest) -> ListEventTypesResponse, |_| Repeat::Read;
+    /// Changes a registered event type.
+    update_event_type = EventTypesClient.update(UpdateEventTypeRequest) -> UpdateEventTypeResponse,
+        |request| named(&mut request.request_id);
+    /// Removes an event type from the catalogue.
+    delete_event_type = EventTypesClient.delete(DeleteEventTypeRequest) -> DeleteEventTypeResponse,
+        |request| named(&mut request.request_id);
+    /// Imports event types from a document. For a large document, use [`Client::waiting`].
+    import_event_types = EventTypesClient.import(ImportEventTypesRequest) -> ImportEventTypesResponse,
+        |_| Repeat::Harmless;
 
     /// Returns an event.
     get_event = EventsClient.get(GetEventRequest) -> GetEventResponse, |_| Repeat::Read;

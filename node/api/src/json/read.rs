@@ -163,6 +163,9 @@ fn set_choice(message: &mut DynamicMessage, fields: &[FieldDescriptor], json: &J
 
 fn field(descriptor: &FieldDescriptor, json: &Json, path: &str) -> Read<Value> {
     let kind = descriptor.kind();
+    if json.is_array() && super::form(descriptor) == crate::v1::Json::Parsed {
+        return Ok(Value::String(json.to_string()));
+    }
     if descriptor.is_map() {
         let Json::Object(members) = json else {
             return wrong(path, "must be an object");

@@ -41,6 +41,8 @@ pub(super) fn limited(name: &str) -> Json {
         "request_id" | "ordering_key" => ("^.{0,128}$", "order-17"),
         "idempotency_key" => ("^.{0,256}$", "order-17-paid"),
         "settings" => return json!({ "type": "object", "examples": [{ "url": "https://example.com/hook" }] }),
+        "schema" => return json!({ "type": "object" }),
+        "example" => return json!({ "description": "Any JSON value. A string is read as JSON text." }),
         "credential" => return json!({ "type": "object" }),
         _ => return json!({ "type": "string" }),
     };

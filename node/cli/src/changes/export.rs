@@ -97,7 +97,11 @@ impl Exported for Change {
             self.api_key.clone(),
             self.event.clone(),
             number(self.version),
-            fields(self),
+            // Columns are never added, so an event type's name precedes its fields.
+            match self.event_type.as_str() {
+                "" => fields(self),
+                name => format!("{name}, {}", fields(self)),
+            },
             self.change.clone(),
             number(self.number),
             self.hash.clone(),

@@ -27,6 +27,9 @@ pub(crate) struct SendTest {
     /// Type of the test event, in case the topic, table or queue depends on it [default: pushrail.test]
     #[arg(long = "type", value_name = "TYPE", value_parser = text)]
     event_type: Option<String>,
+    /// With --type: send that type's example from the catalogue as the payload
+    #[arg(long, requires = "event_type")]
+    example: bool,
 }
 
 /// Sends the test event and prints the result. Fails if a real attempt would have failed.
@@ -36,6 +39,7 @@ pub(super) async fn run(session: &Session, trial: SendTest) -> Result<(), CliErr
         tenant: trial.tenant.tenant.clone(),
         destination: trial.destination.clone(),
         event_type: trial.event_type.clone().unwrap_or_default(),
+        example: trial.example,
         consistency: None,
     };
     let client = session.client.waiting(ANSWER_TIME);

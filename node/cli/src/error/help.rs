@@ -100,6 +100,7 @@ impl Help {
             "TENANT_NOT_FOUND" => "pushrail tenants list; pushrail tenants create <id>",
             "DESTINATION_NOT_FOUND" => "pushrail destinations list --tenant <tenant>",
             "ROUTE_NOT_FOUND" => "pushrail routes list --tenant <tenant>",
+            "EVENT_TYPE_NOT_FOUND" => "pushrail event-types list",
             "EVENT_NOT_FOUND" => {
                 "the same command with --consistency linearizable, or with another --tenant; events are deleted \
                  after their retention period"

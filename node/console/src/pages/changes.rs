@@ -54,6 +54,7 @@ fn row(change: &Change) -> Row {
         &change.event,
         &change.destination,
         &change.api_key,
+        &change.event_type,
     ];
     let object = objects
         .into_iter()

@@ -3,7 +3,7 @@
 
 use askama::Template;
 use pushrail_api::v1::{
-    Destination, DestinationState, GetDestinationRequest, GetKindRequest, GetStatsRequest, Kind,
+    Destination, DestinationState, EventType, GetDestinationRequest, GetKindRequest, GetStatsRequest, Kind,
     PauseDestinationRequest, ResumeDestinationRequest, StatsRow, TestDestinationRequest,
     TestDestinationResponse, TestHeader,
 };
@@ -29,6 +29,10 @@ struct DestinationPage<'a> {
     why: String,
     is_active: bool,
     test: Option<(State, Exchange)>,
+    /// The event types that are suggested for a test.
+    known_types: Vec<EventType>,
+    /// Whether the visitor tested with an event type that has no example.
+    lacks_example: bool,
     figures: Figures,
     range: Filters,
     since: Time,
@@ -84,9 +88,12 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
             frame::done(&href, "resumed", &answer.token)
         }
         "test" => {
+            let event_type = visit.params.text("event_type");
+            let known_types = route::known_types(visit).await?;
             let answer = visit
                 .call(TestDestinationRequest {
-                    event_type: visit.params.text("event_type"),
+                    example: has_example(&known_types, &event_type),
+                    event_type,
                     destination,
                     ..Default::default()
                 })
@@ -95,6 +102,10 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
         }
         _ => Err(invalid("action", "must be `pause`, `resume` or `test`")),
     }
+}
+
+fn has_example(known_types: &[EventType], name: &str) -> bool {
+    known_types.iter().any(|known| known.event_type == name && known.has_example)
 }
 
 async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outcome {
@@ -147,6 +158,8 @@ async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outco
         )
     };
     let causes = dead_letters::causes(visit, id).await?;
+    let known_types = route::known_types(visit).await?;
+    let tested_type = visit.params.text("event_type");
     let page = DestinationPage {
         visit,
         href: visit.object("destinations", id),
@@ -159,6 +172,8 @@ async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outco
             .unwrap_or_default(),
         is_active: destination.state() == DestinationState::Active,
         test,
+        lacks_example: !tested_type.is_empty() && !has_example(&known_types, &tested_type),
+        known_types,
         figures,
         range: chart::range_filter(&visit.params),
         since: Time::of(window.request().since),

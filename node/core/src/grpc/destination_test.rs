@@ -27,8 +27,12 @@ pub(super) async fn test(
         "" => None,
         event_type => Some(parse::id("event_type", event_type)?),
     };
+    let example = match request.example {
+        true => Some(operations.example_of(freshness, event_type.as_ref()).await?),
+        false => None,
+    };
     let result = operations
-        .test(freshness, tenant, destination, event_type.as_ref())
+        .test(freshness, tenant, destination, event_type.as_ref(), example)
         .await?;
     Ok(message(operations.replica().node(), result))
 }

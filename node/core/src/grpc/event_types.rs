@@ -43,7 +43,9 @@ impl event_types_server::EventTypes for EventTypes {
         let failed = status::keyed_write(&request.get_ref().request_id);
         let actor = caller::actor(&self.operations, &request).map_err(failed)?;
         let name = request.get_ref().event_type.clone();
-        let created = self.operations.create_event_type(request.into_inner(), actor, deadline);
+        let created = self
+            .operations
+            .create_event_type(request.into_inner(), actor, deadline);
         let ((registered, documents), token) = created.await.map_err(failed)?;
         Ok(Response::new(CreateEventTypeResponse {
             event_type: Some(message(name, registered, documents)),
@@ -51,7 +53,10 @@ impl event_types_server::EventTypes for EventTypes {
         }))
     }
 
-    async fn get(&self, request: Request<GetEventTypeRequest>) -> Result<Response<GetEventTypeResponse>, Status> {
+    async fn get(
+        &self,
+        request: Request<GetEventTypeRequest>,
+    ) -> Result<Response<GetEventTypeResponse>, Status> {
         let found = self.find(request.into_inner()).await;
         found.map(Response::new).map_err(status::read)
     }
@@ -71,7 +76,9 @@ impl event_types_server::EventTypes for EventTypes {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
         let name = request.get_ref().event_type.clone();
-        let updated = self.operations.update_event_type(request.into_inner(), actor, deadline);
+        let updated = self
+            .operations
+            .update_event_type(request.into_inner(), actor, deadline);
         let ((registered, documents), token) = updated.await.map_err(status::write)?;
         Ok(Response::new(UpdateEventTypeResponse {
             event_type: Some(message(name, registered, documents)),
@@ -85,7 +92,9 @@ impl event_types_server::EventTypes for EventTypes {
     ) -> Result<Response<DeleteEventTypeResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let deleted = self.operations.delete_event_type(request.into_inner(), actor, deadline);
+        let deleted = self
+            .operations
+            .delete_event_type(request.into_inner(), actor, deadline);
         let token = deleted.await.map_err(status::write)?;
         Ok(Response::new(DeleteEventTypeResponse {
             token: token.to_string(),
@@ -98,7 +107,9 @@ impl event_types_server::EventTypes for EventTypes {
     ) -> Result<Response<ImportEventTypesResponse>, Status> {
         let deadline = deadline(&request, IMPORT_WITHIN);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let imported = self.operations.import_event_types(request.into_inner(), actor, deadline);
+        let imported = self
+            .operations
+            .import_event_types(request.into_inner(), actor, deadline);
         imported.await.map(Response::new).map_err(status::write)
     }
 }
@@ -107,7 +118,10 @@ impl EventTypes {
     async fn find(&self, request: GetEventTypeRequest) -> Result<GetEventTypeResponse, ApiError> {
         let name: EventType = parse::id("event_type", &request.event_type)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let answered = self.operations.query(freshness, move |view| full_type(view, &name)).await?;
+        let answered = self
+            .operations
+            .query(freshness, move |view| full_type(view, &name))
+            .await?;
         let (registered, documents) = answered.value.ok_or_else(|| ApiError::NotFound {
             object_type: ObjectType::EventType,
             id: request.event_type.clone(),
@@ -129,7 +143,9 @@ impl EventTypes {
             is_brief: request.brief,
         };
         let answered = if request.tenant.is_empty() {
-            self.operations.query(freshness, move |view| page.read(view, None)).await?
+            self.operations
+                .query(freshness, move |view| page.read(view, None))
+                .await?
         } else {
             let tenant: TenantId = parse::id("tenant", &request.tenant)?;
             let query = move |view: &dyn Read, tenant: &Tenant| page.read(view, Some(tenant));
@@ -157,7 +173,11 @@ struct Page {
 
 impl Page {
     /// Returns the page's event types, and whether more follow.
-    fn read(&self, view: &dyn Read, tenant: Option<&Tenant>) -> Result<(Vec<v1::EventType>, bool), StoreError> {
+    fn read(
+        &self,
+        view: &dyn Read,
+        tenant: Option<&Tenant>,
+    ) -> Result<(Vec<v1::EventType>, bool), StoreError> {
         let mut known = BTreeMap::new();
         if let Some(tenant) = tenant {
             let recent = event_types::recent(view, tenant)?.into_iter();
@@ -165,7 +185,10 @@ impl Page {
         }
         known.extend(event_types::all(view)?);
         let (mut rows, mut bytes) = (Vec::new(), 0);
-        for (name, registered) in known.into_iter().filter(|(name, _)| name.as_str() > self.after.as_str()) {
+        for (name, registered) in known
+            .into_iter()
+            .filter(|(name, _)| name.as_str() > self.after.as_str())
+        {
             if rows.len() >= self.rows || bytes >= PAGE_BYTES_WANTED {
                 return Ok((rows, true));
             }

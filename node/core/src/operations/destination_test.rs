@@ -85,13 +85,14 @@ pub(crate) struct TestResult {
 }
 
 impl Operations {
-    /// Tests a destination, even if it is paused or disabled.
+    /// Tests a destination, even if it is paused or disabled. An `example` replaces the default payload.
     pub(crate) async fn test(
         &self,
         freshness: Freshness,
         tenant: TenantId,
         id: DestinationId,
         event_type: Option<&EventType>,
+        example: Option<Bytes>,
     ) -> Result<TestResult, ApiError> {
         let _slot = self.tester().places.take(tenant.as_str(), 1).ok_or_else(too_many)?;
         let wanted = id.clone();
@@ -115,7 +116,7 @@ impl Operations {
         }
         let now = self.replica().lease().wall_now();
         let event_id = format!("{ID_PREFIX}{:032x}", rand::random::<u128>());
-        let body = body(&tenant, &destination.id, now);
+        let body = example.unwrap_or_else(|| body(&tenant, &destination.id, now));
         let plain = self.unlock(&tenant, &destination)?;
         let event = TestEvent {
             id: &event_id,

@@ -54,10 +54,15 @@ impl Operations {
         event_type: Option<&EventType>,
     ) -> Result<Bytes, ApiError> {
         let Some(name) = event_type else {
-            return Err(ApiError::invalid("event_type", "required in order to send an example"));
+            return Err(ApiError::invalid(
+                "event_type",
+                "required in order to send an example",
+            ));
         };
         let wanted = name.clone();
-        let found = self.query(freshness, move |view| full_type(view, &wanted)).await?;
+        let found = self
+            .query(freshness, move |view| full_type(view, &wanted))
+            .await?;
         let why = match found.value {
             Some((_, documents)) if !documents.example.is_empty() => return Ok(documents.example.into()),
             Some(_) => format!("`{name}` has no example"),
@@ -82,7 +87,8 @@ impl Operations {
             deprecated: Some(request.deprecated),
             request_id: request.request_id,
         };
-        self.put_event_type(Validator::default(), request, actor, deadline).await
+        self.put_event_type(Validator::default(), request, actor, deadline)
+            .await
     }
 
     /// Changes a registered event type.
@@ -134,9 +140,13 @@ impl Operations {
             result?.map_err(|why| validator.reject(field, why)).ok()
         };
         let description = checked("description", request.description.map(definition::description));
-        let schema = request.schema.map(|text| definition::schema(&definition::parse(&text)?));
+        let schema = request
+            .schema
+            .map(|text| definition::schema(&definition::parse(&text)?));
         let schema = checked("schema", schema);
-        let example = request.example.map(|text| definition::example(&definition::parse(&text)?));
+        let example = request
+            .example
+            .map(|text| definition::example(&definition::parse(&text)?));
         let example = checked("example", example);
         let name = validator.finish(name)?;
         let command = Command::PutEventType(PutEventType {
@@ -150,7 +160,9 @@ impl Operations {
             actor: Some(actor),
         });
         let token = self.change_catalogue(command, deadline).await?;
-        let read = self.query_by(Freshness::AtLeast(token), deadline, move |view| full_type(view, &name));
+        let read = self.query_by(Freshness::AtLeast(token), deadline, move |view| {
+            full_type(view, &name)
+        });
         let current = read.await.map_err(applied_but)?.value;
         Ok((current.ok_or(ApiError::Removed { what: "event type" })?, token))
     }

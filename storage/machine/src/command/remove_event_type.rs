@@ -37,7 +37,10 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveEventType) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut Context<'_, '_>,
+    command: &RemoveEventType,
+) -> Result<Response, StoreError> {
     let cluster = TenantId::none();
     let asked = Asked {
         tenant: &cluster,

@@ -28,6 +28,10 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
     let found = found
         .into_iter()
         .map(|(key, documents)| (key.name, hash(&documents.schema), hash(&documents.example)));
-    check.same("documents of event types", &wanted.into_iter().collect(), &found.collect());
+    check.same(
+        "documents of event types",
+        &wanted.into_iter().collect(),
+        &found.collect(),
+    );
     Ok(())
 }

@@ -48,7 +48,9 @@ pub fn recent(read: &dyn Read, tenant: &Tenant) -> Result<BTreeSet<EventType>, S
         types.insert(decode_event_type(row).map_err(|error| unreadable(EventKey::TABLE, key, &error))?);
         events += 1;
         bytes += row.len();
-        Ok(more(events < limits::RECENT_TYPES_EVENTS && bytes < limits::RECENT_TYPES_BYTES_MAX))
+        Ok(more(
+            events < limits::RECENT_TYPES_EVENTS && bytes < limits::RECENT_TYPES_BYTES_MAX,
+        ))
     })?;
     Ok(types)
 }

@@ -60,7 +60,10 @@ fn an_update_keeps_omitted_fields_and_needs_the_current_version() {
     let stale = world.run(put("a", "3", Some(1), "r4"));
     let unknown = world.run(put("b", "3", Some(1), "r5"));
 
-    assert!(matches!(twice, Response::Rejected(Rejection::AlreadyExists { .. })));
+    assert!(matches!(
+        twice,
+        Response::Rejected(Rejection::AlreadyExists { .. })
+    ));
     assert_eq!(updated, Response::Done);
     assert_eq!(stale, Response::Rejected(Rejection::VersionMoved { present: 2 }));
     assert!(matches!(unknown, Response::Rejected(Rejection::NotFound { .. })));
@@ -88,7 +91,10 @@ fn a_repeated_request_does_not_affect_a_new_type_with_the_same_name() {
     let created = world.run(put("a", "1", Some(0), "r1"));
     let removed = world.run(remove("a", 0, "r2"));
 
-    assert!(matches!(created, Response::Rejected(Rejection::RemovedSince { .. })));
+    assert!(matches!(
+        created,
+        Response::Rejected(Rejection::RemovedSince { .. })
+    ));
     assert_eq!(removed, Response::Done);
     assert_eq!(stored(&world, "a"), Some((2, "{}".to_owned(), "2".to_owned())));
 }

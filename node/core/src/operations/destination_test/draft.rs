@@ -41,12 +41,17 @@ impl Operations {
         if self.replica().awaits_resume() {
             return Err(ApiError::Restored);
         }
+        let named = Some(&event_type).filter(|_| !request.event_type.is_empty());
+        let example = match request.example {
+            true => Some(self.example_of(Freshness::AtLeast(token), named).await?),
+            false => None,
+        };
         let now = self.replica().lease().wall_now();
         let event_id = format!("{ID_PREFIX}{:032x}", rand::random::<u128>());
         let event = TestEvent {
             id: &event_id,
             event_type: event_type.as_str(),
-            body: body(&tenant, &id, now),
+            body: example.unwrap_or_else(|| body(&tenant, &id, now)),
         };
         let (shown, reply, took) = self.sent((spec, Vec::new()), &tenant, event, now).await;
         let (reply, outcome) = classified(&request.kind, &reply)?;

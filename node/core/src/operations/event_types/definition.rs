@@ -70,7 +70,9 @@ fn stored(value: &Value, bytes_max: usize) -> Result<String, String> {
         return Ok(String::new());
     }
     if depth(value) > DEPTH_MAX {
-        return Err(format!("has more than {DEPTH_MAX} levels of nesting, which is the limit"));
+        return Err(format!(
+            "has more than {DEPTH_MAX} levels of nesting, which is the limit"
+        ));
     }
     let text = value.to_string();
     if text.len() > bytes_max {

@@ -22,7 +22,14 @@ const CONTENT_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// The maximum number of characters of a document's own text that a result or an error repeats.
 const QUOTED_CHARS_MAX: usize = 400;
 /// The fields of an entry in a plain list.
-const FIELDS: [&str; 6] = ["event_type", "name", "description", "schema", "example", "deprecated"];
+const FIELDS: [&str; 6] = [
+    "event_type",
+    "name",
+    "description",
+    "schema",
+    "example",
+    "deprecated",
+];
 /// The fields that `EventTypes.List` adds to an entry, and that an import ignores.
 const LISTED_FIELDS: [&str; 5] = ["registered", "has_schema", "has_example", "version", "created"];
 
@@ -40,12 +47,18 @@ pub(super) fn read(document: Vec<u8>) -> Result<Entries, String> {
     let root = parse(&text).map_err(|why| shortened(&why))?;
     if let Some(list) = root.get("event_types").unwrap_or(&root).as_array() {
         // A tenant's list also has the types of its recent events, which must stay unregistered.
-        let registered = list.iter().enumerate().filter(|(_, entry)| entry["registered"] != false);
+        let registered = list
+            .iter()
+            .enumerate()
+            .filter(|(_, entry)| entry["registered"] != false);
         return collect(list.len(), registered.map(|(index, entry)| listed(index, entry)));
     }
     let webhooks = openapi::webhooks(&root)?;
     let mut reader = openapi::Reader::new(&root);
-    collect(webhooks.len(), webhooks.iter().map(|(key, item)| reader.webhook(key, item)))
+    collect(
+        webhooks.len(),
+        webhooks.iter().map(|(key, item)| reader.webhook(key, item)),
+    )
 }
 
 fn collect(
@@ -110,6 +123,7 @@ fn parse_yaml(text: &str) -> Result<Value, String> {
     let options = serde_saphyr::options! {
         budget: budget,
         strict_booleans: true,
+        null_as_string: true,
         leading_zero_numbers_as_strings: true,
         with_snippet: false,
     };
@@ -145,7 +159,10 @@ fn listed(index: usize, entry: &Value) -> (String, Result<Definition, String>) {
 fn definition(fields: &Map<String, Value>) -> Result<Definition, String> {
     let is_known = |name: &str| FIELDS.contains(&name) || LISTED_FIELDS.contains(&name);
     if let Some(unknown) = fields.keys().find(|name| !is_known(name)) {
-        return Err(format!("{unknown}: unknown field; valid fields: {}", FIELDS.join(", ")));
+        return Err(format!(
+            "{unknown}: unknown field; valid fields: {}",
+            FIELDS.join(", ")
+        ));
     }
     let given = |name: &str| fields.get(name).filter(|value| !value.is_null());
     for name in ["schema", "example"] {

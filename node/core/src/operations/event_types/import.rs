@@ -44,11 +44,16 @@ impl Operations {
         let (entries, _permit) = parsing.await.map_err(|_| ApiError::Stopping)?;
         let entries = entries.map_err(|why| ApiError::invalid("document", why))?;
 
-        let read = self.query(Freshness::Linearizable, |view| Ok((query::format(view)?, event_types::all(view)?)));
+        let read = self.query(Freshness::Linearizable, |view| {
+            Ok((query::format(view)?, event_types::all(view)?))
+        });
         let read = read.await?;
         let (present, catalogue) = read.value;
         if present < THIRD {
-            return Err(ApiError::FormatNeeded { needed: THIRD, present });
+            return Err(ApiError::FormatNeeded {
+                needed: THIRD,
+                present,
+            });
         }
         let added = entries.valid.keys().filter(|name| !catalogue.contains_key(*name));
         if catalogue.len() + added.count() > EVENT_TYPES_MAX {
@@ -108,12 +113,16 @@ impl Operations {
             let tokens = try_join_all(group).await.map_err(|error| {
                 if let ApiError::NotAccepted { why } | ApiError::Unknown { why } = &error {
                     // Other commands may have been applied, so the import as a whole was not certainly rejected.
-                    let why = format!("{why}; at least {saved} of {total} changes were saved, so import again");
+                    let why =
+                        format!("{why}; at least {saved} of {total} changes were saved, so import again");
                     return ApiError::Unknown { why };
                 }
                 error
             })?;
-            token = tokens.into_iter().max_by_key(|token| token.index).unwrap_or(token);
+            token = tokens
+                .into_iter()
+                .max_by_key(|token| token.index)
+                .unwrap_or(token);
         }
         Ok(token)
     }

@@ -47,18 +47,32 @@ impl<'a> Reader<'a> {
         let Some(operation) = METHODS.iter().find_map(|method| item.get(method)) else {
             return (key.to_owned(), Err("has no operation, such as `post`".to_owned()));
         };
-        let mut names = [Some(key), operation["operationId"].as_str()].into_iter().flatten();
-        let name = names.find(|name| name.parse::<EventType>().is_ok()).unwrap_or(key);
+        let mut names = [Some(key), operation["operationId"].as_str()]
+            .into_iter()
+            .flatten();
+        let name = names
+            .find(|name| name.parse::<EventType>().is_ok())
+            .unwrap_or(key);
         (name.to_owned(), self.definition(name, item, operation))
     }
 
-    fn definition(&mut self, name: &str, item: &'a Value, operation: &'a Value) -> Result<Definition, String> {
+    fn definition(
+        &mut self,
+        name: &str,
+        item: &'a Value,
+        operation: &'a Value,
+    ) -> Result<Definition, String> {
         let body = self.references.follow(&operation["requestBody"])?;
-        let media = body["content"].as_object().and_then(json_media).unwrap_or(&Value::Null);
+        let media = body["content"]
+            .as_object()
+            .and_then(json_media)
+            .unwrap_or(&Value::Null);
         let schema = self.references.bundle(&media["schema"])?;
         let example = self.example(name, media)?;
         // A string in place of a structured example is the payload's text.
-        let text = example.as_str().and_then(|text| pushrail_model::json::parse(text).ok());
+        let text = example
+            .as_str()
+            .and_then(|text| pushrail_model::json::parse(text).ok());
         let structured = text.filter(|parsed| parsed.is_object() || parsed.is_array());
         let description = [operation, item, body, &schema].into_iter().find_map(description);
         Definition::new(
@@ -99,13 +113,23 @@ impl<'a> Reader<'a> {
 
 /// Returns the media type that describes a JSON payload, or the first one if none does.
 fn json_media(content: &Map<String, Value>) -> Option<&Value> {
-    let other = || content.iter().find(|(name, _)| name.contains("json")).map(|(_, media)| media);
-    content.get("application/json").or_else(other).or_else(|| content.values().next())
+    let other = || {
+        content
+            .iter()
+            .find(|(name, _)| name.contains("json"))
+            .map(|(_, media)| media)
+    };
+    content
+        .get("application/json")
+        .or_else(other)
+        .or_else(|| content.values().next())
 }
 
 /// Joins an object's summary and description as paragraphs. Returns `None` if it has neither.
 fn description(object: &Value) -> Option<String> {
-    let texts = ["summary", "description"].into_iter().filter_map(|name| object[name].as_str());
+    let texts = ["summary", "description"]
+        .into_iter()
+        .filter_map(|name| object[name].as_str());
     let mut texts: Vec<&str> = texts.map(str::trim).filter(|text| !text.is_empty()).collect();
     texts.dedup();
     (!texts.is_empty()).then(|| texts.join("\n\n"))

@@ -53,7 +53,9 @@ impl<'a> References<'a> {
         let mut chain = vec![value];
         while let Some(reference) = value["$ref"].as_str() {
             if chain.len() > CHAIN_MAX {
-                return Err(format!("`{reference}` leads to itself, or through more than {CHAIN_MAX} references"));
+                return Err(format!(
+                    "`{reference}` leads to itself, or through more than {CHAIN_MAX} references"
+                ));
             }
             value = self.target(reference)?;
             chain.push(value);
@@ -76,7 +78,9 @@ impl<'a> References<'a> {
         while let Some((name, target)) = definitions.pending.pop() {
             // Work is charged at a few times the size of the text at most, so this schema is certainly too large.
             if self.work_bytes - start > 2 * VALUE_WORK_BYTES * EVENT_TYPE_SCHEMA_BYTES_MAX {
-                return Err(format!("schema: has more than {EVENT_TYPE_SCHEMA_BYTES_MAX} bytes, which is the limit"));
+                return Err(format!(
+                    "schema: has more than {EVENT_TYPE_SCHEMA_BYTES_MAX} bytes, which is the limit"
+                ));
             }
             copied.insert(name, self.copy(target, &mut definitions)?);
         }
@@ -93,14 +97,20 @@ impl<'a> References<'a> {
             self.spend(key.len())?;
             self.charge(member)?;
         }
-        value.as_array().into_iter().flatten().try_for_each(|item| self.charge(item))
+        value
+            .as_array()
+            .into_iter()
+            .flatten()
+            .try_for_each(|item| self.charge(item))
     }
 
     fn spend(&mut self, bytes: usize) -> Result<(), String> {
         self.work_bytes += VALUE_WORK_BYTES + bytes;
         if self.work_bytes > WORK_BYTES_MAX {
             let limit = WORK_BYTES_MAX >> 20;
-            return Err(format!("the document's references expand to more than {limit} MiB, which is the limit"));
+            return Err(format!(
+                "the document's references expand to more than {limit} MiB, which is the limit"
+            ));
         }
         Ok(())
     }
@@ -108,9 +118,13 @@ impl<'a> References<'a> {
     fn target(&mut self, reference: &str) -> Result<&'a Value, String> {
         self.spend(reference.len())?;
         let Some(pointer) = reference.strip_prefix('#') else {
-            return Err(format!("`{reference}` is in another file: bundle the document into one file first"));
+            return Err(format!(
+                "`{reference}` is in another file: bundle the document into one file first"
+            ));
         };
-        let target = self.root.pointer(&percent_decode_str(pointer).decode_utf8_lossy());
+        let target = self
+            .root
+            .pointer(&percent_decode_str(pointer).decode_utf8_lossy());
         target.ok_or_else(|| format!("`{reference}` is not in the document"))
     }
 
@@ -135,7 +149,10 @@ impl<'a> References<'a> {
                 self.charge(value).map(|()| value.clone())?
             } else if let ("$ref", Some(reference)) = (word, value.as_str()) {
                 self.relocate(reference, definitions)?
-            } else if let Some(named) = value.as_object().filter(|_| word == "mapping" || MAP_KEYWORDS.contains(&word)) {
+            } else if let Some(named) = value
+                .as_object()
+                .filter(|_| word == "mapping" || MAP_KEYWORDS.contains(&word))
+            {
                 self.copy_named(named, definitions)?
             } else {
                 self.copy(value, definitions)?
@@ -146,7 +163,11 @@ impl<'a> References<'a> {
     }
 
     /// Copies a map of schemas, or the `mapping` of a discriminator, whose values are references in plain strings.
-    fn copy_named(&mut self, named: &'a Map<String, Value>, definitions: &mut Definitions<'a>) -> Result<Value, String> {
+    fn copy_named(
+        &mut self,
+        named: &'a Map<String, Value>,
+        definitions: &mut Definitions<'a>,
+    ) -> Result<Value, String> {
         let mut copy = Map::new();
         for (name, value) in named {
             self.spend(name.len())?;
@@ -162,7 +183,11 @@ impl<'a> References<'a> {
     /// Returns the reference that replaces `reference` in the bundled schema.
     fn relocate(&mut self, reference: &'a str, definitions: &mut Definitions<'a>) -> Result<Value, String> {
         let target = self.target(reference)?;
-        let Definitions { names, taken, pending } = definitions;
+        let Definitions {
+            names,
+            taken,
+            pending,
+        } = definitions;
         let name = names.entry(reference).or_insert_with(|| {
             let last = reference.rsplit('/').next().unwrap_or_default();
             let is_plain = |letter: &char| letter.is_ascii_alphanumeric() || "._-".contains(*letter);

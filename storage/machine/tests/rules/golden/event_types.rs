@@ -23,5 +23,8 @@ fn the_commands_and_rows_of_event_types_keep_their_encoding() {
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
-    golden("event-types-digest.bin", &digest(&world.store).unwrap().0.to_be_bytes());
+    golden(
+        "event-types-digest.bin",
+        &digest(&world.store).unwrap().0.to_be_bytes(),
+    );
 }

@@ -59,7 +59,8 @@ fn definition_of(entries: &Entries, name: &str) -> Definition {
 fn a_webhook_becomes_a_type_whose_schema_stands_alone() {
     let found = entries(OPENAPI).unwrap();
 
-    let file = json!({ "properties": { "copy": { "$ref": "#/$defs/File" } }, "examples": [{ "$ref": "kept" }] });
+    let file =
+        json!({ "properties": { "copy": { "$ref": "#/$defs/File" } }, "examples": [{ "$ref": "kept" }] });
     let schema = json!({
         "properties": { "parent": { "$ref": "#" }, "default": { "$ref": "#/$defs/File" } },
         "$defs": { "File": file },
@@ -71,7 +72,10 @@ fn a_webhook_becomes_a_type_whose_schema_stands_alone() {
         deprecated: true,
     };
     assert_eq!(definition_of(&found, "folder.created"), expected);
-    assert_eq!(definition_of(&found, "file.deleted").example, r#"{"$ref":"kept"}"#);
+    assert_eq!(
+        definition_of(&found, "file.deleted").example,
+        r#"{"$ref":"kept"}"#
+    );
     assert_eq!(found.skipped.len(), 1);
     assert!(found.skipped[0].1.contains("in another file"), "{found:?}");
 }
@@ -98,7 +102,9 @@ fn a_plain_list_skips_invalid_entries_and_ignores_unregistered_ones() {
 
 #[test]
 fn an_unusable_document_is_rejected_with_the_reason() {
-    let deep: String = (0..100).map(|level| format!("{}a:\n", " ".repeat(level))).collect();
+    let deep: String = (0..100)
+        .map(|level| format!("{}a:\n", " ".repeat(level)))
+        .collect();
     let repeated = format!("a: &a {}\nb: [{}]", "x".repeat(1 << 20), "*a,".repeat(40));
     for (document, reason) in [
         ("", "must be an OpenAPI document"),

@@ -1,0 +1,314 @@
+//! `pushrail event-types`: manages the catalogue of event types.
+
+mod import;
+
+use std::path::{Path, PathBuf};
+
+use clap::builder::StringValueParser;
+use clap::{ArgGroup, Args, Subcommand};
+use pushrail_api::json::of;
+use pushrail_api::v1::{
+    CreateEventTypeRequest, DeleteEventTypeRequest, EventType, GetEventTypeRequest, ListEventTypesRequest,
+    UpdateEventTypeRequest,
+};
+use serde_json::Value;
+
+use crate::change_args::{Confirm, Version, linearizable, removed};
+use crate::connection_args::{ConnectionArgs, Format, Fresh, Pages, RequestId, bare, text};
+use crate::error::CliError;
+use crate::free_text::FreeText;
+use crate::resource::{Detailed, Resource};
+use crate::session::{Session, Trying as _};
+use crate::times::Times;
+use crate::{format, input};
+
+/// Manage the catalogue of event types that tenants can subscribe to
+#[derive(Debug, Args)]
+pub struct Noun {
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+    #[command(subcommand)]
+    pub(crate) verb: Verb,
+}
+
+/// The subcommands of `pushrail event-types`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Verb {
+    /// Register or replace the event types in an OpenAPI document or a list; other types are kept
+    #[command(after_help = "\
+Examples:
+  pushrail event-types import openapi.yaml --dry-run
+  pushrail event-types import event-types.json")]
+    Import(import::Import),
+    /// Register an event type
+    #[command(after_help = "\
+Examples:
+  pushrail event-types create order.paid --description 'An order was paid.' --example '{\"total\": 12}'")]
+    Create {
+        /// The type's name, such as order.paid
+        #[arg(value_parser = text)]
+        event_type: String,
+        #[command(flatten)]
+        content: Content,
+        #[command(flatten)]
+        request: RequestId,
+    },
+    /// Show a registered event type; -o json includes its whole schema
+    Get {
+        /// The type's name
+        #[arg(value_parser = text)]
+        event_type: String,
+        #[command(flatten)]
+        fresh: Fresh,
+    },
+    /// List event types; the output of -o json can be imported
+    #[command(mut_arg("limit", |limit| limit.default_value("3000")))]
+    List {
+        /// Also list the types of this tenant's newest 1,000 events. Required with a key for one tenant
+        #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+        tenant: Option<String>,
+        #[command(flatten)]
+        pages: Pages,
+        #[command(flatten)]
+        fresh: Fresh,
+    },
+    /// Update a registered event type
+    #[command(group(ArgGroup::new("what").required(true).multiple(true).args([
+        "description", "schema", "schema_file", "no_schema", "example", "example_file", "no_example", "deprecated",
+    ])))]
+    Update {
+        /// The type's name
+        #[arg(value_parser = text)]
+        event_type: String,
+        #[command(flatten)]
+        content: Content,
+        /// Remove the schema
+        #[arg(long, conflicts_with_all = ["schema", "schema_file"])]
+        no_schema: bool,
+        /// Remove the example
+        #[arg(long, conflicts_with_all = ["example", "example_file"])]
+        no_example: bool,
+        #[command(flatten)]
+        version: Version,
+        #[command(flatten)]
+        request: RequestId,
+    },
+    /// Remove an event type from the catalogue; its routes and events are not affected
+    Delete {
+        /// The type's name
+        #[arg(value_parser = text)]
+        event_type: String,
+        #[command(flatten)]
+        version: Version,
+        #[command(flatten)]
+        confirm: Confirm,
+        #[command(flatten)]
+        request: RequestId,
+    },
+}
+
+/// The flags that describe an event type.
+#[derive(Debug, Args)]
+pub(crate) struct Content {
+    /// When events of this type are sent
+    #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+    description: Option<String>,
+    /// The JSON Schema of the payload
+    #[arg(long, value_name = "JSON", value_parser = text)]
+    schema: Option<String>,
+    /// Read the schema from this JSON file, or from stdin for -
+    #[arg(long, value_name = "FILE", conflicts_with = "schema")]
+    schema_file: Option<PathBuf>,
+    /// An example of the payload. Every tenant can read it, so do not use real data
+    #[arg(long, value_name = "JSON", value_parser = text)]
+    example: Option<String>,
+    /// Read the example from this JSON file, or from stdin for -
+    #[arg(long, value_name = "FILE", conflicts_with = "example")]
+    example_file: Option<PathBuf>,
+    /// Mark the type as deprecated, or undo that with --deprecated=false
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    deprecated: Option<bool>,
+}
+
+pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+    let client = &session.client;
+    match verb {
+        Verb::Import(import) => import::run(session, import).await,
+        Verb::Create {
+            event_type,
+            content,
+            request,
+        } => {
+            let tried = format!("register event type {event_type}");
+            let schema = document(content.schema, content.schema_file.as_deref())?;
+            let example = document(content.example, content.example_file.as_deref())?;
+            let create = |request_id| {
+                client.create_event_type(CreateEventTypeRequest {
+                    event_type,
+                    description: content.description.unwrap_or_default(),
+                    schema: schema.unwrap_or_default(),
+                    example: example.unwrap_or_default(),
+                    deprecated: content.deprecated.unwrap_or_default(),
+                    request_id,
+                })
+            };
+            session.show_change(session.change(|| tried, &request, create).await?)
+        }
+        Verb::Get { event_type, fresh } => {
+            let tried = format!("show event type {event_type}");
+            let request = GetEventTypeRequest {
+                event_type,
+                consistency: Some(fresh.consistency),
+            };
+            session.show_one(client.get_event_type(request).await.trying(|| tried)?)
+        }
+        Verb::List { tenant, pages, fresh } => {
+            let page = |page_size, page_token| {
+                client.list_event_types(ListEventTypesRequest {
+                    tenant: tenant.clone().unwrap_or_default(),
+                    brief: session.format != Format::Json,
+                    page_size,
+                    page_token,
+                    consistency: Some(fresh.consistency.clone()),
+                })
+            };
+            session.list(&pages, || "list event types".to_owned(), page).await
+        }
+        Verb::Update {
+            event_type,
+            content,
+            no_schema,
+            no_example,
+            version,
+            request,
+        } => {
+            let changes = UpdateEventTypeRequest {
+                event_type,
+                description: content.description,
+                schema: document(content.schema, content.schema_file.as_deref())?
+                    .or(no_schema.then(String::new)),
+                example: document(content.example, content.example_file.as_deref())?
+                    .or(no_example.then(String::new)),
+                deprecated: content.deprecated,
+                version: version.version.unwrap_or_default(),
+                request_id: String::new(),
+            };
+            update(session, changes, &request).await
+        }
+        Verb::Delete {
+            event_type,
+            version,
+            confirm,
+            request,
+        } => {
+            let tried = format!("delete event type {event_type}");
+            confirm.check(&tried)?;
+            let delete = |request_id| {
+                client.delete_event_type(DeleteEventTypeRequest {
+                    event_type: event_type.clone(),
+                    version: version.version.unwrap_or_default(),
+                    request_id,
+                })
+            };
+            let answer = session.change(|| tried, &request, delete).await?;
+            removed(session, "event type", &event_type, &answer.token)
+        }
+    }
+}
+
+/// Sends an update. If it names no version, the type's current version is read first.
+async fn update(
+    session: &Session,
+    mut changes: UpdateEventTypeRequest,
+    request: &RequestId,
+) -> Result<(), CliError> {
+    let tried = format!("update event type {}", changes.event_type);
+    if changes.version == 0 {
+        let seen = session.client.get_event_type(GetEventTypeRequest {
+            event_type: changes.event_type.clone(),
+            consistency: linearizable(),
+        });
+        changes.version = seen
+            .await
+            .trying(|| tried.clone())?
+            .event_type
+            .unwrap_or_default()
+            .version;
+    }
+    let send = |request_id| {
+        session.client.update_event_type(UpdateEventTypeRequest {
+            request_id,
+            ..changes
+        })
+    };
+    session.show_change(session.change(|| tried, request, send).await?)
+}
+
+/// Returns the JSON that was given on the command line or in a file. An empty file is rejected, because sending it
+/// would remove the stored document.
+fn document(given: Option<String>, file: Option<&Path>) -> Result<Option<String>, CliError> {
+    let Some(file) = file else {
+        return Ok(given);
+    };
+    let content = input::read_text(file)?;
+    match content.trim() {
+        "" => Err(CliError::usage(format!("read {}", file.display()), "it is empty")),
+        _ => Ok(Some(content)),
+    }
+}
+
+fn status(event_type: &EventType) -> String {
+    match (event_type.registered, event_type.deprecated) {
+        (false, _) => "not registered",
+        (true, true) => "deprecated",
+        (true, false) => "registered",
+    }
+    .to_owned()
+}
+
+impl Resource for EventType {
+    const ONE: &'static str = "event_type";
+    const MANY: &'static str = "event_types";
+    const HEADS: &'static [&'static str] = &["event type", "status", "schema", "example", "description"];
+    const OPTIONAL: &'static [&'static str] = &["schema", "example"];
+
+    fn id(&self) -> String {
+        self.event_type.clone()
+    }
+
+    fn row(&self, _: &Times) -> Vec<String> {
+        let mark = |has: bool| if has { "yes" } else { "-" }.to_owned();
+        vec![
+            self.event_type.clone(),
+            status(self),
+            mark(self.has_schema),
+            mark(self.has_example),
+            format::beginning(self.description.lines().next().unwrap_or_default()),
+        ]
+    }
+
+    fn json(&self) -> Value {
+        of(self)
+    }
+}
+
+impl Detailed for EventType {
+    fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
+        // A document that does not fit on a few lines is shown by its size.
+        let shown = |document: Option<&str>| match document {
+            None => "-".to_owned(),
+            Some(json) if json.len() <= 400 => json.to_owned(),
+            Some(json) => format!("{} (use -o json to see it)", format::bytes(json.len())),
+        };
+        let words: Vec<&str> = self.description.split_whitespace().collect();
+        vec![
+            ("event type", self.event_type.clone()),
+            ("status", status(self)),
+            ("description", words.join(" ")),
+            ("schema", shown(self.schema.as_deref())),
+            ("example", shown(self.example.as_deref())),
+            ("created", times.with_distance(self.created)),
+            ("version", self.version.to_string()),
+        ]
+    }
+}

@@ -1,0 +1,99 @@
+//! `pushrail event-types import`: sends a document to a node, and reports what happened to each of its event types.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::Args;
+use pushrail_api::json::of;
+use pushrail_api::v1::{ImportEventTypesRequest, ImportOutcome, ImportedEventType};
+use pushrail_model::limits::IMPORT_BYTES_MAX;
+
+use crate::error::{CliError, Exit};
+use crate::session::{Output, Session, Trying as _};
+use crate::table::table;
+use crate::{format, input};
+
+/// How long to wait for the result. This is slightly longer than a node's own limit for an import.
+const ANSWER_TIME: Duration = Duration::from_secs(120);
+
+/// The document to import.
+#[derive(Debug, Args)]
+pub(crate) struct Import {
+    /// A JSON or YAML file, or - for stdin: an OpenAPI document with webhooks, or a list named event_types
+    file: PathBuf,
+    /// Show what would change, without saving anything
+    #[arg(long)]
+    dry_run: bool,
+}
+
+/// Imports the document. Fails if any of its event types was skipped.
+pub(super) async fn run(session: &Session, import: Import) -> Result<(), CliError> {
+    let tried = || format!("import event types from {}", import.file.display());
+    let document = input::read(&import.file)?;
+    if document.len() > IMPORT_BYTES_MAX {
+        let why = format!(
+            "it has {} bytes; the limit is {} MiB",
+            document.len(),
+            IMPORT_BYTES_MAX >> 20
+        );
+        return Err(CliError::usage(tried(), why));
+    }
+    let request = ImportEventTypesRequest {
+        document: document.into(),
+        dry_run: import.dry_run,
+    };
+    let client = session.client.waiting(ANSWER_TIME);
+    let answer = client.import_event_types(request).await.trying(tried)?;
+
+    let with = |outcome: ImportOutcome| {
+        answer
+            .results
+            .iter()
+            .filter(move |result| result.outcome() == outcome)
+    };
+    let row = |result: &ImportedEventType, word: &str| vec![result.event_type.clone(), word.to_owned()];
+    let created = with(ImportOutcome::Created).map(|result| row(result, "new"));
+    let rows: Vec<_> = created
+        .chain(with(ImportOutcome::Updated).map(|result| row(result, "changed")))
+        .collect();
+    let names = rows.iter().filter_map(|row| row.first().cloned()).collect();
+    let mut text = if rows.is_empty() {
+        String::new()
+    } else {
+        table(&["event type", "result"], rows)
+    };
+    let skipped = with(ImportOutcome::Skipped).count();
+    text.push_str(&format!(
+        "{} new, {} changed, {} unchanged, {skipped} skipped{}\n",
+        with(ImportOutcome::Created).count(),
+        with(ImportOutcome::Updated).count(),
+        with(ImportOutcome::Unchanged).count(),
+        if import.dry_run {
+            " (dry run: nothing was saved)"
+        } else {
+            ""
+        },
+    ));
+    session.show(&Output {
+        text,
+        json: of(&answer),
+        names,
+    })?;
+    for result in with(ImportOutcome::Skipped) {
+        session.warn(&format!("skipped {}: {}", result.event_type, result.why));
+    }
+    if skipped == 0 {
+        return Ok(());
+    }
+    let why = format!(
+        "{} of {} skipped",
+        format::count(skipped, "type", "types"),
+        answer.results.len()
+    );
+    let exit = if skipped < answer.results.len() {
+        Exit::Partly
+    } else {
+        Exit::Failed
+    };
+    Err(CliError::failed("import every event type", why).exiting(exit))
+}
