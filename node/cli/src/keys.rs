@@ -15,6 +15,7 @@ use crate::change_args::{Confirm, removed};
 use crate::connection_args::{ConnectionArgs, Fresh, Pages, bare, text};
 use crate::error::CliError;
 use crate::free_text::FreeText;
+use crate::portal::{self, ThemeName};
 use crate::resource::{Detailed, Resource};
 use crate::session::{Output, Session, Trying as _};
 use crate::times::{self, Times};
@@ -111,6 +112,18 @@ pub(crate) struct LinkArgs {
     /// The URL at which browsers reach the nodes' HTTP port [default: print only the link's path]
     #[arg(long, value_name = "URL", value_parser = text)]
     base_url: Option<String>,
+    /// The theme of the link's sessions [default: the theme in the portal's settings]
+    #[arg(long, value_enum, ignore_case = true)]
+    theme: Option<ThemeName>,
+    /// The page that the link opens, such as destinations or events/evt_… [default: live]
+    #[arg(long, value_name = "PAGE", value_parser = text)]
+    start_page: Option<String>,
+    /// Show no name, logo or navigation, because your product provides its own
+    #[arg(long)]
+    hide_navigation: bool,
+    /// A URL in your product to which the visitor returns when the link or its session has expired
+    #[arg(long, value_name = "URL", value_parser = text)]
+    return_url: Option<String>,
 }
 
 /// The role of a key.
@@ -225,6 +238,10 @@ async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
         ttl: args.ttl.map(times::duration),
         embed_origins: args.embed_origins,
         base_url: args.base_url.unwrap_or_default(),
+        theme: portal::theme(args.theme),
+        start_page: args.start_page.unwrap_or_default(),
+        hide_navigation: args.hide_navigation,
+        return_url: args.return_url.unwrap_or_default(),
     };
     let link = session
         .client

@@ -38,6 +38,7 @@ mod kinds;
 mod listen;
 mod node;
 mod pending;
+mod portal;
 mod preview;
 mod publish;
 mod quota_args;
@@ -91,6 +92,8 @@ pub enum Verb {
     Kinds(kinds::Noun),
     /// Manage API keys and portal links
     Keys(keys::Noun),
+    /// Manage the portal's look and what it offers to your customers
+    Portal(portal::Noun),
     /// Benchmark publishing and delivery, on a cluster or on temporary local nodes
     Bench(bench::Bench),
 }
@@ -140,6 +143,9 @@ pub fn run(verb: Verb) -> Result<(), CliError> {
             Box::pin(kinds::run(session, noun.verb))
         }),
         Verb::Keys(noun) => run_client(noun.connection, |session| Box::pin(keys::run(session, noun.verb))),
+        Verb::Portal(noun) => run_client(noun.connection, |session| {
+            Box::pin(portal::run(session, noun.verb))
+        }),
         Verb::Bench(bench) => run_client(bench.connection, |session| {
             Box::pin(bench::run(session, bench.options))
         }),

@@ -176,6 +176,7 @@ found! {
     GetEventTypeResponse.event_type: EventType;
     GetDeadLetterJobResponse.job: DeadLetterJob;
     GetApiKeyResponse.api_key: ApiKey;
+    GetPortalSettingsResponse.settings: PortalSettings;
 }
 
 changed! {
@@ -195,6 +196,7 @@ changed! {
     RotateCredentialResponse.destination: Destination;
     UpdateRouteResponse.route: Route;
     CreateApiKeyResponse.api_key: ApiKey;
+    UpdatePortalSettingsResponse.settings: PortalSettings;
 }
 
 impl Session {

@@ -19,7 +19,9 @@ const FILES: &[(&str, &str, &[u8])] = files! {
     "text/javascript; charset=utf-8": "add.js";
     "font/woff2": "plex-sans.woff2", "plex-mono.woff2";
     "text/plain; charset=utf-8": "OFL.txt";
-    "image/svg+xml": "icon.svg";
+    "image/svg+xml": "icon.svg", "portal.svg";
+    "text/css; charset=utf-8": "portal.css";
+    "text/javascript; charset=utf-8": "portal.js", "logo.js";
 };
 
 /// Serves one file. The response tells browsers to revalidate every cached file except the fonts, so that they load the

@@ -6,7 +6,7 @@ use axum::body::Body;
 use axum::http::StatusCode;
 use axum::http::request::Parts;
 use bytes::Bytes;
-use pushrail_api::v1::PortalSettings;
+use pushrail_api::v1::{PortalLogo, PortalSettings, Theme};
 use tonic::Status;
 
 /// A visitor's valid session.
@@ -21,6 +21,23 @@ pub struct Session {
     pub writes: bool,
     /// The origins whose pages may embed the console.
     pub origins: Vec<String>,
+    /// The options of the portal link that began the session.
+    pub link: Link,
+}
+
+/// The options of a portal link.
+#[derive(Clone, Default)]
+pub struct Link {
+    /// The theme. If it is unspecified, the portal's settings apply.
+    pub theme: Theme,
+    /// The page that the link opens, as a path below the tenant's pages. Empty for the default.
+    pub start_page: String,
+    /// Whether the name, the logo and the navigation are hidden.
+    pub hide_navigation: bool,
+    /// The URL to which the visitor returns when the session has ended, or empty.
+    pub return_url: String,
+    /// Whether the link was created with a key for all tenants, and not with a tenant's own key.
+    pub is_from_product: bool,
 }
 
 /// The visitor who submits a form.
@@ -45,11 +62,19 @@ pub trait Backend: Send + Sync {
     /// Returns the portal's settings from this node's state. Visitors without a session may see them.
     fn portal_settings(&self) -> Result<PortalSettings, Status>;
 
+    /// Returns the portal's logo and its image from this node's state, if there is a logo.
+    fn portal_logo(&self) -> Result<Option<(PortalLogo, Bytes)>, Status>;
+
     /// Exchanges an API key for a session token.
     fn sign_in(&self, key: &str, from: &Parts) -> Result<String, Status>;
 
-    /// Exchanges a portal link's token for a session. Returns `None` if the link is invalid or has expired.
-    fn open_link(&self, link: &str, from: &Parts) -> Result<Option<Session>, Status>;
+    /// Exchanges a portal link's token for a session. Returns `None` if the link is invalid or has expired. If
+    /// `in_tab` is true, the session is for a tab of its own: it cannot be embedded, and it shows the navigation.
+    fn open_link(&self, link: &str, in_tab: bool, from: &Parts) -> Result<Option<Session>, Status>;
+
+    /// Returns the session that a portal link or cookie describes, if its signature is valid, even if it has expired.
+    /// The result only says how to show the end of the session, and must not admit a visitor.
+    fn former_session(&self, token: &str) -> Option<Session>;
 
     /// Checks a session token. Returns `None` if it is invalid or has expired.
     fn session(&self, token: &str) -> Result<Option<Session>, Status>;

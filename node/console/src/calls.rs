@@ -5,7 +5,7 @@ use pushrail_api::v1::{self, Consistency};
 
 /// An API request, with its method and its response type.
 pub(super) trait Call: Message {
-    type Answer: Message + Default;
+    type Answer: Message + Default + 'static;
     const PATH: &'static str;
 
     /// Sets the request's tenant to the page's tenant. For a read, also sets the required consistency.
@@ -45,6 +45,12 @@ calls! {
     "Routes/Get": GetRouteRequest -> GetRouteResponse;
     "Routes/List": ListRoutesRequest -> ListRoutesResponse;
     "Stats/Get": GetStatsRequest -> GetStatsResponse;
+    "Tenants/Get": GetTenantRequest -> GetTenantResponse;
+}
+
+calls! {
+    |read, _, consistency| read.consistency = consistency;
+    "Portal/GetSettings": GetPortalSettingsRequest -> GetPortalSettingsResponse;
 }
 
 calls! {
@@ -78,5 +84,6 @@ calls! {
     "Kinds/Get": GetKindRequest -> GetKindResponse;
     "Kinds/List": ListKindsRequest -> ListKindsResponse;
     "Kinds/Setup": SetupKindRequest -> SetupKindResponse;
+    "Portal/UpdateSettings": UpdatePortalSettingsRequest -> UpdatePortalSettingsResponse;
     "Tenants/List": ListTenantsRequest -> ListTenantsResponse;
 }

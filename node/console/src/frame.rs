@@ -7,6 +7,7 @@ use pushrail_api::failure;
 use tonic::{Code, Status};
 
 use crate::params::address;
+use crate::portal::layout;
 use crate::view::words;
 use crate::visit::{Visit, base_of};
 
@@ -121,6 +122,10 @@ pub(super) fn respond(visit: &Visit, outcome: Outcome) -> Response {
             )
         }
     };
+    let note = note(visit.params.get("done"));
+    if let Some(settings) = &visit.portal {
+        return (status, Html(layout::render(visit, settings, &title, note, &html))).into_response();
+    }
     let tenant = visit.own_tenant().unwrap_or(&visit.tenant);
     let frame = Frame {
         visit,
@@ -128,7 +133,7 @@ pub(super) fn respond(visit: &Visit, outcome: Outcome) -> Response {
         title,
         html,
         places: places(visit, tenant),
-        note: note(visit.params.get("done")),
+        note,
     };
     (status, Html(frame.to_string())).into_response()
 }
@@ -146,7 +151,7 @@ fn places(visit: &Visit, tenant: &str) -> Vec<Place> {
     }
     if visit.own_tenant().is_none() {
         places.extend(
-            [("Cluster", "/console/cluster"), ("Tenants", "/console/tenants")].map(|(name, page)| Place {
+            [("Cluster", "/console/cluster"), ("Tenants", "/console/tenants"), ("Portal", "/console/portal")].map(|(name, page)| Place {
                 name,
                 href: address(page, &[("tenant", tenant)]),
                 is_current: path == page,

@@ -15,6 +15,7 @@ mod kind_fields;
 mod pages;
 mod params;
 mod policy;
+mod portal;
 mod session;
 mod typed_secrets;
 mod view;
@@ -33,7 +34,10 @@ use tonic::Status;
 use crate::backend::{Backend, Visitor};
 use crate::frame::{Outcome, Reply};
 use crate::params::Params;
+use crate::portal::{accent, entry, layout, logo};
 use crate::visit::Visit;
+
+pub use crate::portal::layout::start_pages;
 
 /// The console's backend and settings.
 #[derive(Clone)]
@@ -52,6 +56,8 @@ pub struct Console {
 pub fn router(console: Console) -> Router {
     Router::new()
         .route("/console/assets/{name}", get(assets::file))
+        .route("/console/accents/{name}", get(accent::style_sheet))
+        .route("/console/logo", get(logo::image))
         .route("/console", get(answer))
         .route("/console/", get(answer))
         .route("/console/{*page}", get(answer).post(answer))
@@ -69,6 +75,9 @@ async fn answer(State(console): State<Console>, request: Request) -> Response {
     };
     let mut visit = Visit::new(console, parts, params);
     let outcome = dispatch(&mut visit, body).await;
+    if !matches!(outcome, Ok(Reply::Bare(_))) {
+        visit.account = layout::account(&visit).await;
+    }
     let mut response = frame::respond(&visit, outcome);
     policy::protect(response.headers_mut(), &visit.ancestors);
     response
@@ -77,7 +86,10 @@ async fn answer(State(console): State<Console>, request: Request) -> Response {
 async fn dispatch(visit: &mut Visit, body: Body) -> Outcome {
     let path = visit.parts.uri.path().to_owned();
     let path: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).skip(1).collect();
-    let is_open = matches!(path.as_slice(), ["sign-in" | "sign-out" | "enter"]);
+    let is_open = matches!(
+        path.as_slice(),
+        ["sign-in" | "sign-out" | "enter"] | ["t", _, "sign-out" | "enter"]
+    );
     if !is_open && !session::admit(visit)? {
         return session::turn_away(visit);
     }
@@ -100,7 +112,10 @@ async fn dispatch(visit: &mut Visit, body: Body) -> Outcome {
     match path.as_slice() {
         ["sign-in"] => return session::sign_in(visit),
         ["sign-out"] if visit.is_post() => return session::sign_out(visit),
-        ["enter"] => return session::enter(visit),
+        ["t", _, "sign-out"] if visit.is_post() => return session::leave_portal(visit),
+        ["enter"] => return entry::enter(visit),
+        ["t", _, "enter"] => return entry::confirm(visit),
+        _ if is_open => return Err(Status::not_found("this page does not exist")),
         _ => {}
     }
     let page = pages::find(visit, &path);

@@ -16,6 +16,7 @@ mod event_types;
 mod events;
 mod jobs;
 mod live;
+mod portal_settings;
 mod replay;
 mod replay_choices;
 mod route;
@@ -37,6 +38,8 @@ pub(super) fn find<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
     match path {
         [] | ["t", _] => Some(tenants::home(visit).boxed()),
         ["tenants"] => Some(tenants::list(visit).boxed()),
+        ["portal"] => Some(portal_settings::edit(visit).boxed()),
+        ["t", _, "catalogue", kind, ..] if !visit.is_post() && !visit.offers_kind(kind) => None,
         ["cluster"] => Some(cluster::show(visit).boxed()),
         ["t", _, rest @ ..] if !visit.tenant.is_empty() => {
             form(visit, rest).or_else(|| match visit.is_post() {

@@ -48,6 +48,11 @@ impl Params {
         self.get(name).trim().to_owned()
     }
 
+    /// Like `text`, but returns `None` if the form does not have the field at all.
+    pub(super) fn given(&self, name: &str) -> Option<String> {
+        self.0.contains_key(name).then(|| self.text(name))
+    }
+
     /// Parses a field as an integer. An empty field is zero.
     pub(super) fn number<T: FromStr + Default>(&self, name: &str) -> Result<T, Status> {
         match self.get(name).trim() {

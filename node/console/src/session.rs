@@ -1,18 +1,20 @@
-//! Handles sign-in, sign-out and portal links. Sessions are stored in cookies that scripts cannot read.
+//! Handles sign-in, sign-out and the cookies of the portal. Sessions are stored in cookies that scripts cannot read.
 //!
 //! Invariant: a portal cookie is valid only under its tenant's path, so opening a link never changes the visitor's
 //! identity on other pages.
 
 use axum::http::header::{COOKIE, SET_COOKIE};
 use axum::http::{HeaderMap, HeaderValue};
-use axum::response::{AppendHeaders, IntoResponse, Redirect};
+use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use pushrail_api::ACTOR;
 use tonic::Status;
 
+use crate::backend::Session;
 use crate::frame::{self, Outcome, Reply};
 use crate::params::{Params, address};
+use crate::portal::entry;
 use crate::view::form::{Control, Field, Form};
-use crate::visit::{Visit, base_of};
+use crate::visit::Visit;
 
 const CONSOLE: &str = "pushrail-console";
 const PORTAL: &str = "pushrail-portal";
@@ -34,6 +36,7 @@ pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
             if session.is_portal {
                 visit.portal = Some(visit.console.backend.portal_settings()?);
             }
+            visit.link = session.link.clone();
             visit.session = Some(session);
             visit.is_admitted = true;
             return Ok(true);
@@ -43,14 +46,18 @@ pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
         .parts
         .headers
         .insert(ACTOR, HeaderValue::from_static("console"));
-    visit.is_admitted = !visit.console.backend.requires_key();
+    // On a node that requires no keys, an expired portal session must end instead of turning into the console.
+    let (backend, tokens) = (&visit.console.backend, portal_tokens(visit));
+    visit.is_admitted =
+        !backend.requires_key() && tokens.iter().all(|token| backend.former_session(token).is_none());
     Ok(visit.is_admitted)
 }
 
 /// Responds to a visitor who has no session.
 pub(super) fn turn_away(visit: &mut Visit) -> Outcome {
-    if visit.header("sec-fetch-dest") == "iframe" || !cookies(&visit.parts.headers, PORTAL).is_empty() {
-        return ended(visit);
+    let tokens = portal_tokens(visit);
+    if visit.header("sec-fetch-dest") == "iframe" || !tokens.is_empty() {
+        return entry::ended(visit, &tokens);
     }
     let wanted = visit.parts.uri.path_and_query().filter(|_| !visit.is_post());
     frame::redirect(&address(
@@ -94,33 +101,47 @@ pub(super) fn sign_out(visit: &Visit) -> Outcome {
     with_cookies("/console/sign-in", cookies)
 }
 
-/// Exchanges a portal link for a session, and redirects so that the link does not stay in the address bar.
-pub(super) fn enter(visit: &mut Visit) -> Outcome {
-    let Some(session) = visit
-        .console
-        .backend
-        .open_link(visit.params.get("link"), &visit.parts)?
-    else {
-        return ended(visit);
-    };
-    let base = base_of(&session.tenant.unwrap_or_default());
+/// Removes the portal's cookie, and reports that the session has ended.
+pub(super) fn leave_portal(visit: &mut Visit) -> Outcome {
+    let tokens = portal_tokens(visit);
+    let mut reply = entry::ended(visit, &tokens)?;
+    if let Reply::Bare(response) = &mut reply {
+        forget_portal(visit, response);
+    }
+    Ok(reply)
+}
+
+/// Stores a portal session in a cookie for the pages below `base`, and redirects to `next`.
+pub(super) fn start_portal(visit: &Visit, session: &Session, base: &str, next: &str) -> Outcome {
     let scope = if session.origins.is_empty() {
         own_site(visit)
     } else {
         EMBEDDED
     };
-    let mut cookies = without_portal(visit, &base);
-    cookies.push(cookie(PORTAL, &session.token, &base, scope));
-    visit.ancestors = session.origins;
-    with_cookies(&format!("{base}/live"), cookies)
+    let mut cookies = without_portal(visit, base);
+    cookies.push(cookie(PORTAL, &session.token, base, scope));
+    with_cookies(next, cookies)
 }
 
-/// Reports that the session has ended. The page contains no data and no form, so any site may embed it.
-fn ended(visit: &mut Visit) -> Outcome {
-    visit.ancestors = vec!["*".to_owned()];
-    Err(Status::unauthenticated(
-        "to continue, open the portal again from the application that linked to it",
-    ))
+/// Returns the tokens in the portal's cookies, whether or not they are valid.
+pub(super) fn portal_tokens(visit: &Visit) -> Vec<String> {
+    cookies(&visit.parts.headers, PORTAL)
+}
+
+/// Removes an expired portal cookie from a tab if the node requires no keys. Such a node has no sign-in, so the cookie
+/// would keep its operator out of the tenant's console.
+pub(super) fn forget_if_keyless(visit: &Visit, response: &mut Response) {
+    if !visit.console.backend.requires_key() && visit.header("sec-fetch-dest") == "document" {
+        forget_portal(visit, response);
+    }
+}
+
+fn forget_portal(visit: &Visit, response: &mut Response) {
+    for cookie in without_portal(visit, &visit.base()) {
+        if let Ok(cookie) = HeaderValue::from_str(&cookie) {
+            response.headers_mut().append(SET_COOKIE, cookie);
+        }
+    }
 }
 
 fn cookies(headers: &HeaderMap, name: &str) -> Vec<String> {

@@ -3,6 +3,7 @@
 use axum::http::header::AUTHORIZATION;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method};
+use bytes::Bytes;
 use prost::Message as _;
 use pushrail_api::v1::{Consistency, PortalSettings, consistency};
 use pushrail_api::{ACTOR, ACTOR_BIN};
@@ -10,9 +11,10 @@ use pushrail_model::ids::TenantId;
 use tonic::Status;
 
 use crate::Console;
-use crate::backend::Session;
+use crate::backend::{Link, Session};
 use crate::calls::Call;
 use crate::params::{Params, address};
+use crate::portal::wording;
 
 /// One request to the console.
 pub(super) struct Visit {
@@ -29,6 +31,10 @@ pub(super) struct Visit {
     pub(super) ancestors: Vec<String>,
     /// The portal's settings if the page is shown in the portal, and `None` in the console.
     pub(super) portal: Option<PortalSettings>,
+    /// The options of the portal link that the visitor opened.
+    pub(super) link: Link,
+    /// The tenant's display name, if the portal's header shows it.
+    pub(super) account: String,
 }
 
 impl Visit {
@@ -47,6 +53,8 @@ impl Visit {
             session: None,
             ancestors: Vec::new(),
             portal: None,
+            link: Link::default(),
+            account: String::new(),
         };
         visit.set_params(params);
         visit
@@ -78,11 +86,17 @@ impl Visit {
             level: Some(consistency::Level::AtLeast(self.params.text("applied"))),
         });
         request.complete(&self.tenant, at_least);
-        let (backend, request) = (&self.console.backend, request.encode_to_vec().into());
-        let answer = backend
-            .call(C::PATH, request, credential, self.session.as_ref(), &self.parts)
-            .await?;
-        C::Answer::decode(answer).map_err(|_| Status::internal("the API response could not be decoded"))
+        let (backend, request) = (&self.console.backend, Bytes::from(request.encode_to_vec()));
+        let session = self.session.as_ref();
+        let answer = match backend.call(C::PATH, request.clone(), credential, session, &self.parts).await {
+            Err(error) if self.is_portal() => return Err(wording::error(self, &error)),
+            answer => C::Answer::decode(answer?),
+        };
+        let mut answer = answer.map_err(|_| Status::internal("the API response could not be decoded"))?;
+        if self.is_portal() {
+            wording::response(self, &request, &mut answer);
+        }
+        Ok(answer)
     }
 
     pub(super) fn is_post(&self) -> bool {

@@ -6,7 +6,10 @@ use axum::http::StatusCode;
 use axum::http::request::Parts;
 use axum::{Extension, Router};
 use bytes::Bytes;
-use pushrail_console::backend::{Backend, Session, Visitor};
+use pushrail_api::v1::{PortalLogo, PortalSettings, Theme};
+use pushrail_console::backend::{Backend, Link, Session, Visitor};
+use pushrail_machine::query::portal;
+use pushrail_raft::replica::Replica;
 use tonic::Status;
 
 use crate::admission::body::{self, Framing};
@@ -17,6 +20,7 @@ use crate::auth::sessions::SessionToken;
 use crate::http::grpc;
 use crate::http::problem::Problem;
 use crate::operations::error::ApiError;
+use crate::operations::settings::portal::{message, offer};
 use crate::operations::settings::redirects::FromConsole;
 use crate::operations::status;
 
@@ -29,6 +33,7 @@ pub(crate) struct ConsoleBackend {
     /// The API services. Every call to them is authorized first.
     pub(crate) services: Router,
     pub(crate) admission: Admission,
+    pub(crate) replica: Replica,
 }
 
 #[async_trait]
@@ -41,6 +46,23 @@ impl Backend for ConsoleBackend {
         self.admission.guard.data_format()
     }
 
+    fn portal_settings(&self) -> Result<PortalSettings, Status> {
+        let settings = portal::settings(&self.replica.view());
+        settings.map(message).map_err(|error| status::read(error.into()))
+    }
+
+    fn portal_logo(&self) -> Result<Option<(PortalLogo, Bytes)>, Status> {
+        let view = self.replica.view();
+        let found = portal::settings(&view).and_then(|settings| Ok((settings, portal::image(&view)?)));
+        let (settings, image) = found.map_err(|error| status::read(error.into()))?;
+        Ok(message(settings).logo.zip(image))
+    }
+
+    fn former_session(&self, token: &str) -> Option<Session> {
+        let grant = self.admission.guard.former_grant(token)?;
+        Some(session(grant, String::new()))
+    }
+
     fn sign_in(&self, key: &str, from: &Parts) -> Result<String, Status> {
         let deny = |error| {
             self.admission
@@ -50,8 +72,8 @@ impl Backend for ConsoleBackend {
         self.admission.guard.sign_in(key).map_err(deny)
     }
 
-    fn open_link(&self, link: &str, from: &Parts) -> Result<Option<Session>, Status> {
-        let opened = valid(self.admission.guard.open_link(link))?;
+    fn open_link(&self, link: &str, in_tab: bool, from: &Parts) -> Result<Option<Session>, Status> {
+        let opened = valid(self.admission.guard.open_link(link, in_tab))?;
         if opened.is_none() {
             self.admission
                 .guard
@@ -95,6 +117,11 @@ impl Backend for ConsoleBackend {
         session: Option<&Session>,
         from: &Parts,
     ) -> Result<Bytes, Status> {
+        // A portal session reaches the API only through this method.
+        if let Some(session) = session.filter(|session| session.is_portal) {
+            let tenant = session.tenant.as_deref().unwrap_or_default();
+            offer::check(&self.replica.view(), tenant, path, &request).map_err(status::write)?;
+        }
         let token = session.map(|session| SessionToken(session.token.clone()));
         let services = Router::new().fallback_service(self.services.clone());
         let services = services.layer(Extension(FromConsole { credential }));
@@ -119,5 +146,12 @@ fn session(grant: Grant, token: String) -> Session {
         tenant: grant.tenant,
         writes: grant.writes,
         origins: grant.origins,
+        link: Link {
+            theme: Theme::try_from(grant.options.theme).unwrap_or_default(),
+            start_page: grant.options.start_page,
+            hide_navigation: grant.options.hide_navigation,
+            return_url: grant.options.return_url,
+            is_from_product: grant.options.is_from_product,
+        },
     }
 }

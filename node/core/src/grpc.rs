@@ -26,6 +26,7 @@ mod maintenance;
 mod membership;
 mod nodes;
 mod page;
+mod portal;
 mod portal_link;
 mod publisher;
 mod request_heads;
@@ -48,6 +49,7 @@ use pushrail_api::v1::events_server::EventsServer;
 use pushrail_api::v1::kinds_server::KindsServer;
 use pushrail_api::v1::maintenance_server::MaintenanceServer;
 use pushrail_api::v1::nodes_server::NodesServer;
+use pushrail_api::v1::portal_server::PortalServer;
 use pushrail_api::v1::publisher_server::PublisherServer;
 use pushrail_api::v1::routes_server::RoutesServer;
 use pushrail_api::v1::stats_server::StatsServer;
@@ -107,6 +109,7 @@ pub(crate) async fn router(operations: &Operations, admission: Admission) -> (Ro
         .add_service(KindsServer::new(kinds::Kinds))
         .add_service(ClusterServer::new(cluster::Cluster::new(operations)))
         .add_service(MaintenanceServer::new(maintenance::Maintenance::new(operations)))
+        .add_service(PortalServer::new(portal::Portal::new(operations)))
         .add_service(NodesServer::new(nodes::Nodes::new(operations)))
         .add_service(ApiKeysServer::new(api_keys::ApiKeys::new(
             operations,

@@ -221,6 +221,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         backend: Arc::new(ConsoleBackend {
             services: in_process.clone(),
             admission: admission.clone(),
+            replica: operations.replica().clone(),
         }),
         // With API keys required, the Host header needs no check, so a caller may use any host name.
         is_local: http_listener.1.ip().is_loopback() && !guard.is_on(),

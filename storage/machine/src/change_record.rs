@@ -12,6 +12,7 @@ use pushrail_model::destination::{DestinationSpec, DestinationState};
 use pushrail_model::event_types::RegisteredType;
 use pushrail_model::ids::{ChangeId, JobId};
 use pushrail_model::member::NodeAddresses;
+use pushrail_model::portal::{Logo, PortalSettings};
 use pushrail_model::retention::Retention;
 use pushrail_model::retry::{RetryPolicy, Waits};
 use pushrail_model::time::{Span, Timestamp};
@@ -182,6 +183,7 @@ fn state(state: &ObjectState) -> Object {
             object.text("schema_sha256", schema_hash);
             object.text("example_sha256", example_hash);
         }
+        ObjectState::Portal(settings) => portal(&mut object, settings),
         ObjectState::Member { addresses } => {
             let NodeAddresses { peer, client, http } = addresses;
             object.text("peer", peer);
@@ -208,6 +210,41 @@ fn state(state: &ObjectState) -> Object {
         }
     }
     object
+}
+
+fn portal(object: &mut Object, settings: &PortalSettings) {
+    let PortalSettings {
+        name: product,
+        logo,
+        accent,
+        theme,
+        kinds,
+        filters,
+        transforms,
+        // The entry has its own field for the version.
+        version: _,
+    } = settings;
+    object.text("name", product);
+    if let Some(Logo {
+        content_type,
+        size,
+        digest,
+    }) = logo
+    {
+        let mut logo = Object::default();
+        logo.text("content_type", content_type);
+        logo.number("size", (*size).into());
+        logo.text("digest", digest);
+        object.object("logo", logo);
+    }
+    object.text("accent", accent);
+    object.text(
+        "theme",
+        &name::<proto::PortalTheme>(theme.to_field(), "PORTAL_THEME_"),
+    );
+    object.texts("kinds", kinds.iter().cloned());
+    object.text("filters", &filters.to_string());
+    object.text("transforms", &transforms.to_string());
 }
 
 fn destination(object: &mut Object, spec: &DestinationSpec, state: &DestinationState) {
@@ -303,7 +340,7 @@ macro_rules! named {
     )+};
 }
 
-named!(ChangeAction, Cause, JobKind, JobState, Role);
+named!(ChangeAction, Cause, JobKind, JobState, PortalTheme, Role);
 
 /// Formats a timestamp as RFC 3339 in UTC, with six fractional digits.
 fn moment(at: Timestamp) -> String {

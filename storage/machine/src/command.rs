@@ -48,6 +48,7 @@ mod set_job_state;
 mod start_job;
 mod start_replay;
 mod update_destination;
+mod update_portal;
 mod update_route;
 mod update_tenant;
 mod verify_state;
@@ -172,6 +173,8 @@ commands! {
     update_destination::UpdateDestination,
     /// Updates a route.
     update_route::UpdateRoute,
+    /// Updates the portal's settings.
+    update_portal::UpdatePortal,
     /// Removes a tenant.
     remove_tenant::RemoveTenant,
     /// Removes a destination.

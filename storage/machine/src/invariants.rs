@@ -7,6 +7,7 @@ mod event_types;
 mod index;
 mod ordering;
 mod payloads;
+mod portal;
 mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,6 +90,7 @@ impl Check {
         self.attempts(read)?;
         ordering::check(self, read)?;
         payloads::check(self, read)?;
+        portal::check(self, read)?;
         index::events(self, read)?;
         index::attempts(self, read)?;
         event_types::check(self, read)?;

@@ -120,6 +120,14 @@ key!(
     Meta, RestoredKey {} tag 80
 );
 key!(
+    /// The portal's settings.
+    Meta, PortalKey {} tag 110
+);
+key!(
+    /// The image of the portal's logo.
+    Meta, PortalImageKey {} tag 111
+);
+key!(
     /// The last comparison of the nodes' states.
     Meta, VerificationKey {} tag 81
 );

@@ -20,6 +20,7 @@ pub mod jobs;
 pub mod members;
 pub mod notices;
 pub mod page;
+pub mod portal;
 pub mod quota;
 pub mod recorded;
 pub mod removals;

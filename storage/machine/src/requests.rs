@@ -41,6 +41,8 @@ pub enum Act {
 /// What a request acts on: the tenant itself, or one of its destinations or routes.
 #[derive(Clone, Copy, Debug)]
 pub enum Object<'a> {
+    /// The portal's settings, which belong to no tenant and always exist.
+    Portal,
     /// The tenant itself.
     Tenant,
     /// An event type in the catalogue, which belongs to no tenant.
@@ -132,14 +134,17 @@ pub(crate) fn exists(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bo
         let present = tables::get(read, &EventTypeKey { name: name.clone() })?;
         return Ok(present.is_some_and(|present| present.first_version <= led.version));
     }
+    if let Object::Portal = asked.object {
+        return Ok(true);
+    }
     let tenant = names::tenant(read, asked.tenant)?;
     let Some(tenant) = tenant.filter(|tenant| tenant.number == led.tenant) else {
         return Ok(false);
     };
     let partition = Partition::of(&tenant.id);
     Ok(match asked.object {
-        Object::Tenant => true,
         Object::EventType(_) => false,
+        Object::Portal | Object::Tenant => true,
         Object::Destination(id) => names::destination(read, partition, tenant.number, id)?
             .is_some_and(|destination| destination.number == DestinationNo(led.object)),
         Object::Route(id) => {
@@ -156,6 +161,7 @@ pub(crate) fn exists(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bo
 fn response(asked: &Asked<'_>, led: &Led) -> Response {
     let version = led.version;
     match asked.object {
+        Object::Portal => Response::Done,
         Object::Tenant => Response::Tenant {
             number: led.tenant,
             version,
@@ -175,6 +181,7 @@ fn response(asked: &Asked<'_>, led: &Led) -> Response {
 
 fn key_of(asked: &Asked<'_>) -> RequestKey {
     let (sort, object) = match asked.object {
+        Object::Portal => (110, String::new()),
         Object::Tenant => (1, String::new()),
         Object::EventType(name) => (100, name.to_string()),
         Object::Destination(id) => (2, id.to_string()),
@@ -193,6 +200,7 @@ fn key_of(asked: &Asked<'_>) -> RequestKey {
 impl<'a> Object<'a> {
     fn words(&self, tenant: &'a TenantId) -> (&'static str, &'a str) {
         match self {
+            Self::Portal => ("", ""),
             Self::Tenant => ("tenant", tenant.as_str()),
             Self::EventType(name) => ("event type", name.as_str()),
             Self::Destination(id) => ("destination", id.as_str()),

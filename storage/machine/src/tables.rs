@@ -12,6 +12,7 @@ pub(crate) mod former_settings;
 pub(crate) mod idempotency;
 pub(crate) mod index_reach;
 pub(crate) mod names;
+pub(crate) mod portal;
 pub(crate) mod quota;
 pub(crate) mod recorded;
 pub(crate) mod removed;

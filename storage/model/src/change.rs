@@ -10,6 +10,7 @@ use crate::ids::{DeliveryId, DestinationId, JobNo, NodeId, TenantId};
 use crate::job::{JobKind, JobState, JobWindow};
 use crate::member::NodeAddresses;
 use crate::outcome::Cause;
+use crate::portal::PortalSettings;
 use crate::quota::Quota;
 use crate::retention::Retention;
 use crate::route::Patterns;
@@ -85,6 +86,8 @@ pub enum Action {
     EventTypeUpdated,
     /// An event type was removed from the catalogue.
     EventTypeRemoved,
+    /// The portal's settings were changed.
+    PortalUpdated,
     /// Selected deliveries were replayed, regardless of how they had ended.
     DeliveriesReplayed,
     /// Selected deliveries that were waiting for a retry were made due immediately.
@@ -159,6 +162,8 @@ pub enum ObjectState {
     },
     /// A registered event type, with the hashes of its schema and example.
     EventType(RegisteredType),
+    /// The portal's settings, without the logo's image.
+    Portal(Box<PortalSettings>),
     /// A member of the cluster.
     Member {
         /// The member's addresses.

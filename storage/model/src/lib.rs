@@ -24,6 +24,7 @@ pub mod limits;
 pub mod member;
 pub mod outcome;
 pub mod payload;
+pub mod portal;
 pub mod quota;
 pub mod replay;
 pub mod response;

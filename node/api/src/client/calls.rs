@@ -15,6 +15,7 @@ use crate::v1::events_client::EventsClient;
 use crate::v1::kinds_client::KindsClient;
 use crate::v1::maintenance_client::MaintenanceClient;
 use crate::v1::nodes_client::NodesClient;
+use crate::v1::portal_client::PortalClient;
 use crate::v1::publisher_client::PublisherClient;
 use crate::v1::routes_client::RoutesClient;
 use crate::v1::stats_client::StatsClient;
@@ -65,6 +66,13 @@ calls! {
     get_expunge = TenantsClient.get_expunge(GetExpungeRequest) -> GetExpungeResponse, |_| Repeat::Read;
     /// Lists tenants.
     list_tenants = TenantsClient.list(ListTenantsRequest) -> ListTenantsResponse, |_| Repeat::Read;
+
+    /// Returns the portal's settings.
+    get_portal_settings = PortalClient.get_settings(GetPortalSettingsRequest) -> GetPortalSettingsResponse,
+        |_| Repeat::Read;
+    /// Changes the portal's settings.
+    update_portal_settings = PortalClient.update_settings(UpdatePortalSettingsRequest) -> UpdatePortalSettingsResponse,
+        |request| named(&mut request.request_id);
 
     /// Creates a destination.
     create_destination = DestinationsClient.create(CreateDestinationRequest) -> CreateDestinationResponse,

@@ -113,7 +113,7 @@ fn form(visit: &Visit, kind: &Kind, known_types: Vec<EventType>) -> Form {
         .folded("Credential options", optional)
         .folded("Advanced settings", advanced)
         .section("", vec![type_picker::field(PATTERNS, known_types)])
-        .folded("Filter by content", vec![filter]);
+        .folded("Filter by content", Vec::from_iter(visit.offers_filters().then_some(filter)));
     form.lead = kind.description.replace('`', "");
     form.back = visit.list("catalogue", &[]);
     form

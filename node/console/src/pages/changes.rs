@@ -19,15 +19,20 @@ const VALUE_BYTES_MAX: usize = 200;
 
 pub(super) async fn list(visit: &Visit) -> Outcome {
     let params = &visit.params;
+    // The portal hides the names of staff, so it must not let a visitor search for them either.
+    let (actor, search) = match visit.is_portal() {
+        true => (String::new(), ""),
+        false => (params.text("q"), "Changed by (exact name)"),
+    };
     let request = ListChangesRequest {
         destination: params.text("destination"),
-        actor: params.text("q"),
+        actor,
         page_token: params.text("page"),
         ..Default::default()
     };
     let found = visit.call(request).await?;
     let filters = Some(
-        Filters::new(params, "Changed by (exact name)")
+        Filters::new(params, search)
             .destinations(&destinations::first(visit).await?.destinations),
     );
     let table = Table::new(COLUMNS, found.changes.iter().map(row))
@@ -75,7 +80,11 @@ fn row(change: &Change) -> Row {
     let actor = change.actor.clone().unwrap_or_default();
     Row::of([
         Cell::time(change.at),
-        Cell::Text(format!("{what}: {object}")),
+        Cell::Text(if object.is_empty() {
+            what
+        } else {
+            format!("{what}: {object}")
+        }),
         Cell::Text(if actor.name.is_empty() {
             actor.address
         } else {

@@ -33,7 +33,7 @@ pub(super) async fn rotate(visit: &Visit, id: &str) -> Outcome {
     let mut form =
         Form::new(format!("Rotate the credential of {id}"), "Rotate credential").section("", fields);
     form.lead = "Fields that you leave empty keep their current values. The exception is a webhook's \
-                 signing secret, for which Pushrail generates a new value."
+                 signing secret, for which a new value is generated."
         .to_owned();
     form.back = visit.object("destinations", id);
     match visit.is_post() {

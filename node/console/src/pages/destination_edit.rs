@@ -20,7 +20,7 @@ pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
     let (present, kind) = destination::load(visit, id).await?;
     let stored = stored(&present, &kind);
     let values = if visit.is_post() { &visit.params } else { &stored };
-    let mut form = form(id, &kind).hidden("version", values.get("version"));
+    let mut form = form(visit, id, &kind).hidden("version", values.get("version"));
     form.back = visit.object("destinations", id);
     let refusal = if !visit.is_post() {
         None
@@ -46,12 +46,12 @@ fn sent_fields(kind: &Kind) -> Vec<KindField> {
         .collect()
 }
 
-fn form(id: &str, kind: &Kind) -> Form {
+fn form(visit: &Visit, id: &str, kind: &Kind) -> Form {
     let (mut main, more) = kind_fields::by_importance(kind, "settings", &kind.settings);
     main.push(Field::new("description", "Description", Control::Line));
     let transform = "JavaScript that changes what is sent. Enter an expression such as `({id: data.id})`, or a \
                      function `handler(webhook)`.";
-    let delivery = vec![
+    let mut delivery = vec![
         Field::new("rate_limit", "Rate limit", Control::Number)
             .hint("The maximum number of events per second. Enter 0 for no limit."),
         Field::new("concurrency", "Concurrency", Control::Number)
@@ -59,8 +59,10 @@ fn form(id: &str, kind: &Kind) -> Form {
         Field::new("retry.window", "Retry window", Control::Line)
             .required()
             .hint("How long a failed delivery is retried, such as `24h`. The maximum is 7 days."),
-        Field::new("transform", "Transform", Control::Lines).hint(transform),
     ];
+    if visit.offers_transforms() {
+        delivery.push(Field::new("transform", "Transform", Control::Lines).hint(transform));
+    }
     let mut credential = kind_fields::draw("credential", &sent_fields(kind));
     for field in &mut credential {
         field.is_required = false;
@@ -74,7 +76,9 @@ fn form(id: &str, kind: &Kind) -> Form {
     form.lead = "If you change where a stored secret is sent, you must re-enter the secret under \
                  Credential. Empty credential fields keep their current values."
         .to_owned();
-    form.trial = "Preview transform";
+    if visit.offers_transforms() {
+        form.trial = "Preview transform";
+    }
     form.removal = Some((
         format!("Delete {id}"),
         "This deletes the destination and its routes, and cancels its waiting deliveries and dead letters. \
@@ -127,7 +131,7 @@ async fn save(visit: &Visit, present: &Destination, kind: &Kind, stored: &Params
         version,
         settings: (!settings.is_empty()).then(|| Value::Object(settings).to_string()),
         description: changed("description", &present.description),
-        transform: changed("transform", &present.transform),
+        transform: form.given("transform").and(changed("transform", &present.transform)),
         rate_limit: Some(form.number("rate_limit")?),
         concurrency: Some(form.number("concurrency")?),
         retry: Some(RetryPolicy {
@@ -147,7 +151,7 @@ async fn save(visit: &Visit, present: &Destination, kind: &Kind, stored: &Params
 async fn preview(visit: &Visit, id: &str) -> Result<String, Status> {
     let request = PreviewTransformRequest {
         destination: id.to_owned(),
-        transform: Some(visit.params.text("transform")),
+        transform: visit.params.given("transform"),
         ..Default::default()
     };
     let answer = visit.call(request).await?;

@@ -23,7 +23,8 @@ struct EventPage<'a> {
     event: &'a Event,
     stops: Vec<Stop>,
     payload: String,
-    is_readable: bool,
+    /// Whether the page offers a command that publishes the payload again.
+    can_publish: bool,
     can_replay: bool,
     /// The label of the button that replays every delivery, if the page has one.
     replay_all: Option<String>,
@@ -48,7 +49,7 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
         is_open: stops.iter().any(|stop| stop.is_ahead),
         stops,
         replay_all,
-        is_readable: payload.is_ok(),
+        can_publish: payload.is_ok() && !visit.is_portal(),
         payload: payload.map_or_else(|why| why, |body| words::body(body, usize::MAX)),
         can_replay: visit.writes() && !explained.deliveries.is_empty() && event.payload_dropped.is_none(),
     };
@@ -74,6 +75,8 @@ pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
         let headers: Vec<_> = head.headers.clone().into_iter().collect();
         let body = sent.body.map_err(Status::failed_precondition)?;
         curl::command(&head.method, &head.url, &headers, body)
+    } else if visit.is_portal() {
+        return Err(Status::not_found("this page does not exist"));
     } else {
         let body = sent::payload(&event).map_err(Status::failed_precondition)?;
         let headers = [("content-type".to_owned(), event.content_type.clone())];
@@ -136,10 +139,13 @@ pub(super) async fn try_now(visit: &Visit, id: &str) -> Outcome {
 /// Checks that at least one delivery was started. If none was, returns an error that lists the reasons.
 fn started(visit: &Visit, id: &str, results: &[DeliveryResult]) -> Result<(), Status> {
     use pushrail_api::v1::delivery_result::Outcome as Delivery;
-    let private = format!(
-        "the payload is sealed (encrypted), so you must replay it with `{}`",
-        sent::with_identity("replay", &visit.tenant, id)
-    );
+    let private = match visit.is_portal() {
+        true => "the payload is encrypted, so it cannot be sent again without your private key".to_owned(),
+        false => format!(
+            "the payload is sealed (encrypted), so you must replay it with `{}`",
+            sent::with_identity("replay", &visit.tenant, id)
+        ),
+    };
     let mut reasons = Vec::new();
     for result in results {
         reasons.push(match result.outcome() {

@@ -159,7 +159,8 @@ async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
     }
     let filter = Field::new("filter", "Filter", Control::Lines)
         .hint("A JavaScript condition, such as `data.total > 100`. An event is sent only if it is true.");
-    let mut fields = vec![event_types(visit, PATTERNS).await?, filter];
+    let mut fields = vec![event_types(visit, PATTERNS).await?];
+    fields.extend(visit.offers_filters().then_some(filter));
     if has_lists(visit) && !route.route.is_empty() {
         let hint = "While the route is off, it sends no new events. They are not sent later either.";
         fields.push(Field::new("disabled", "Switch this route off", Control::Check).hint(hint));
@@ -196,7 +197,7 @@ async fn test(visit: &Visit, present: &Route) -> Result<String, Status> {
     let request = TestRouteRequest {
         route: present.route.clone(),
         patterns: submitted_patterns(visit, present)?,
-        filter: Some(visit.params.text("filter")),
+        filter: visit.params.given("filter"),
         ..Default::default()
     };
     let tried = visit.call(request).await?;
@@ -244,7 +245,7 @@ async fn save(visit: &Visit, present: &Route) -> Result<(&'static str, String), 
             route,
             version,
             patterns,
-            filter: Some(filter),
+            filter: form.given("filter"),
             disabled: Some(form.has("disabled")),
             request_id,
             ..Default::default()

@@ -95,8 +95,11 @@ pub(super) fn payload(event: &Event) -> Result<&[u8], String> {
 }
 
 /// Returns the text that is shown instead of encrypted content. It gives the command that decrypts the content with the
-/// tenant's private key.
+/// tenant's private key, except in the portal, whose events name no tenant.
 pub(super) fn sealed(verb: &str, event: &Event) -> String {
+    if event.tenant.is_empty() {
+        return "This content is encrypted. It can be read only with your private key.".to_owned();
+    }
     format!(
         "This content is sealed (encrypted). To decrypt it, run:\n{}",
         with_identity(verb, &event.tenant, &event.event)

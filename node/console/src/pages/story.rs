@@ -77,10 +77,10 @@ pub(super) fn stops(event: &Event, story: &ExplainEventResponse, forms: Vec<Opti
     let accepted = Stop::new(
         event.accepted,
         Shape::Waiting.says("Accepted"),
-        format!(
-            "Received by node {}. Payload: {size}, {}.",
-            event.door_node, event.content_type
-        ),
+        match event.door_node {
+            0 => format!("Payload: {size}, {}.", event.content_type),
+            node => format!("Received by node {node}. Payload: {size}, {}.", event.content_type),
+        },
     );
     [accepted, routing(event, story)]
         .into_iter()
@@ -148,14 +148,13 @@ fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
 fn attempt(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> Stop {
     let mut state = State::of_attempt(attempt);
     state.text = format!("{}: {}", attempt.destination, state.text);
+    let place = match attempt.node {
+        0 => String::new(),
+        node => format!(", on node {node}"),
+    };
     let mut said = vec![match attempt.run {
-        ..2 => format!("Attempt {}, on node {}.", attempt.number, attempt.node),
-        run => format!(
-            "Attempt {} of replay {}, on node {}.",
-            attempt.number,
-            run - 1,
-            attempt.node
-        ),
+        ..2 => format!("Attempt {}{place}.", attempt.number),
+        run => format!("Attempt {} of replay {}{place}.", attempt.number, run - 1),
     }];
     said.extend(
         attempt

@@ -20,6 +20,7 @@ fn sample_grant() -> Grant {
         issued_micros: 1,
         expires_micros: 2,
         origins: vec!["https://a.example".to_owned(), String::new()],
+        options: grant::LinkOptions::default(),
     }
 }
 

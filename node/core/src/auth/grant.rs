@@ -30,6 +30,23 @@ pub(crate) struct Grant {
     pub(crate) expires_micros: u64,
     /// The origins whose pages may embed the console.
     pub(crate) origins: Vec<String>,
+    /// The options of a portal link. Grants from earlier versions lack this field.
+    #[serde(default)]
+    pub(crate) options: LinkOptions,
+}
+
+/// The options of a portal link. They affect only how the portal is shown.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct LinkOptions {
+    /// The number of a `pushrail.v1.Theme`.
+    pub(crate) theme: i32,
+    /// The page that the link opens. A session's token omits it, to keep the cookie small.
+    pub(crate) start_page: String,
+    pub(crate) hide_navigation: bool,
+    pub(crate) return_url: String,
+    /// Whether the link was created with a key for all tenants, and not with a tenant's own key.
+    pub(crate) is_from_product: bool,
 }
 
 /// What a grant is for.
@@ -111,6 +128,7 @@ mod tests {
             issued_micros: 1,
             expires_micros: 2,
             origins: Vec::new(),
+            options: LinkOptions::default(),
         };
 
         let token = grant.sign(7);

@@ -8,7 +8,7 @@ use pushrail_model::api_key::Role;
 use pushrail_model::ids::TenantId;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::auth::grant::{self, Grant, Purpose, Signer};
+use crate::auth::grant::{self, Grant, LinkOptions, Purpose, Signer};
 use crate::auth::{Caller, Guard};
 use crate::keyring::api_secret;
 use crate::operations::error::ApiError;
@@ -30,6 +30,7 @@ pub(crate) struct Portal {
     pub(crate) writes: bool,
     pub(crate) ttl: Span,
     pub(crate) origins: Vec<String>,
+    pub(crate) options: LinkOptions,
 }
 
 impl Guard {
@@ -47,6 +48,7 @@ impl Guard {
             issued_micros: now.0,
             expires_micros: now.plus(SESSION).0,
             origins: Vec::new(),
+            options: LinkOptions::default(),
         };
         Ok(self.sign(&grant, caller.key_hash))
     }
@@ -71,6 +73,7 @@ impl Guard {
             issued_micros: now.0,
             expires_micros: expires.0,
             origins: portal.origins,
+            options: portal.options,
         };
         Ok((
             self.sign(&grant, caller.map_or(0, |caller| caller.key_hash)),
@@ -78,8 +81,9 @@ impl Guard {
         ))
     }
 
-    /// Exchanges a portal link's token for a session and a session token.
-    pub(crate) fn open_link(&self, token: &str) -> Result<(Grant, String), ApiError> {
+    /// Exchanges a link's token for a session and its token. If `in_tab` is true, the session is for a browser tab of
+    /// its own, where no embedding page provides the navigation.
+    pub(crate) fn open_link(&self, token: &str, in_tab: bool) -> Result<(Grant, String), ApiError> {
         let (mut grant, maker) = self.verify(token)?;
         if grant.purpose != Purpose::Link
             || Timestamp(grant.issued_micros).plus(LINK) <= self.confirmed_now()?
@@ -87,8 +91,20 @@ impl Guard {
             return Err(ApiError::KeyInvalid);
         }
         grant.purpose = Purpose::Portal;
+        if in_tab {
+            grant.origins.clear();
+            grant.options.hide_navigation = false;
+        }
+        let start_page = std::mem::take(&mut grant.options.start_page);
         let token = self.sign(&grant, maker.key_hash);
+        grant.options.start_page = start_page;
         Ok((grant, token))
+    }
+
+    /// Returns the grant of a portal link or session if it is correctly signed, even if it has expired.
+    pub(crate) fn former_grant(&self, token: &str) -> Option<Grant> {
+        let (grant, _) = self.authenticate(token).ok()?;
+        (grant.purpose != Purpose::Console).then_some(grant)
     }
 
     /// Checks a session's token, and returns its grant and its caller.
@@ -138,6 +154,15 @@ impl Guard {
     /// Checks that the grant in `token` is correctly signed and has not expired. Returns the grant and the caller who
     /// created it.
     fn verify(&self, token: &str) -> Result<(Grant, Caller), ApiError> {
+        let (grant, maker) = self.authenticate(token)?;
+        match self.confirmed_now()?.0 < grant.expires_micros {
+            true => Ok((grant, maker)),
+            false => Err(ApiError::KeyInvalid),
+        }
+    }
+
+    /// Like `verify`, but also accepts a grant that has expired.
+    fn authenticate(&self, token: &str) -> Result<(Grant, Caller), ApiError> {
         let grant = Grant::claimed(token).ok_or(ApiError::KeyInvalid)?;
         let maker = match &grant.signer {
             Signer::Nobody if self.is_on() => return Err(ApiError::KeyInvalid),
@@ -154,8 +179,7 @@ impl Guard {
             .0
             .session_secrets
             .iter()
-            .any(|secret| grant::is_signed(token, maker.key_hash ^ secret))
-            && self.confirmed_now()?.0 < grant.expires_micros;
+            .any(|secret| grant::is_signed(token, maker.key_hash ^ secret));
         counts.then_some((grant, maker)).ok_or(ApiError::KeyInvalid)
     }
 }

@@ -159,6 +159,7 @@ fn changed_objects(change: &Change) -> (&str, &str) {
         | Action::EventTypeRemoved
         | Action::MemberAdded
         | Action::ClusterResumed
+        | Action::PortalUpdated
         | Action::MemberMoved
         | Action::MemberRemoved
         | Action::ApiKeyCreated
@@ -239,6 +240,7 @@ fn change_fact(fact: Action) -> ChangeFact {
         Action::EventTypeRemoved => ChangeFact::EventTypeRemoved,
         Action::MemberAdded => ChangeFact::MemberAdded,
         Action::ClusterResumed => ChangeFact::ClusterResumed,
+        Action::PortalUpdated => ChangeFact::PortalUpdated,
         Action::MemberMoved => ChangeFact::MemberMoved,
         Action::MemberRemoved => ChangeFact::MemberRemoved,
         Action::ApiKeyCreated => ChangeFact::ApiKeyCreated,

@@ -3,19 +3,27 @@
 use pushrail_api::v1::{CreatePortalLinkRequest, CreatePortalLinkResponse, Role};
 use pushrail_model::ids::TenantId;
 use pushrail_model::time::Span;
+use url::Url;
 
+use crate::auth::grant::LinkOptions;
 use crate::auth::sessions::Portal;
 use crate::auth::{Caller, Guard, grant};
 use crate::convert;
 use crate::operations::Operations;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
+use crate::operations::settings::portal;
+use crate::operations::settings::validator::too_long;
 
 const TTL_DEFAULT: Span = Span::from_secs(3600);
 /// The maximum lifetime of a portal session. It is limited because an individual session cannot be revoked.
 const TTL_MAX: Span = Span::from_secs(24 * 3600);
 /// The maximum number of origins that may embed the portal. All of them must fit in one cookie.
 const ORIGINS_MAX: usize = 8;
+/// The maximum length of a start page, which is part of the link.
+const START_PAGE_BYTES_MAX: usize = 300;
+/// The maximum length of a return URL, which must fit in the cookie together with the origins.
+const RETURN_URL_BYTES_MAX: usize = 500;
 
 /// Creates a link that is signed with the caller's key.
 pub(super) async fn create(
@@ -53,6 +61,14 @@ pub(super) async fn create(
     };
     let why = "must be a URL without a path, such as https://events.example.com";
     let base = base.ok_or_else(|| ApiError::invalid("base_url", why))?;
+    portal::theme(request.theme).map_err(|why| ApiError::invalid("theme", why))?;
+    let options = LinkOptions {
+        theme: request.theme,
+        start_page: start_page(&request.start_page).map_err(|why| ApiError::invalid("start_page", why))?,
+        hide_navigation: request.hide_navigation,
+        return_url: return_url(&request.return_url).map_err(|why| ApiError::invalid("return_url", why))?,
+        is_from_product: caller.is_none_or(|caller| caller.tenant.is_none()),
+    };
     let created = operations.query_tenant(parse::freshness(None)?, &tenant, |_, tenant| Ok(tenant.created));
     let tenant_created = created.await?.value;
     let (token, expires) = guard.link(
@@ -63,10 +79,77 @@ pub(super) async fn create(
             writes,
             ttl,
             origins,
+            options,
         },
     )?;
     Ok(CreatePortalLinkResponse {
         url: format!("{base}/console/enter?link={token}"),
         expires: convert::moment(expires),
     })
+}
+
+/// Checks that a start page stays below the tenant's pages, and returns it without a leading slash.
+fn start_page(text: &str) -> Result<String, String> {
+    if text.len() > START_PAGE_BYTES_MAX {
+        return Err(too_long(text, START_PAGE_BYTES_MAX));
+    }
+    let page = text.strip_prefix('/').unwrap_or(text);
+    let (path, query) = page.split_once('?').unwrap_or((page, ""));
+    let is_segment = |segment: &str| {
+        let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        !matches!(segment, "." | "..") && segment.bytes().all(is_plain)
+    };
+    let first = path.split('/').next();
+    let is_valid = pushrail_console::start_pages().any(|known| Some(known) == first)
+        && path.split('/').all(is_segment)
+        && query.bytes().all(|byte| byte.is_ascii_graphic());
+    if page.is_empty() || is_valid {
+        return Ok(page.to_owned());
+    }
+    let known: Vec<&str> = pushrail_console::start_pages().collect();
+    Err(format!(
+        "must be a URL-encoded path that starts with one of {}; got {text:?}",
+        known.join(", ")
+    ))
+}
+
+/// Checks that a return URL leads to a web page, and normalizes it.
+fn return_url(text: &str) -> Result<String, String> {
+    if text.is_empty() {
+        return Ok(String::new());
+    }
+    if text.len() > RETURN_URL_BYTES_MAX {
+        return Err(too_long(text, RETURN_URL_BYTES_MAX));
+    }
+    let url = Url::parse(text).ok().filter(|url| {
+        matches!(url.scheme(), "http" | "https") && url.username().is_empty() && url.password().is_none()
+    });
+    let why = "must be an http or https URL without a user name, such as https://app.example.com/webhooks";
+    // Escape backslashes here, because they would take two bytes each in the token's JSON.
+    let url = url.ok_or(why)?.as_str().replace('\\', "%5C");
+    match url.len() <= RETURN_URL_BYTES_MAX {
+        true => Ok(url),
+        false => Err(too_long(&url, RETURN_URL_BYTES_MAX)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use pushrail_fuzzer::Fuzzer;
+
+    use super::*;
+
+    #[test]
+    fn fuzz_no_start_page_leaves_the_pages_of_its_tenant() {
+        let base = Url::parse("https://a.example/console/t/acme/").unwrap();
+        let fuzzer = Fuzzer::new(["destinations/hook/edit", "/events?q=order%3D17"]);
+
+        let fuzzer = fuzzer.tokens(["..", "/", "%2e", "\\", "#", "?"]).cases(500);
+        fuzzer.run_text(|text| {
+            if let Ok(page) = start_page(text) {
+                let url = Url::parse(&format!("{base}{page}")).unwrap();
+                assert!(url.as_str().starts_with(base.as_str()), "{url}");
+            }
+        });
+    }
 }

@@ -7,6 +7,7 @@ mod destination_fields;
 pub(crate) mod destinations;
 mod lookup;
 pub(crate) mod namesakes;
+pub(crate) mod portal;
 pub(crate) mod redirects;
 pub(crate) mod retries;
 pub(crate) mod rotation;

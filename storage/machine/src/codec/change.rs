@@ -38,6 +38,7 @@ choice!(
         EventTypeCreated,
         EventTypeUpdated,
         EventTypeRemoved,
+        PortalUpdated,
         DeliveriesReplayed,
         DeliveriesRetried,
         JobPaused,
@@ -120,6 +121,7 @@ impl Wire for ObjectState {
                     retransform: *retransform,
                 }),
                 Self::EventType(registered) => Kind::EventType(registered.to_wire()),
+                Self::Portal(settings) => Kind::Portal(settings.to_wire()),
                 Self::Member { addresses } => Kind::Member(addresses.to_wire()),
                 Self::ApiKey(key) => Kind::ApiKey(key.to_wire()),
             }),
@@ -156,6 +158,7 @@ impl Wire for ObjectState {
                 window: Field::from_field(job.window, "window")?,
             },
             Kind::EventType(registered) => Self::EventType(Wire::from_wire(registered)?),
+            Kind::Portal(settings) => Self::Portal(Box::new(Wire::from_wire(settings)?)),
             Kind::Member(addresses) => Self::Member {
                 addresses: Wire::from_wire(addresses)?,
             },

@@ -20,6 +20,7 @@ impl Command {
             Self::InitCluster(command) => return command.format,
             Self::RaiseFormat(command) => return command.format,
             Self::PutEventType(_) | Self::RemoveEventType(_) => return THIRD,
+            Self::UpdatePortal(_) => return THIRD,
             Self::ChangeMembers(_)
             | Self::PutApiKey(_)
             | Self::RemoveApiKey(_)

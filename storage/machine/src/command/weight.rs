@@ -52,6 +52,7 @@ impl Command {
             | Self::ExpungeTenant(_)
             | Self::UpdateTenant(_)
             | Self::UpdateDestination(_)
+            | Self::UpdatePortal(_)
             | Self::UpdateRoute(_)
             | Self::RemoveTenant(_)
             | Self::RemoveDestination(_)

@@ -108,6 +108,7 @@ fn name_of(command: &Command) -> &'static str {
         Command::UpdateTenant(_) => "update_tenant",
         Command::UpdateDestination(_) => "update_destination",
         Command::UpdateRoute(_) => "update_route",
+        Command::UpdatePortal(_) => "update_portal",
         Command::RemoveTenant(_) => "remove_tenant",
         Command::RemoveDestination(_) => "remove_destination",
         Command::RemoveRoute(_) => "remove_route",

@@ -21,6 +21,7 @@ mod members;
 mod notices;
 mod ordering;
 mod payloads;
+mod portal;
 mod properties;
 mod queries;
 mod recorded;

@@ -45,6 +45,7 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
         Command::UpdateTenant(command) => &mut command.actor,
         Command::UpdateDestination(command) => &mut command.actor,
         Command::UpdateRoute(command) => &mut command.actor,
+        Command::UpdatePortal(command) => &mut command.actor,
         Command::RemoveTenant(command) => &mut command.actor,
         Command::RemoveDestination(command) => &mut command.actor,
         Command::RemoveRoute(command) => &mut command.actor,
@@ -106,6 +107,10 @@ pub(crate) fn request(command: &Command) -> Option<String> {
         Command::UpdateRoute(update) => {
             let object = format!(" {}", update.id);
             ("update", &update.tenant, object, &update.request_id)
+        }
+        Command::UpdatePortal(update) => {
+            let id = &update.request_id;
+            return (!id.is_empty()).then(|| format!("update the portal {id}"));
         }
         Command::RemoveTenant(remove) => ("remove", &remove.id, none(), &remove.request_id),
         Command::RemoveDestination(remove) => {

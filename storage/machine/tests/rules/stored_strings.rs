@@ -17,6 +17,7 @@ use pushrail_model::ids::{ChangeId, DeliveryId, EventId, EventSeq, JobId, JobNo,
 use pushrail_model::job::{JobKind, JobState, JobWindow};
 use pushrail_model::member::NodeAddresses;
 use pushrail_model::outcome::Cause;
+use pushrail_model::portal::{PortalSettings, Theme};
 use pushrail_model::quota::Quota;
 use pushrail_model::retention::Retention;
 use pushrail_model::retry::{RetryPolicy, Waits};
@@ -346,6 +347,7 @@ fn the_names_of_actions_never_change() {
         (Action::EventTypeCreated, "event_type_created"),
         (Action::EventTypeUpdated, "event_type_updated"),
         (Action::EventTypeRemoved, "event_type_removed"),
+        (Action::PortalUpdated, "portal_updated"),
         (Action::DeliveriesReplayed, "deliveries_replayed"),
         (Action::DeliveriesRetried, "deliveries_retried"),
         (Action::JobPaused, "job_paused"),
@@ -454,6 +456,32 @@ fn the_snapshot_of_a_destination_never_changes() {
         let text = destination(Waits::Explicit(vec![Span::HOUR, Span::DAY]), state);
         assert!(text.contains(r#""retry":{"waits":["1h","1d"],"#), "{text}");
         assert!(text.ends_with(&format!(r#""state":"{name}"}}"#)), "{text}");
+    }
+}
+
+#[test]
+fn the_snapshot_of_the_portal_never_changes() {
+    for (theme, name) in [
+        (Theme::System, "system"),
+        (Theme::Light, "light"),
+        (Theme::Dark, "dark"),
+    ] {
+        let settings = PortalSettings {
+            name: "n".to_owned(),
+            logo: crate::portal::branding().logo,
+            accent: "a".to_owned(),
+            theme,
+            kinds: vec!["k".to_owned()],
+            filters: true,
+            transforms: false,
+            version: 2,
+        };
+
+        let text = snapshot(ObjectState::Portal(Box::new(settings)));
+
+        let start = r#"{"name":"n","logo":{"content_type":"image/png","size":5,"digest":"ab01"},"accent":"a""#;
+        let end = r#""kinds":["k"],"filters":"true","transforms":"false"}"#;
+        assert_eq!(text, format!(r#"{start},"theme":"{name}",{end}"#));
     }
 }
 

@@ -91,6 +91,7 @@ pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
         | Action::EventTypeRemoved
         | Action::MemberAdded
         | Action::ClusterResumed
+        | Action::PortalUpdated
         | Action::MemberMoved
         | Action::MemberRemoved
         | Action::ApiKeyCreated
@@ -174,6 +175,19 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             ("example", short_hash(&registered.example_hash)),
             ("deprecated", registered.deprecated.to_string()),
         ],
+        ObjectState::Portal(settings) => {
+            let logo = settings.logo.as_ref();
+            let logo = logo.map(|logo| format!("{} {}", logo.content_type, logo.digest));
+            vec![
+                ("name", settings.name.clone()),
+                ("logo", logo.unwrap_or_default()),
+                ("accent", settings.accent.clone()),
+                ("theme", format!("{:?}", settings.theme).to_lowercase()),
+                ("kinds", settings.kinds.join(", ")),
+                ("filters", settings.filters.to_string()),
+                ("transforms", settings.transforms.to_string()),
+            ]
+        }
         ObjectState::Member { addresses } => vec![
             ("peer", addresses.peer.clone()),
             ("client", addresses.client.clone()),

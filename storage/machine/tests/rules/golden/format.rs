@@ -123,6 +123,17 @@ fn commands_of_the_second_format_are_written_as_they_were() {
 }
 
 #[test]
+fn an_update_of_the_portal_is_written_as_it_was() {
+    let command = Command::UpdatePortal(crate::portal::branding());
+    assert_eq!(command.format(), format::THIRD);
+    let batch = batch_of(command);
+
+    let kept = golden("command-update_portal.bin", &encode_batch(&batch));
+
+    assert_eq!(decode_batch(kept).unwrap(), batch);
+}
+
+#[test]
 fn a_format_of_tomorrow_stops_the_node() {
     let batch = batch_of(Command::RaiseFormat(RaiseFormat {
         format: format::NEWEST + 1,

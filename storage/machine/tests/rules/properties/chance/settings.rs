@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use pushrail_machine::command::{
     Command, RemoveDestination, RemoveRoute, RemoveTenant, Rewrap, RewrapCredentials, RotateCredential,
-    UpdateDestination, UpdateRoute, UpdateTenant,
+    UpdateDestination, UpdatePortal, UpdateRoute, UpdateTenant,
 };
 use pushrail_machine::query;
 use pushrail_model::destination::Destination;
@@ -22,6 +22,7 @@ impl Game {
             0 | 1 => self.update(op),
             2..=4 => self.remove(op),
             5..=7 => self.rotate(op),
+            8 if op.b.is_multiple_of(3) => self.update_portal(op),
             8 => self.rewrap(op),
             9 if op.a.is_multiple_of(2) => self.change_event_type(op),
             _ => self.cancel(op),
@@ -48,6 +49,23 @@ impl Game {
 
     fn request(op: Op) -> String {
         format!("u{}", op.d % 12)
+    }
+
+    fn update_portal(&mut self, op: Op) {
+        let update = match op.a.is_multiple_of(2) {
+            true => crate::portal::branding(),
+            false => UpdatePortal {
+                logo_reset: true,
+                ..UpdatePortal::default()
+            },
+        };
+        let current = query::portal::settings(&self.world.store).unwrap();
+        let update = UpdatePortal {
+            version: Self::version(Some(current.version), op),
+            request_id: Self::request(op),
+            ..update
+        };
+        self.by(Command::UpdatePortal(update), op);
     }
 
     fn update(&mut self, op: Op) {

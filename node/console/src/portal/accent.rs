@@ -1,0 +1,146 @@
+//! Derives the portal's colors from an accent color, and serves them as a style sheet, because the content security
+//! policy allows no inline style.
+//!
+//! Invariant: for any accent, text has a contrast of at least 4.5:1 (WCAG AA) in both themes.
+
+use std::fmt;
+
+use axum::extract::Path;
+use axum::http::StatusCode;
+use axum::http::header::{CACHE_CONTROL, CONTENT_TYPE, X_CONTENT_TYPE_OPTIONS};
+use axum::response::{IntoResponse, Response};
+
+const BLACK: Color = Color([0; 3]);
+const WHITE: Color = Color([255; 3]);
+/// The darkest background of the light theme, and the lightest of the dark theme.
+const LIGHT_BACKGROUND: Color = Color([0xf3, 0xf5, 0xf7]);
+const DARK_BACKGROUND: Color = Color([0x1a, 0x23, 0x2c]);
+/// The contrast that links get. It exceeds 4.5, because some backgrounds are tinted with the accent.
+const LINK_CONTRAST: f64 = 5.2;
+const CONTRAST_MIN: f64 = 4.5;
+
+/// Returns the URL of the style sheet for an accent from the portal's settings. `None` means the default colors.
+pub(crate) fn href(accent: &str) -> Option<String> {
+    let digits = accent.strip_prefix('#')?;
+    Some(format!("/console/accents/{digits}.css"))
+}
+
+/// Serves the style sheet whose name is the accent, such as `0a7d55.css`.
+pub(crate) async fn style_sheet(Path(name): Path<String>) -> Response {
+    let Some(accent) = name.strip_suffix(".css").and_then(Color::parse) else {
+        return StatusCode::NOT_FOUND.into_response();
+    };
+    let (light, dark) = accent.for_links();
+    let label = accent.for_label();
+    let css = format!(
+        ".branded {{ --accent: light-dark({light}, {dark}); --fill: {accent}; --on-fill: {label}; }}\n"
+    );
+    let headers = [
+        (CONTENT_TYPE, "text/css; charset=utf-8"),
+        (CACHE_CONTROL, "max-age=86400"),
+        (X_CONTENT_TYPE_OPTIONS, "nosniff"),
+    ];
+    (headers, css).into_response()
+}
+
+/// A color's red, green and blue channels in sRGB.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Color([u8; 3]);
+
+impl Color {
+    fn parse(digits: &str) -> Option<Self> {
+        let is_hex = digits.len() == 6 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
+        let number = u32::from_str_radix(digits, 16).ok().filter(|_| is_hex)?;
+        let [_, red, green, blue] = number.to_be_bytes();
+        Some(Self([red, green, blue]))
+    }
+
+    /// Returns the shades of this color that are readable as text in the light and in the dark theme.
+    fn for_links(self) -> (Self, Self) {
+        let readable = |background: Self, limit: Self| {
+            let mut shades = (0..=100).map(|percent| self.mix(limit, percent));
+            let found = shades.find(|shade| shade.contrast(background) >= LINK_CONTRAST);
+            found.unwrap_or(limit)
+        };
+        (
+            readable(LIGHT_BACKGROUND, BLACK),
+            readable(DARK_BACKGROUND, WHITE),
+        )
+    }
+
+    /// Returns the color of the label on a button of this color. Black is readable wherever white is not.
+    fn for_label(self) -> Self {
+        match self.contrast(WHITE) >= CONTRAST_MIN {
+            true => WHITE,
+            false => BLACK,
+        }
+    }
+
+    fn mix(self, other: Self, percent: u16) -> Self {
+        Self(std::array::from_fn(|index| {
+            let sum = u16::from(self.0[index]) * (100 - percent) + u16::from(other.0[index]) * percent;
+            u8::try_from(sum / 100).unwrap_or(u8::MAX)
+        }))
+    }
+
+    /// Returns the contrast ratio as WCAG 2 defines it, from 1 to 21.
+    fn contrast(self, other: Self) -> f64 {
+        let (one, other) = (self.luminance() + 0.05, other.luminance() + 0.05);
+        one.max(other) / one.min(other)
+    }
+
+    fn luminance(self) -> f64 {
+        let [red, green, blue] = self.0.map(|channel| match f64::from(channel) / 255.0 {
+            dim if dim <= 0.04045 => dim / 12.92,
+            bright => ((bright + 0.055) / 1.055).powf(2.4),
+        });
+        0.2126 * red + 0.7152 * green + 0.0722 * blue
+    }
+}
+
+impl fmt::Display for Color {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [red, green, blue] = self.0;
+        write!(formatter, "#{red:02x}{green:02x}{blue:02x}")
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the light and the dark value of a variable in the style sheet.
+    fn background(name: &str) -> (Color, Color) {
+        let css = include_str!("../assets/console.css");
+        let (_, rest) = css.split_once(&format!("--{name}: light-dark(#")).unwrap();
+        let (light, dark) = rest.split_once(')').unwrap().0.split_once(", #").unwrap();
+        (Color::parse(light).unwrap(), Color::parse(dark).unwrap())
+    }
+
+    #[test]
+    fn any_accent_is_readable_on_every_background_of_both_themes() {
+        // WCAG's own examples: #767676 is the lightest gray that passes on white.
+        assert!(Color([0x76; 3]).contrast(WHITE) >= 4.5 && Color([0x77; 3]).contrast(WHITE) < 4.5);
+        let backgrounds = ["ground", "sheet", "raised"].map(background);
+
+        for index in 0..18_u32.pow(3) {
+            let accent = Color([1, 18, 324].map(|step| u8::try_from(index / step % 18 * 15).unwrap()));
+
+            let (light, dark) = accent.for_links();
+
+            assert!(accent.contrast(accent.for_label()) >= 4.5, "{accent}");
+            for (pale, deep) in backgrounds {
+                assert!(light.contrast(pale.mix(light, 8)) >= 4.5, "{accent} on {pale}");
+                assert!(dark.contrast(deep.mix(dark, 6)) >= 4.5, "{accent} on {deep}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_readable_accent_is_not_changed() {
+        let green = Color::parse("0a6b49").unwrap();
+
+        assert_eq!((green.for_links().0, green.for_label()), (green, WHITE));
+        assert_eq!(Color::parse("+a6b49"), None);
+    }
+}

@@ -1,0 +1,233 @@
+//! Adapts the API's responses to a customer before a portal page sees them, so that no page has to remember to hide
+//! Pushrail's name, node numbers, the names of staff, or advice for operators.
+//!
+//! Invariant: payloads, settings and other text that users wrote are never changed.
+
+use std::any::Any;
+
+use pushrail_api::v1::next_step::Step;
+use pushrail_api::v1::{self, ChangeFact};
+use pushrail_api::{failure, reasons};
+use tonic::{Code, Status};
+use tonic_types::StatusExt as _;
+
+use crate::visit::Visit;
+
+/// Phrases of the API's messages that only an operator understands, each with its replacement.
+const PHRASES: [(&str, &str); 5] = [
+    (" and is not in allowed_networks", ""),
+    ("this node's", "the service's"),
+    ("this node", "the service"),
+    ("of a tenant", "of an account"),
+    ("the tenant", "your account"),
+];
+
+/// Adapts a response. `request` is the encoded request, which contains the names that the customer entered.
+pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
+    let words = Wording(visit);
+    if let Some(list) = response.downcast_mut::<v1::ListKindsResponse>() {
+        list.kinds.retain(|kind| visit.offers_kind(&kind.kind));
+        list.kinds.iter_mut().for_each(|kind| words.kind(kind));
+    } else if let Some(found) = response.downcast_mut::<v1::GetKindResponse>() {
+        found.kind.iter_mut().for_each(|kind| words.kind(kind));
+    } else if let Some(setup) = response.downcast_mut::<v1::SetupKindResponse>() {
+        // The steps must keep a name that the customer entered, even if it contains Pushrail's.
+        let is_entered = String::from_utf8_lossy(request).to_lowercase().contains("pushrail");
+        for step in &mut setup.steps {
+            words.prose(&mut step.text);
+            if !is_entered {
+                words.example(&mut step.text);
+                words.example(&mut step.code);
+            }
+        }
+    } else if let Some(story) = response.downcast_mut::<v1::ExplainEventResponse>() {
+        words.story(story);
+    } else if let Some(found) = response.downcast_mut::<v1::GetEventResponse>() {
+        found.event.iter_mut().for_each(anonymize);
+    } else if let Some(list) = response.downcast_mut::<v1::ListAttemptsResponse>() {
+        list.attempts.iter_mut().for_each(|one| words.attempt(one));
+    } else if let Some(found) = response.downcast_mut::<v1::GetDestinationResponse>() {
+        found.destination.iter_mut().for_each(|one| words.destination(one));
+    } else if let Some(list) = response.downcast_mut::<v1::ListDestinationsResponse>() {
+        list.destinations.iter_mut().for_each(|one| words.destination(one));
+    } else if let Some(list) = response.downcast_mut::<v1::ListDeadLettersResponse>() {
+        list.dead_letters.iter_mut().for_each(|one| words.prose(&mut one.detail));
+    } else if let Some(test) = response.downcast_mut::<v1::TestDestinationResponse>() {
+        words.test(test);
+    } else if let Some(draft) = response.downcast_mut::<v1::TestDraftResponse>() {
+        draft.result.iter_mut().for_each(|test| words.test(test));
+    } else if let Some(found) = response.downcast_mut::<v1::GetDeadLetterJobResponse>() {
+        found.job.iter_mut().for_each(|job| words.job(job));
+    } else if let Some(list) = response.downcast_mut::<v1::ListDeadLetterJobsResponse>() {
+        list.jobs.iter_mut().for_each(|job| words.job(job));
+    } else if let Some(list) = response.downcast_mut::<v1::ListChangesResponse>() {
+        words.changes(&mut list.changes);
+    }
+}
+
+/// Adapts an error. Its code, reason and invalid fields stay, because pages act on them.
+pub(crate) fn error(visit: &Visit, error: &Status) -> Status {
+    let words = Wording(visit);
+    let reason = failure::reason(error).unwrap_or_default();
+    let is_any = |all: &[reasons::Reason]| all.iter().any(|one| one.name == reason);
+    let is_outage = matches!(error.code(), Code::Unavailable | Code::Internal | Code::DataLoss)
+        || is_any(&[
+            reasons::CREDENTIAL_LOCKED,
+            reasons::CLUSTER_RESTORED,
+            reasons::DISK_RESERVE,
+        ]);
+    let mut message = match error.code() {
+        _ if is_outage => "the service is temporarily unavailable. Reload the page in a moment",
+        _ if is_any(&[reasons::FORMAT_NEEDED]) => "this feature is not available yet",
+        _ if is_any(&[reasons::TENANT_NOT_FOUND]) => "this account no longer exists",
+        _ if is_any(&[reasons::NODE_BUSY]) => "too many requests are in progress. Try again in a moment",
+        code if code == Code::PermissionDenied => "you do not have access to this page",
+        code if code == Code::Unauthenticated => "reload the page to continue",
+        _ => error.message(),
+    }
+    .to_owned();
+    words.prose(&mut message);
+    let mut details = error.get_error_details();
+    if let Some(bad) = details.bad_request() {
+        let mut violations = bad.field_violations.clone();
+        violations.iter_mut().for_each(|one| words.prose(&mut one.description));
+        details.set_bad_request(violations);
+    }
+    Status::with_error_details(error.code(), message, details)
+}
+
+/// Removes an event's tenant and the node that received it.
+fn anonymize(event: &mut v1::Event) {
+    event.door_node = 0;
+    event.tenant.clear();
+}
+
+struct Wording<'a>(&'a Visit);
+
+impl Wording<'_> {
+    /// Adapts a message or a description, and drops its clauses that recommend a command of the CLI.
+    fn prose(&self, text: &mut String) {
+        if let Some((advice, _)) = text.split_once("`pushrail ") {
+            let end = advice.rfind([';', '.', ':']).unwrap_or(advice.len());
+            text.truncate(end);
+        }
+        for (phrase, replacement) in PHRASES {
+            *text = text.replace(phrase, replacement);
+        }
+        *text = text.replace("Pushrail", self.0.product());
+    }
+
+    /// Replaces Pushrail's name in an example of a user name or a path with the product's, reduced to a form that
+    /// needs no quoting in SQL or in a shell.
+    fn example(&self, text: &mut String) {
+        let letters = self.0.product().chars().filter(char::is_ascii_alphanumeric);
+        let mut name: String = letters.skip_while(char::is_ascii_digit).take(16).collect();
+        if name.is_empty() {
+            name.push_str("events");
+        }
+        *text = text
+            .replace("pushrail", &name.to_lowercase())
+            .replace("PUSHRAIL", &name.to_uppercase())
+            .replace("Pushrail", &name);
+    }
+
+    /// Replaces the name of whoever made a change: the customer's own team, the receiver, the system, or the product.
+    fn actor(&self, name: &mut String) {
+        let has_name = self.0.portal.as_ref().is_some_and(|portal| !portal.name.is_empty());
+        *name = match name.as_str() {
+            "" => "",
+            own if own.ends_with("/portal") => "your team",
+            "receiver" => "your endpoint",
+            "retention" | "pushrail" => "the system",
+            _ if has_name => self.0.product(),
+            _ => "your provider",
+        }
+        .to_owned();
+    }
+
+    fn kind(&self, kind: &mut v1::Kind) {
+        self.prose(&mut kind.description);
+        self.prose(&mut kind.repeats);
+        kind.rules.iter_mut().for_each(|rule| self.prose(&mut rule.why));
+        self.fields(&mut kind.settings);
+        self.fields(&mut kind.credential);
+    }
+
+    fn fields(&self, fields: &mut [v1::KindField]) {
+        for field in fields {
+            self.prose(&mut field.description);
+            self.example(&mut field.example);
+            // A default cannot be renamed, because it is what the receiver gets.
+            if field.default_value.contains("pushrail") {
+                field.default_value.clear();
+            }
+            self.fields(&mut field.fields);
+        }
+    }
+
+    fn destination(&self, destination: &mut v1::Destination) {
+        if let Some(health) = &mut destination.health {
+            self.prose(&mut health.why);
+        }
+    }
+
+    fn attempt(&self, attempt: &mut v1::Attempt) {
+        attempt.node = 0;
+        self.prose(&mut attempt.detail);
+        if let Some(failure) = &mut attempt.failure {
+            self.prose(&mut failure.why);
+        }
+    }
+
+    fn story(&self, story: &mut v1::ExplainEventResponse) {
+        story.event.iter_mut().for_each(anonymize);
+        for delivery in &mut story.deliveries {
+            delivery.attempts.iter_mut().for_each(|one| self.attempt(one));
+            let step = delivery.next.as_mut().and_then(|next| next.step.as_mut());
+            if let Some(Step::Discarded(end)) = step {
+                self.actor(&mut end.by);
+            } else if let Some(Step::Held(held)) = step {
+                self.prose(&mut held.why);
+            } else if let Some(Step::Attempt(next)) = step
+                && !next.locked.is_empty()
+            {
+                next.locked = "Delivery is delayed on our side.".to_owned();
+            }
+        }
+    }
+
+    fn test(&self, test: &mut v1::TestDestinationResponse) {
+        test.node = 0;
+        self.prose(&mut test.detail);
+        if let Some(failure) = &mut test.failure {
+            self.prose(&mut failure.why);
+        }
+        if let Some(request) = &mut test.request {
+            request.headers.retain(|header| header.name != "user-agent");
+        }
+    }
+
+    fn job(&self, job: &mut v1::DeadLetterJob) {
+        self.actor(&mut job.actor);
+        self.actor(&mut job.ended_by);
+    }
+
+    fn changes(&self, changes: &mut Vec<v1::Change>) {
+        // The tenant's own record has the product's notes, labels and quotas.
+        let internal = [
+            ChangeFact::TenantCreated,
+            ChangeFact::TenantUpdated,
+            ChangeFact::TenantRemoved,
+        ];
+        changes.retain(|change| !internal.contains(&change.fact()));
+        for change in changes {
+            change.tenant.clear();
+            let actor = change.actor.get_or_insert_default();
+            if actor.name.is_empty() {
+                // Without a name, the page would show the caller's address.
+                actor.name = "unnamed".to_owned();
+            }
+            self.actor(&mut actor.name);
+        }
+    }
+}

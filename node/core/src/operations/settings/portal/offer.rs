@@ -1,0 +1,113 @@
+//! Rejects the calls of a portal session that use a destination type, a filter or a transform that the portal does not
+//! offer. A filter or transform that is already stored may be sent back unchanged, so its object can still be edited.
+//!
+//! Invariant: every method whose request can introduce one of the three is listed in `check`.
+
+use prost::Message;
+use pushrail_api::v1;
+use pushrail_machine::query::{config, portal};
+use pushrail_machine::store::Read;
+use pushrail_model::portal::PortalSettings;
+use pushrail_model::tenant::Tenant;
+
+use crate::operations::error::ApiError;
+
+/// Checks an encoded request to the gRPC method at `path`. `tenant` is the session's tenant.
+pub(crate) fn check(view: &dyn Read, tenant: &str, path: &str, request: &[u8]) -> Result<(), ApiError> {
+    let offer = || Offer::read(view, tenant);
+    match path.trim_start_matches("/pushrail.v1.") {
+        "Destinations/Create" => {
+            let (offer, request) = (offer()?, decode::<v1::CreateDestinationRequest>(request)?);
+            offer.kind(&request.kind)?;
+            offer.transform("", Some(&request.transform))?;
+            let filter = request.subscription.as_ref().map(|route| &route.filter);
+            offer.filter("subscription.filter", "", filter)
+        }
+        "Destinations/TestDraft" => offer()?.kind(&decode::<v1::TestDraftRequest>(request)?.kind),
+        "Destinations/Update" => {
+            let request: v1::UpdateDestinationRequest = decode(request)?;
+            offer()?.transform(&request.destination, request.transform.as_ref())
+        }
+        "Destinations/Preview" => {
+            let request: v1::PreviewTransformRequest = decode(request)?;
+            offer()?.transform(&request.destination, request.transform.as_ref())
+        }
+        "Routes/Create" => {
+            let request: v1::CreateRouteRequest = decode(request)?;
+            offer()?.filter("filter", "", Some(&request.filter))
+        }
+        "Routes/Update" => {
+            let request: v1::UpdateRouteRequest = decode(request)?;
+            offer()?.filter("filter", &request.route, request.filter.as_ref())
+        }
+        "Routes/Test" => {
+            let request: v1::TestRouteRequest = decode(request)?;
+            offer()?.filter("filter", &request.route, request.filter.as_ref())
+        }
+        _ => Ok(()),
+    }
+}
+
+fn decode<M: Message + Default>(request: &[u8]) -> Result<M, ApiError> {
+    M::decode(request).map_err(|_| ApiError::invalid("request", "is not a valid message of this method"))
+}
+
+/// What the portal offers to one tenant.
+struct Offer<'a> {
+    view: &'a dyn Read,
+    settings: PortalSettings,
+    tenant: Option<Tenant>,
+}
+
+impl<'a> Offer<'a> {
+    fn read(view: &'a dyn Read, tenant: &str) -> Result<Self, ApiError> {
+        Ok(Self {
+            view,
+            settings: portal::settings(view)?,
+            tenant: match tenant.parse() {
+                Ok(id) => config::tenant(view, &id)?,
+                Err(_) => None,
+            },
+        })
+    }
+
+    fn kind(&self, kind: &str) -> Result<(), ApiError> {
+        let offered = &self.settings.kinds;
+        match offered.is_empty() || offered.iter().any(|one| one == kind) {
+            true => Ok(()),
+            false => Err(ApiError::invalid("kind", "this destination type is not available")),
+        }
+    }
+
+    /// Checks the filter that a request gives to a route. `route` is empty for a new route.
+    fn filter(&self, field: &str, route: &str, filter: Option<&String>) -> Result<(), ApiError> {
+        let Some(filter) = filter.filter(|_| !self.settings.filters) else {
+            return Ok(());
+        };
+        let routes = self.tenant.as_ref().map(|tenant| config::routes(self.view, tenant));
+        let routes = routes.transpose()?.unwrap_or_default();
+        let stored = routes.iter().find(|one| one.id.as_str() == route);
+        match filter == stored.map_or("", |route| route.filter.as_str()) {
+            true => Ok(()),
+            false => Err(ApiError::invalid(field, "filters cannot be added or changed here")),
+        }
+    }
+
+    /// Checks the transform that a request gives to a destination. `destination` is empty for a new destination.
+    fn transform(&self, destination: &str, transform: Option<&String>) -> Result<(), ApiError> {
+        let Some(transform) = transform.filter(|_| !self.settings.transforms) else {
+            return Ok(());
+        };
+        let stored = match (&self.tenant, destination.parse()) {
+            (Some(tenant), Ok(id)) => config::destination(self.view, tenant, &id)?,
+            _ => None,
+        };
+        match *transform == stored.map(|one| one.spec.transform).unwrap_or_default() {
+            true => Ok(()),
+            false => Err(ApiError::invalid(
+                "transform",
+                "transforms cannot be added or changed here",
+            )),
+        }
+    }
+}
