@@ -106,6 +106,7 @@ fn command() -> Command {
         retention: Default::default(),
         actor: None,
         recipients: Vec::new(),
+        profile: Default::default(),
     })
 }
 
@@ -376,6 +377,7 @@ async fn a_command_larger_than_an_entry_is_refused_at_once() {
         retention: Default::default(),
         actor: None,
         recipients: Vec::new(),
+        profile: Default::default(),
     });
 
     let error = world

@@ -202,6 +202,7 @@ pub(crate) fn tenant(id: &str) -> Command {
         retention: Default::default(),
         actor: None,
         recipients: Vec::new(),
+        profile: Default::default(),
     })
 }
 

@@ -270,6 +270,7 @@ fn set_up(log: &mut Log) -> Vec<Tenant> {
                 idempotency_keys: Some(limits::IDEMPOTENCY_WINDOW_MAX),
             },
             recipients: Vec::new(),
+            profile: Default::default(),
         }));
         log.apply(Command::PutDestination(PutDestination {
             tenant: id.parse().unwrap(),

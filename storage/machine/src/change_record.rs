@@ -4,6 +4,7 @@
 //! therefore never change their name, order or format. Empty fields are omitted, so that new fields can be added. The
 //! code below destructures every struct in full, so it fails to compile until a new field is handled here.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use pushrail_model::api_key::ApiKey;
@@ -15,6 +16,7 @@ use pushrail_model::member::NodeAddresses;
 use pushrail_model::portal::{Logo, PortalSettings};
 use pushrail_model::retention::Retention;
 use pushrail_model::retry::{RetryPolicy, Waits};
+use pushrail_model::tenant::Profile;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::units::show_duration;
 
@@ -101,6 +103,7 @@ fn state(state: &ObjectState) -> Object {
             retention,
             quota,
             recipients,
+            profile: Profile { display_name, labels },
         } => {
             let Retention {
                 attempts,
@@ -121,6 +124,8 @@ fn state(state: &ObjectState) -> Object {
             limits.number("deliveries_waiting", quota.deliveries_waiting);
             object.object("quota", limits);
             object.texts("recipients", recipients.iter().cloned());
+            object.text("display_name", display_name);
+            object.map("labels", labels);
         }
         ObjectState::Destination { spec, state } => destination(&mut object, spec, state),
         ObjectState::Route {
@@ -274,11 +279,7 @@ fn destination(object: &mut Object, spec: &DestinationSpec, state: &DestinationS
     }
     object.text("description", description);
     object.text("transform", transform);
-    let mut texts = Object::default();
-    for (name, text) in labels {
-        texts.text(name, text);
-    }
-    object.object("labels", texts);
+    object.map("labels", labels);
     match state {
         DestinationState::Active => object.text("state", "active"),
         DestinationState::Paused => object.text("state", "paused"),
@@ -406,6 +407,14 @@ impl Object {
             self.members.push_str(&list);
             self.members.push(']');
         }
+    }
+
+    fn map(&mut self, name: &str, texts: &BTreeMap<String, String>) {
+        let mut map = Self::default();
+        for (name, text) in texts {
+            map.text(name, text);
+        }
+        self.object(name, map);
     }
 
     fn number(&mut self, name: &str, number: u64) {

@@ -107,6 +107,7 @@ pub(crate) fn tenant(tenant: &Tenant) -> Option<ObjectState> {
         retention: tenant.retention,
         quota: tenant.quota,
         recipients: tenant.recipients.clone(),
+        profile: tenant.profile.clone(),
     })
 }
 

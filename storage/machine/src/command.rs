@@ -7,6 +7,7 @@
 mod accept_events;
 mod advance_expunge;
 mod advance_job;
+mod advance_tenant_removal;
 mod assign_shards;
 mod batch;
 mod cancel_deliveries;
@@ -47,6 +48,7 @@ mod set_destination_state;
 mod set_job_state;
 mod start_job;
 mod start_replay;
+mod start_tenant_removal;
 mod update_destination;
 mod update_portal;
 mod update_route;
@@ -177,6 +179,10 @@ commands! {
     update_portal::UpdatePortal,
     /// Removes a tenant.
     remove_tenant::RemoveTenant,
+    /// Starts removing a tenant with everything in it.
+    start_tenant_removal::StartTenantRemoval,
+    /// Runs one step of removing a tenant with everything in it.
+    advance_tenant_removal::AdvanceTenantRemoval,
     /// Removes a destination.
     remove_destination::RemoveDestination,
     /// Removes a route.

@@ -52,8 +52,8 @@ pub(crate) struct TenantContext {
     pub(crate) retention: Retention,
     /// The tenant's publishing limits.
     pub(crate) quota: Quota,
-    /// Whether the tenant has been removed. A removed tenant accepts no new events, but its stored data is still kept
-    /// for the tenant's retention periods.
+    /// Whether the tenant has been removed or is being removed. It then accepts no events, and its retention still
+    /// applies to stored data.
     pub(crate) removed: bool,
 }
 
@@ -63,7 +63,7 @@ impl TenantContext {
             routing_revision: tenant.routing_revision,
             retention: tenant.retention,
             quota: tenant.quota,
-            removed: tenant.removed.is_some(),
+            removed: tenant.removed.is_some() || tenant.deleting,
         }
     }
 }

@@ -376,6 +376,10 @@ key!(
     Removals, RemovalKey { partition: Partition, tenant: TenantNo, destination: DestinationNo }
 );
 key!(
+    /// The progress of removing a tenant with everything in it.
+    Meta, TenantRemovalKey { partition: Partition, tenant: TenantNo } tag 130
+);
+key!(
     /// A change log entry. The key uses the tenant's id, so entries are still found after the tenant is removed.
     Changes, ChangeKey { partition: Partition, tenant: Ended<TenantId>, at: Timestamp, seq: EventSeq }
 );

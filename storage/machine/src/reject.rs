@@ -45,6 +45,11 @@ pub(crate) fn not_empty(kind: &str, id: impl Display, holds: String) -> Response
     })
 }
 
+/// Rejects a command because its tenant is being removed.
+pub(crate) fn tenant_deleting(id: impl Display) -> Response {
+    Response::Rejected(Rejection::TenantDeleting { id: id.to_string() })
+}
+
 /// Whether a request with the id `asked` is a repeat of the stored request with the id `kept`. A request with an empty
 /// id is never a repeat.
 pub(crate) fn repeats(asked: &str, kept: &str) -> bool {

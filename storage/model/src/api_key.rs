@@ -1,5 +1,6 @@
 //! API keys, which authenticate callers, and the roles that authorize them.
 
+use crate::format::{SECOND, THIRD};
 use crate::ids::{ApiKeyId, TenantId};
 use crate::time::Timestamp;
 
@@ -12,20 +13,12 @@ pub enum Role {
     Operator,
     /// Full access to one tenant's destinations, routes, events and deliveries.
     Tenant,
-    /// May only publish events for one tenant.
+    /// May only publish events, for one tenant or for all.
     Publisher,
-    /// Read-only access to one tenant.
+    /// Read-only access to one tenant or to all.
     Reader,
-}
-
-impl Role {
-    /// Whether the role is limited to one tenant.
-    pub fn is_of_tenant(self) -> bool {
-        match self {
-            Self::Admin | Self::Operator => false,
-            Self::Tenant | Self::Publisher | Self::Reader => true,
-        }
-    }
+    /// May publish events, create tenants and create portal links, for all tenants.
+    Backend,
 }
 
 /// An API key.
@@ -38,7 +31,7 @@ pub struct ApiKey {
     pub secret_hash: u128,
     /// The key's permissions.
     pub role: Role,
-    /// The tenant that the key is limited to. Set if and only if the role is limited to one tenant.
+    /// The tenant that the key is limited to. `None` means all tenants.
     pub tenant: Option<TenantId>,
     /// A human-readable description.
     pub description: String,
@@ -49,6 +42,15 @@ pub struct ApiKey {
 }
 
 impl ApiKey {
+    /// Returns the oldest data format that allows the key's role and scope.
+    pub fn format(&self) -> u32 {
+        match self.role {
+            Role::Backend => THIRD,
+            Role::Publisher | Role::Reader if self.tenant.is_none() => THIRD,
+            Role::Admin | Role::Operator | Role::Tenant | Role::Publisher | Role::Reader => SECOND,
+        }
+    }
+
     /// Whether the key has expired at `now`.
     pub fn is_expired(&self, now: Timestamp) -> bool {
         self.expires.is_some_and(|end| end <= now)

@@ -14,6 +14,7 @@ use crate::portal::PortalSettings;
 use crate::quota::Quota;
 use crate::retention::Retention;
 use crate::route::Patterns;
+use crate::tenant::Profile;
 use crate::time::Timestamp;
 
 /// The caller who requested a change. Unless callers are authenticated, the name is whatever the caller claims.
@@ -36,6 +37,8 @@ pub enum Action {
     TenantUpdated,
     /// A tenant was removed.
     TenantRemoved,
+    /// The removal of a tenant with everything in it started.
+    TenantRemovalStarted,
     /// A destination was created.
     DestinationCreated,
     /// A destination was changed.
@@ -121,6 +124,8 @@ pub enum ObjectState {
         quota: Quota,
         /// The public keys that new payloads are encrypted for. If empty, payloads are not encrypted.
         recipients: Vec<String>,
+        /// The display name and the labels.
+        profile: Profile,
     },
     /// A destination.
     Destination {

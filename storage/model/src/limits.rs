@@ -87,6 +87,10 @@ pub const ACTOR_BYTES_MAX: usize = 256;
 pub const COMMAND_REWRAPS_MAX: usize = 16;
 /// Maximum deliveries that one step of a destination's removal cancels.
 pub const COMMAND_CANCELS_MAX: usize = 256;
+/// Maximum API keys that one step of a tenant's removal revokes.
+pub const REMOVAL_STEP_KEYS_MAX: usize = 256;
+/// Maximum destinations that one step of a tenant's removal removes. The change log stores up to 50 KiB for each.
+pub const REMOVAL_STEP_DESTINATIONS_MAX: u32 = 32;
 /// Maximum previous credentials of a destination that are valid at the same time. Each of them adds a signature to
 /// every request.
 pub const PREVIOUS_CREDENTIALS_MAX: usize = 3;
@@ -110,7 +114,7 @@ pub const PEER_MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Maximum batches of commands that one node may have proposed without yet acknowledging their responses. The state
 /// stores rows for these batches to detect repeats, and this limit bounds the number of those rows.
 pub const SESSION_BATCHES_OPEN_MAX: u64 = 64;
-/// Maximum attributes of an event, or labels of a destination.
+/// Maximum attributes of an event, or labels of a tenant or destination.
 pub const TEXTS_MAX: usize = 32;
 /// Maximum bytes in the name of an attribute or label.
 pub const TEXT_NAME_BYTES_MAX: usize = 64;
@@ -145,6 +149,8 @@ pub const SETTINGS_BYTES_MAX: usize = 16 * 1024;
 pub const CREDENTIAL_BYTES_MAX: usize = 16 * 1024;
 /// Maximum bytes in a description.
 pub const DESCRIPTION_BYTES_MAX: usize = 1024;
+/// Maximum bytes in a tenant's display name.
+pub const DISPLAY_NAME_BYTES_MAX: usize = 256;
 /// Maximum bytes of the response that are stored with a failed attempt.
 pub const EXCERPT_FAILED_BYTES_MAX: usize = 16 * 1024;
 /// Maximum bytes of the response that are stored with a successful attempt.

@@ -143,6 +143,12 @@ pub enum Rejection {
         /// The object's id.
         id: String,
     },
+    /// The tenant is being removed with everything in it.
+    #[error("tenant `{id}` is being removed")]
+    TenantDeleting {
+        /// The tenant's id.
+        id: String,
+    },
     /// A limit has been reached.
     #[error("the limit of {limit} {what} is reached")]
     LimitReached {

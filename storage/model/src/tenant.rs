@@ -1,5 +1,7 @@
 //! Tenants, which own all data.
 
+use std::collections::BTreeMap;
+
 use crate::ids::{LogIndex, TenantId, TenantNo};
 use crate::quota::Quota;
 use crate::retention::Retention;
@@ -42,6 +44,20 @@ pub struct Tenant {
     pub removed: Option<Timestamp>,
     /// The public keys that new payloads are encrypted for. If empty, payloads are not encrypted.
     pub recipients: Vec<String>,
+    /// The display name and the labels.
+    pub profile: Profile,
+    /// Whether the tenant is being removed with everything in it. It keeps its id until the removal is complete, but
+    /// accepts no events, destinations or API keys.
+    pub deleting: bool,
+}
+
+/// The fields by which people recognize and find a tenant. A profile that is not empty needs data format 3.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Profile {
+    /// The name that people know the customer by, or empty.
+    pub display_name: String,
+    /// Key-value labels for finding the tenant.
+    pub labels: BTreeMap<String, String>,
 }
 
 impl Tenant {

@@ -212,6 +212,7 @@ fn set_up(log: &mut Log) -> Tenant {
         quota: Default::default(),
         actor: None,
         recipients: Vec::new(),
+        profile: Default::default(),
     }));
     log.apply(Command::PutDestination(PutDestination {
         tenant: "acme".parse().unwrap(),

@@ -166,6 +166,7 @@ impl Filled {
             quota: Default::default(),
             actor: None,
             recipients: Vec::new(),
+            profile: Default::default(),
         }));
         let partition = Partition::of(&"acme".parse().unwrap());
         for number in 1..=u64::from(RARE.0) {
@@ -335,5 +336,7 @@ fn nobody() -> Tenant {
         spent_version: 0,
         removed: None,
         recipients: Vec::new(),
+        profile: Default::default(),
+        deleting: false,
     }
 }

@@ -194,6 +194,7 @@ impl Wire for Rejection {
                 Self::AlreadyExists { kind, id } => Kind::AlreadyExists(named(kind, id)),
                 Self::NotFound { kind, id } => Kind::NotFound(named(kind, id)),
                 Self::RemovedSince { kind, id } => Kind::RemovedSince(named(kind, id)),
+                Self::TenantDeleting { id } => Kind::TenantDeleting(id.clone()),
                 Self::LimitReached { what, limit } => Kind::LimitReached(proto::LimitReached {
                     what: what.clone(),
                     limit: *limit,
@@ -215,6 +216,7 @@ impl Wire for Rejection {
             Kind::AlreadyExists(proto::NamedObject { kind, id }) => Self::AlreadyExists { kind, id },
             Kind::NotFound(proto::NamedObject { kind, id }) => Self::NotFound { kind, id },
             Kind::RemovedSince(proto::NamedObject { kind, id }) => Self::RemovedSince { kind, id },
+            Kind::TenantDeleting(id) => Self::TenantDeleting { id },
             Kind::LimitReached(proto::LimitReached { what, limit }) => Self::LimitReached { what, limit },
             Kind::VersionMoved(present) => Self::VersionMoved { present },
             Kind::NotEmpty(proto::NotEmpty { kind, id, holds }) => Self::NotEmpty { kind, id, holds },

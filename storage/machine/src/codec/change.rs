@@ -12,6 +12,7 @@ choice!(
         TenantCreated,
         TenantUpdated,
         TenantRemoved,
+        TenantRemovalStarted,
         DestinationCreated,
         DestinationUpdated,
         DestinationPaused,
@@ -80,11 +81,13 @@ impl Wire for ObjectState {
                     retention,
                     quota,
                     recipients,
+                    profile,
                 } => Kind::Tenant(proto::TenantObject {
                     description: description.clone(),
                     retention: retention.to_field(),
                     quota: quota.to_field(),
                     recipients: recipients.clone(),
+                    profile: profile.to_field(),
                 }),
                 Self::Destination { spec, state } => Kind::Destination(proto::DestinationObject {
                     spec: spec.as_ref().to_field(),
@@ -134,6 +137,7 @@ impl Wire for ObjectState {
             Kind::Tenant(tenant) => Self::Tenant {
                 description: tenant.description,
                 recipients: tenant.recipients,
+                profile: Field::from_field(tenant.profile, "profile")?,
                 retention: Field::from_field(tenant.retention, "retention")?,
                 quota: Field::from_field(tenant.quota, "quota")?,
             },

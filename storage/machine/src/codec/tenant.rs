@@ -3,9 +3,10 @@
 use pushrail_model::replay::Replay;
 use pushrail_model::route::Route;
 use pushrail_model::shard::Ownership;
-use pushrail_model::tenant::Tenant;
+use pushrail_model::tenant::{Profile, Tenant};
 
-use crate::codec::wire::message;
+use crate::codec::wire::{Field, message};
+use crate::codec::{DecodeError, proto};
 
 message!(
     Tenant = Tenant {
@@ -24,8 +25,29 @@ message!(
         removed,
         spent_version,
         recipients,
+        profile,
+        deleting,
     }
 );
+
+/// The protobuf field is omitted if the profile is empty.
+impl Field<Option<proto::TenantProfile>> for Profile {
+    fn to_field(&self) -> Option<proto::TenantProfile> {
+        (*self != Self::default()).then(|| proto::TenantProfile {
+            display_name: self.display_name.clone(),
+            labels: self.labels.to_field(),
+        })
+    }
+
+    fn from_field(found: Option<proto::TenantProfile>, _: &'static str) -> Result<Self, DecodeError> {
+        let found = found.unwrap_or_default();
+        Ok(Self {
+            display_name: found.display_name,
+            labels: Field::from_field(found.labels, "labels")?,
+        })
+    }
+}
+
 message!(
     Route = Route {
         id,

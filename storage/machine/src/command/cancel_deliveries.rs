@@ -89,6 +89,15 @@ pub(super) fn handle(
     Ok(Response::Advanced { rows, done })
 }
 
+/// Whether a destination has scheduled deliveries or dead letters.
+pub(super) fn has_any(context: &mut Context<'_, '_>, key: &RemovalKey) -> Result<bool, StoreError> {
+    let Some(target) = context.target(key.partition, key.tenant, key.destination)? else {
+        return Ok(false);
+    };
+    let waiting = due::after(context.txn, target.queue, Reached::default(), Timestamp::MAX, 1)?;
+    Ok(!waiting.is_empty() || !letters(context.txn, key, Reached::default(), 1)?.is_empty())
+}
+
 /// Returns the positions of up to `limit` dead letters of the removed destination, starting at `(died, seq)`.
 fn letters(
     read: &dyn Read,

@@ -9,6 +9,7 @@ use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
 use crate::context::Context;
+use crate::keys::ExpungeKey;
 use crate::query::expunges::{self, Expunge};
 use crate::store::StoreError;
 use crate::{changes, reject, tables};
@@ -43,6 +44,12 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeTenant) -> 
         return Ok(begun);
     }
 
+    start(context, &keys, command);
+    Ok(begun)
+}
+
+/// Starts the erasure for each of `keys`, which are those of all tenants that have or had the command's tenant id.
+pub(super) fn start(context: &mut Context<'_, '_>, keys: &[ExpungeKey], command: &ExpungeTenant) {
     let expunge = Expunge {
         request_id: command.request_id.clone(),
         actor: command.actor.clone(),
@@ -52,11 +59,10 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeTenant) -> 
         from: Bytes::new(),
         ended: None,
     };
-    for key in &keys {
+    for key in keys {
         tables::put(context.txn, key, &expunge);
     }
     let details = ChangeDetails::new(&command.tenant, "", Action::ExpungeStarted);
     changes::record(context, Some(&command.actor), &command.request_id, details);
     context.tick();
-    Ok(begun)
 }

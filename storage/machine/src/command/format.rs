@@ -6,6 +6,7 @@ use pushrail_model::format::{FIRST, SECOND, THIRD, format_of_name};
 use pushrail_model::ids::DestinationId;
 use pushrail_model::quota::Quota;
 use pushrail_model::replay::ReplayOf;
+use pushrail_model::tenant::Profile;
 use pushrail_model::verdict::Verdict;
 
 use crate::command::{
@@ -21,8 +22,14 @@ impl Command {
             Self::RaiseFormat(command) => return command.format,
             Self::PutEventType(_) | Self::RemoveEventType(_) => return THIRD,
             Self::UpdatePortal(_) => return THIRD,
+            Self::PutApiKey(command) => return command.key.format(),
+            Self::StartTenantRemoval(_) | Self::AdvanceTenantRemoval(_) => return THIRD,
+            Self::PutTenant(PutTenant { profile, .. }) | Self::UpdateTenant(UpdateTenant { profile, .. })
+                if *profile != Profile::default() =>
+            {
+                return THIRD;
+            }
             Self::ChangeMembers(_)
-            | Self::PutApiKey(_)
             | Self::RemoveApiKey(_)
             | Self::RecordDenied(_)
             | Self::IndexAttempts(_)

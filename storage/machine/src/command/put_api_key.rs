@@ -34,10 +34,12 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutApiKey) -> Resu
     if tables::exists(context.txn, &key)? {
         return Ok(reject::already_exists("API key", &key.id));
     }
-    if let Some(tenant) = &command.key.tenant
-        && names::tenant(context.txn, tenant)?.is_none()
-    {
-        return Ok(reject::not_found("tenant", tenant));
+    if let Some(id) = &command.key.tenant {
+        match names::tenant(context.txn, id)? {
+            None => return Ok(reject::not_found("tenant", id)),
+            Some(tenant) if tenant.deleting => return Ok(reject::tenant_deleting(id)),
+            Some(_) => {}
+        }
     }
     if api_keys::all(context.txn)?.len() >= limits::API_KEYS_MAX {
         let limit = u64::try_from(limits::API_KEYS_MAX).unwrap_or(u64::MAX);

@@ -86,6 +86,9 @@ pub(super) fn handle(
     let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
+    if tenant.deleting {
+        return Ok(reject::tenant_deleting(&tenant.id));
+    }
     let partition = Partition::of(&tenant.id);
     let present = names::destination(context.txn, partition, tenant.number, &command.id)?;
     if present.is_some() {

@@ -6,7 +6,7 @@ use pushrail_model::quota::Quota;
 use pushrail_model::response::Response;
 use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
-use pushrail_model::tenant::Tenant;
+use pushrail_model::tenant::{Profile, Tenant};
 
 use crate::changes;
 use crate::codec::wire::message;
@@ -37,6 +37,8 @@ pub struct PutTenant {
     pub actor: Option<Actor>,
     /// The public keys that new payloads are encrypted for. If empty, payloads are not encrypted.
     pub recipients: Vec<String>,
+    /// The display name and the labels.
+    pub profile: Profile,
 }
 
 message!(
@@ -47,7 +49,8 @@ message!(
         retention,
         quota,
         actor,
-        recipients
+        recipients,
+        profile
     }
 );
 
@@ -66,8 +69,10 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutTenant) -> Resu
     if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
         return Ok(answer);
     }
-    if names::tenant(context.txn, &command.id)?.is_some() {
-        return Ok(reject::already_exists("tenant", &command.id));
+    match names::tenant(context.txn, &command.id)? {
+        Some(present) if present.deleting => return Ok(reject::tenant_deleting(&command.id)),
+        Some(_) => return Ok(reject::already_exists("tenant", &command.id)),
+        None => {}
     }
 
     let partition = Partition::of(&command.id);
@@ -101,6 +106,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutTenant) -> Resu
         recipients: command.recipients.clone(),
         spent_version: next.spent_version,
         removed: None,
+        profile: command.profile.clone(),
+        deleting: false,
     };
     context.put_tenant(partition, &tenant);
     let details = ChangeDetails {

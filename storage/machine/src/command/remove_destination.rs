@@ -10,6 +10,7 @@ use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::ids::{DestinationId, TenantId, TenantNo};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
 
 use crate::changes;
 use crate::codec::wire::message;
@@ -88,38 +89,10 @@ pub(super) fn handle(
             command.actor.as_ref(),
         );
     }
-    let before = changes::destination(&destination);
-    dead_letter(context, &mut destination, command);
-    context.put_destination(partition, tenant.number, &destination);
-    free_name(context, partition, tenant.number, &destination);
-    tenant.destinations -= 1;
-    tenant.spend(destination.version);
-    tenant.routing_revision = context.index;
+    let (request_id, actor) = (command.request_id.as_str(), command.actor.as_ref());
+    remove(context, &mut tenant, &mut destination, request_id, actor);
+    start_cancelling(context, &tenant, &destination, request_id, actor);
     context.put_tenant(partition, &tenant);
-    let removal = RemovalKey {
-        partition,
-        tenant: tenant.number,
-        destination: destination.number,
-    };
-    tables::put(
-        context.txn,
-        &removal,
-        &Removal {
-            tenant: tenant.id.clone(),
-            destination: destination.id.clone(),
-            request_id: command.request_id.clone(),
-            actor: command.actor.clone(),
-            cancelled: 0,
-            waiting: Reached::default(),
-            dead: Reached::default(),
-        },
-    );
-    let details = ChangeDetails {
-        version: destination.version,
-        before,
-        ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::DestinationRemoved)
-    };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
     let led = Led {
         tenant: tenant.number,
         object: destination.number.0,
@@ -131,6 +104,55 @@ pub(super) fn handle(
         requests::NOTHING_MORE,
         led,
     ))
+}
+
+/// Removes a destination that has no routes, and updates `tenant`. The caller must write the tenant's row.
+pub(super) fn remove(
+    context: &mut Context<'_, '_>,
+    tenant: &mut Tenant,
+    destination: &mut Destination,
+    request_id: &str,
+    actor: Option<&Actor>,
+) {
+    let partition = Partition::of(&tenant.id);
+    let before = changes::destination(destination);
+    stop(context, destination, actor);
+    context.put_destination(partition, tenant.number, destination);
+    free_name(context, partition, tenant.number, destination);
+    tenant.destinations -= 1;
+    tenant.spend(destination.version);
+    tenant.routing_revision = context.index;
+    let details = ChangeDetails {
+        version: destination.version,
+        before,
+        ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::DestinationRemoved)
+    };
+    changes::record(context, actor, request_id, details);
+}
+
+/// Writes the row that makes the leader cancel a removed destination's open deliveries.
+pub(super) fn start_cancelling(
+    context: &mut Context<'_, '_>,
+    tenant: &Tenant,
+    destination: &Destination,
+    request_id: &str,
+    actor: Option<&Actor>,
+) {
+    let key = RemovalKey {
+        partition: Partition::of(&tenant.id),
+        tenant: tenant.number,
+        destination: destination.number,
+    };
+    let removal = Removal {
+        tenant: tenant.id.clone(),
+        destination: destination.id.clone(),
+        request_id: request_id.to_owned(),
+        actor: actor.cloned(),
+        cancelled: 0,
+        waiting: Reached::default(),
+        dead: Reached::default(),
+    };
+    tables::put(context.txn, &key, &removal);
 }
 
 /// Frees the destination's id for reuse. The old mapping from id to number moves to `FormerDestinations`, so that the
@@ -157,13 +179,10 @@ fn free_name(
 }
 
 /// Marks the destination as removed, so that no more attempts start, and deletes its credentials.
-fn dead_letter(context: &Context<'_, '_>, destination: &mut Destination, command: &RemoveDestination) {
+fn stop(context: &Context<'_, '_>, destination: &mut Destination, actor: Option<&Actor>) {
     destination.state = DestinationState::Removed {
         at: context.now,
-        by: command
-            .actor
-            .as_ref()
-            .map_or_else(String::new, |actor| actor.name.clone()),
+        by: actor.map_or_else(String::new, |actor| actor.name.clone()),
     };
     destination.held_since = destination.held_since.or(Some(context.now));
     destination.version += 1;

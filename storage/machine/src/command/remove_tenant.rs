@@ -6,6 +6,7 @@ use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::TenantId;
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
 
 use crate::changes;
 use crate::codec::wire::message;
@@ -54,6 +55,9 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
     let Some(mut tenant) = names::tenant(context.txn, &command.id)? else {
         return Ok(reject::not_found("tenant", &command.id));
     };
+    if tenant.deleting {
+        return Ok(reject::tenant_deleting(&tenant.id));
+    }
     if command.version != 0 && command.version != tenant.version {
         return Ok(reject::version_moved(tenant.version));
     }
@@ -64,9 +68,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
         );
         return Ok(reject::not_empty("tenant", &command.id, holds));
     }
-    // Refuse to remove a tenant that still has API keys. Keys refer to the tenant by id, so they would grant access to
-    // a later tenant with the same id.
-    let keys = api_keys::of_tenant(context.txn, &command.id)?;
+    // API keys refer to the tenant by id, so they would grant access to a later tenant with the same id.
+    let keys = api_keys::of_tenant(context.txn, &command.id)?.len();
     if keys > 0 {
         return Ok(reject::not_empty(
             "tenant",
@@ -75,11 +78,33 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
         ));
     }
 
+    remove(context, &mut tenant, &command.request_id, command.actor.as_ref())?;
+    let led = Led {
+        tenant: tenant.number,
+        object: 0,
+        version: tenant.version,
+    };
+    Ok(requests::carried_out(
+        context,
+        &asked,
+        requests::NOTHING_MORE,
+        led,
+    ))
+}
+
+/// Removes a tenant that is empty, and frees its id.
+pub(super) fn remove(
+    context: &mut Context<'_, '_>,
+    tenant: &mut Tenant,
+    request_id: &str,
+    actor: Option<&Actor>,
+) -> Result<(), StoreError> {
     let partition = Partition::of(&tenant.id);
-    let before = changes::tenant(&tenant);
+    let before = changes::tenant(tenant);
     tenant.version += 1;
     tenant.removed = Some(context.now);
-    context.put_tenant(partition, &tenant);
+    tenant.deleting = false;
+    context.put_tenant(partition, tenant);
     let name = TenantNameKey {
         id: tenant.id.clone(),
     };
@@ -116,16 +141,6 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
         before,
         ..ChangeDetails::new(&tenant.id, "", Action::TenantRemoved)
     };
-    changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
-        tenant: tenant.number,
-        object: 0,
-        version: tenant.version,
-    };
-    Ok(requests::carried_out(
-        context,
-        &asked,
-        requests::NOTHING_MORE,
-        led,
-    ))
+    changes::record(context, actor, request_id, details);
+    Ok(())
 }

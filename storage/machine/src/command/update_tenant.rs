@@ -6,6 +6,7 @@ use pushrail_model::quota::Quota;
 use pushrail_model::response::Response;
 use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Profile;
 
 use crate::changes;
 use crate::codec::wire::message;
@@ -39,6 +40,8 @@ pub struct UpdateTenant {
     pub actor: Option<Actor>,
     /// The public keys that new payloads are encrypted for. If empty, payloads are not encrypted.
     pub recipients: Vec<String>,
+    /// The display name and the labels.
+    pub profile: Profile,
 }
 
 message!(
@@ -51,7 +54,8 @@ message!(
         request_id,
         content_hash: (content_hash_high, content_hash_low),
         actor,
-        recipients
+        recipients,
+        profile
     }
 );
 
@@ -68,12 +72,16 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
     let Some(mut tenant) = names::tenant(context.txn, &command.id)? else {
         return Ok(reject::not_found("tenant", &command.id));
     };
+    if tenant.deleting {
+        return Ok(reject::tenant_deleting(&tenant.id));
+    }
     if command.version != tenant.version {
         return Ok(reject::version_moved(tenant.version));
     }
 
     let before = changes::tenant(&tenant);
     tenant.description.clone_from(&command.description);
+    tenant.profile.clone_from(&command.profile);
     tenant.retention = command.retention;
     if tenant.quota != command.quota {
         // The quota has changed. Reset the tenant's recorded usage, because it was computed with the old rates.

@@ -24,6 +24,8 @@ impl Command {
             | Self::DropEvents(_)
             | Self::DropRetained(_)
             | Self::AdvanceExpunge(_)
+            | Self::StartTenantRemoval(_)
+            | Self::AdvanceTenantRemoval(_)
             | Self::ResumeCluster(_)
             | Self::ExpungeEvent(_) => limits::UPKEEP_ROWS_MAX,
             Self::ExpireDeadLetters(command) => command.letters.len(),

@@ -9,14 +9,17 @@ use crate::invariants::{Check, Targets, all, keys_of, marks};
 use crate::keys::{
     ChangeByTimeKey, ChangeKey, DeadLetterKey, DestinationCountsKey, DestinationKey, DestinationNameKey,
     DueKey, FormerRouteKey, RemovalKey, RequestExpiryKey, RequestKey, RouteKey, TenantKey, TenantNameKey,
+    TenantRemovalKey,
 };
-use crate::store::{Read, StoreError};
+use crate::query::{api_keys, removals};
+use crate::store::{KeyRange, Read, StoreError};
 use crate::tables::cluster::{clock, next_tenant};
 use crate::tables::names::DestinationPlace;
 
 /// Checks that ids map to the right objects and that the tenants' counts are correct. Returns each destination's shard.
 pub(super) fn targets(check: &mut Check, read: &dyn Read) -> Result<Targets, StoreError> {
     tenants(check, read)?;
+    tenant_removals(check, read)?;
     let mut targets = Targets::new();
     let mut wanted = BTreeMap::new();
     let restored = crate::query::restored(read)?.is_some();
@@ -105,6 +108,39 @@ fn tenants(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
         }
     }
     check.same("tenant names", &names, &keys_of(&all::<TenantNameKey>(read)?));
+    Ok(())
+}
+
+/// Checks that exactly the tenants that are being removed have a row with their progress, that no step skipped an
+/// object, and that no API key outlives its tenant.
+fn tenant_removals(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+    let range = KeyRange::prefix(&[removals::TENANT_REMOVALS]);
+    let running: BTreeMap<_, _> = crate::tables::rows::<TenantRemovalKey>(read, range, usize::MAX)?
+        .into_iter()
+        .map(|(key, removal)| ((key.partition, key.tenant), removal))
+        .collect();
+    let mut may_have_keys = BTreeSet::new();
+    for (key, tenant) in all::<TenantKey>(read)? {
+        let removal = running.get(&(key.partition, key.tenant));
+        let fits = tenant.deleting == removal.is_some() && !(tenant.deleting && tenant.removed.is_some());
+        check.expect(fits, || {
+            format!("{tenant:?} does not match its removal {removal:?}")
+        });
+        if tenant.removed.is_none() && removal.is_none_or(|removal| !removal.keys_revoked) {
+            may_have_keys.insert(tenant.id);
+        }
+    }
+    for (key, destination) in all::<DestinationKey>(read)? {
+        let removal = running.get(&(key.partition, key.tenant));
+        let is_ahead = removal.is_none_or(|removal| key.destination >= removal.next_destination);
+        check.expect(is_ahead || destination.is_removed(), || {
+            format!("the removal of its tenant skipped {key:?}")
+        });
+    }
+    for key in api_keys::all(read)? {
+        let fits = key.tenant.as_ref().is_none_or(|id| may_have_keys.contains(id));
+        check.expect(fits, || format!("API key {} has outlived its tenant", key.id));
+    }
     Ok(())
 }
 

@@ -25,13 +25,11 @@ pub fn all(read: &dyn Read) -> Result<Vec<ApiKey>, StoreError> {
     Ok(rows.into_iter().map(|(_, key)| key).collect())
 }
 
-/// Returns the number of API keys that are limited to this tenant.
-pub(crate) fn of_tenant(read: &dyn Read, tenant: &TenantId) -> Result<usize, StoreError> {
-    let keys = all(read)?;
-    Ok(keys
-        .iter()
-        .filter(|key| key.tenant.as_ref() == Some(tenant))
-        .count())
+/// Returns the API keys that are limited to this tenant.
+pub(crate) fn of_tenant(read: &dyn Read, tenant: &TenantId) -> Result<Vec<ApiKey>, StoreError> {
+    let mut keys = all(read)?;
+    keys.retain(|key| key.tenant.as_ref() == Some(tenant));
+    Ok(keys)
 }
 
 /// The requests that a node denied in one minute.

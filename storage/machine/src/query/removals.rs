@@ -1,12 +1,15 @@
-//! Finds removed destinations that still have open deliveries, which the leader then cancels.
+//! Finds the next steps of unfinished removals of destinations and tenants, which the leader then proposes.
 
-use crate::command::CancelDeliveries;
-use crate::keys::RemovalKey;
+use crate::command::{AdvanceTenantRemoval, CancelDeliveries};
+use crate::keys::{ExpungeKey, RemovalKey, TenantRemovalKey, prefix};
+use crate::query::config;
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-/// Returns the next `CancelDeliveries` command for each of the first `limit` removed destinations that still have open
-/// deliveries.
+/// The first byte of a `TenantRemovalKey`.
+pub(crate) const TENANT_REMOVALS: u8 = 130;
+
+/// Returns the next step for each of the first `limit` removed destinations that still have open deliveries.
 pub fn steps(read: &dyn Read, limit: usize) -> Result<Vec<CancelDeliveries>, StoreError> {
     let rows = tables::rows::<RemovalKey>(read, KeyRange::prefix(&[]), limit)?;
     let steps = rows.into_iter().map(|(key, _)| CancelDeliveries {
@@ -15,4 +18,30 @@ pub fn steps(read: &dyn Read, limit: usize) -> Result<Vec<CancelDeliveries>, Sto
         destination: key.destination,
     });
     Ok(steps.collect())
+}
+
+/// Returns the next step of the first removal of a tenant that can continue now, if there is one.
+pub fn tenant_step(read: &dyn Read) -> Result<Option<AdvanceTenantRemoval>, StoreError> {
+    let all = KeyRange::prefix(&[TENANT_REMOVALS]);
+    for (key, removal) in tables::rows::<TenantRemovalKey>(read, all, usize::MAX)? {
+        let tenant = config::tenant_by_number(read, key.partition, key.tenant)?;
+        if tenant.is_some_and(|tenant| removal.has_objects_left(&tenant)) || !is_waiting(read, &key)? {
+            return Ok(Some(AdvanceTenantRemoval {
+                partition: key.partition,
+                tenant: key.tenant,
+            }));
+        }
+    }
+    Ok(None)
+}
+
+/// Whether a tenant's removal must wait, because its deliveries are still being cancelled or its payloads erased.
+pub(crate) fn is_waiting(read: &dyn Read, key: &TenantRemovalKey) -> Result<bool, StoreError> {
+    let own = KeyRange::prefix(&prefix(&[&key.partition, &key.tenant]));
+    let erasure = ExpungeKey {
+        partition: key.partition,
+        tenant: key.tenant,
+    };
+    Ok(!tables::rows::<RemovalKey>(read, own, 1)?.is_empty()
+        || tables::get(read, &erasure)?.is_some_and(|erasure| erasure.ended.is_none()))
 }

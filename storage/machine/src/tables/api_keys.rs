@@ -12,7 +12,8 @@ choice!(
         Operator,
         Tenant,
         Publisher,
-        Reader
+        Reader,
+        Backend
     }
 );
 message!(

@@ -1,12 +1,14 @@
-//! Tracks removed destinations whose open deliveries are still being cancelled.
+//! Tracks unfinished removals: destinations whose open deliveries are still being cancelled, and tenants that are being
+//! removed with everything in them.
 
 use pushrail_model::change::Actor;
-use pushrail_model::ids::{DestinationId, EventSeq, TenantId};
+use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId};
+use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::{Field, message};
 use crate::codec::{DecodeError, proto};
-use crate::keys::RemovalKey;
+use crate::keys::{RemovalKey, TenantRemovalKey};
 use crate::tables::Row;
 
 /// A removed destination that still has open deliveries.
@@ -66,4 +68,40 @@ impl Field<Option<proto::RemovalPlace>> for Reached {
         };
         Ok((Timestamp(place.at), seq))
     }
+}
+
+/// The progress of removing a tenant with everything in it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct TenantRemoval {
+    /// The id of the request that started the removal.
+    pub(crate) request_id: String,
+    /// The caller who started the removal.
+    pub(crate) actor: Actor,
+    /// Whether all of the tenant's API keys have been revoked.
+    pub(crate) keys_revoked: bool,
+    /// Where the next step starts. All destinations with lower numbers have been removed.
+    pub(crate) next_destination: DestinationNo,
+    /// Whether an erasure of the payloads was requested and has not started yet.
+    pub(crate) erasure_due: bool,
+}
+
+impl TenantRemoval {
+    /// Whether `tenant` still has API keys or destinations to remove.
+    pub(crate) fn has_objects_left(&self, tenant: &Tenant) -> bool {
+        !self.keys_revoked || tenant.destinations > 0
+    }
+}
+
+message!(
+    TenantRemoval = TenantRemoval {
+        request_id,
+        actor,
+        keys_revoked,
+        next_destination,
+        erasure_due
+    }
+);
+
+impl Row for TenantRemovalKey {
+    type Value = TenantRemoval;
 }

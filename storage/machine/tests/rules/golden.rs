@@ -12,6 +12,7 @@ mod searched;
 mod second;
 mod sent_again;
 mod settings;
+mod tenants;
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -110,6 +111,8 @@ fn name_of(command: &Command) -> &'static str {
         Command::UpdateRoute(_) => "update_route",
         Command::UpdatePortal(_) => "update_portal",
         Command::RemoveTenant(_) => "remove_tenant",
+        Command::StartTenantRemoval(_) => "start_tenant_removal",
+        Command::AdvanceTenantRemoval(_) => "advance_tenant_removal",
         Command::RemoveDestination(_) => "remove_destination",
         Command::RemoveRoute(_) => "remove_route",
         Command::RotateCredential(_) => "rotate_credential",

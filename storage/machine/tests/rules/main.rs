@@ -36,5 +36,6 @@ mod scenarios;
 mod script;
 mod search;
 mod stored_strings;
+mod tenant_removals;
 mod upkeep;
 mod world;

@@ -70,7 +70,9 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
         | Command::IndexAttempts(_)
         | Command::ExpungeEvent(_)
         | Command::ExpungeTenant(_)
+        | Command::StartTenantRemoval(_)
         | Command::AdvanceExpunge(_)
+        | Command::AdvanceTenantRemoval(_)
         | Command::ResumeCluster(_)
         | Command::VerifyState(_)
         | Command::RewrapKeys(_)
@@ -113,6 +115,7 @@ pub(crate) fn request(command: &Command) -> Option<String> {
             return (!id.is_empty()).then(|| format!("update the portal {id}"));
         }
         Command::RemoveTenant(remove) => ("remove", &remove.id, none(), &remove.request_id),
+        Command::StartTenantRemoval(remove) => ("remove", &remove.id, none(), &remove.request_id),
         Command::RemoveDestination(remove) => {
             let object = format!("/{}", remove.id);
             ("remove", &remove.tenant, object, &remove.request_id)
@@ -156,6 +159,7 @@ pub(crate) fn request(command: &Command) -> Option<String> {
         | Command::ExpungeEvent(_)
         | Command::ExpungeTenant(_)
         | Command::AdvanceExpunge(_)
+        | Command::AdvanceTenantRemoval(_)
         | Command::ResumeCluster(_)
         | Command::VerifyState(_)
         | Command::RewrapKeys(_) => return None,
@@ -187,6 +191,7 @@ pub(crate) fn tenant_keeping(id: &str, request_id: &str, retention: Retention) -
         quota: Default::default(),
         actor: None,
         recipients: Vec::new(),
+        profile: Default::default(),
     })
 }
 

@@ -285,6 +285,8 @@ impl Script {
             spent_version: 0,
             removed: None,
             recipients: Vec::new(),
+            profile: Default::default(),
+            deleting: false,
         });
         let body = words.named.get("body").copied().unwrap_or("{}");
         let key = words.named.get("key").copied();

@@ -22,6 +22,7 @@ use pushrail_model::quota::Quota;
 use pushrail_model::retention::Retention;
 use pushrail_model::retry::{RetryPolicy, Waits};
 use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Profile;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::units::show_duration;
 
@@ -99,6 +100,7 @@ const STORED: &[(&str, &[&str])] = &[
         "command/start_replay",
         &["tenant", "request", "deliveries in a replay"],
     ),
+    ("command/start_tenant_removal", &["tenant"]),
     (
         "command/update_destination",
         &[
@@ -322,6 +324,7 @@ fn the_names_of_actions_never_change() {
         (Action::TenantCreated, "tenant_created"),
         (Action::TenantUpdated, "tenant_updated"),
         (Action::TenantRemoved, "tenant_removed"),
+        (Action::TenantRemovalStarted, "tenant_removal_started"),
         (Action::DestinationCreated, "destination_created"),
         (Action::DestinationUpdated, "destination_updated"),
         (Action::DestinationPaused, "destination_paused"),
@@ -393,6 +396,10 @@ fn the_snapshot_of_a_tenant_never_changes() {
             deliveries_waiting: 3,
         },
         recipients: vec!["a".to_owned(), "b".to_owned()],
+        profile: Profile {
+            display_name: "n".to_owned(),
+            labels: BTreeMap::from([("k".to_owned(), "v".to_owned())]),
+        },
     };
 
     assert_eq!(
@@ -401,7 +408,7 @@ fn the_snapshot_of_a_tenant_never_changes() {
             r#"{"description":"d","#,
             r#""retention":{"attempts":"1d","events":"1d","dead_letters":"1d","idempotency_keys":"1h"},"#,
             r#""quota":{"events_per_second":1,"bytes_per_second":2,"deliveries_waiting":3},"#,
-            r#""recipients":["a","b"]}"#,
+            r#""recipients":["a","b"],"display_name":"n","labels":{"k":"v"}}"#,
         )
     );
 }
@@ -556,6 +563,7 @@ fn the_snapshot_of_an_api_key_never_changes() {
         (Role::Tenant, "tenant"),
         (Role::Publisher, "publisher"),
         (Role::Reader, "reader"),
+        (Role::Backend, "backend"),
     ] {
         let key = ApiKey {
             id: "backend".parse().unwrap(),

@@ -90,6 +90,7 @@ fn settings_world() -> World {
             content_hash: 1,
             actor: None,
             recipients: Vec::new(),
+            profile: Default::default(),
         }),
     );
     let mut spec = destination(&world, "hook").spec;

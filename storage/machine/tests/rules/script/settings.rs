@@ -77,6 +77,7 @@ fn update(what: &str, words: &Words<'_>) -> Command {
             content_hash: said(words),
             actor: None,
             recipients: Vec::new(),
+            profile: Default::default(),
         }),
         "destination" => {
             let (tenant, id) = words.plain(2).split_once('/').unwrap();

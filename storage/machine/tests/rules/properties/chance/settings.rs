@@ -5,7 +5,7 @@ use bytes::Bytes;
 
 use pushrail_machine::command::{
     Command, RemoveDestination, RemoveRoute, RemoveTenant, Rewrap, RewrapCredentials, RotateCredential,
-    UpdateDestination, UpdatePortal, UpdateRoute, UpdateTenant,
+    StartTenantRemoval, UpdateDestination, UpdatePortal, UpdateRoute, UpdateTenant,
 };
 use pushrail_machine::query;
 use pushrail_model::destination::Destination;
@@ -84,6 +84,7 @@ impl Game {
                 content_hash: u128::from(op.d % 4),
                 actor: None,
                 recipients: Vec::new(),
+                profile: Default::default(),
             }),
             1 => {
                 let present = self.destination(op.a, op.b);
@@ -128,6 +129,13 @@ impl Game {
         let version = u64::from(op.d % 5).saturating_sub(3);
         let request_id = Self::request(op);
         let command = match op.c % 5 {
+            0 if op.b.is_multiple_of(3) => Command::StartTenantRemoval(StartTenantRemoval {
+                id: tenant,
+                version,
+                erase_payloads: false,
+                request_id,
+                actor: Default::default(),
+            }),
             0 => Command::RemoveTenant(RemoveTenant {
                 id: tenant,
                 version,
@@ -198,8 +206,10 @@ impl Game {
         }));
     }
 
-    /// Cancels the next deliveries of a removed destination, as the leader does.
+    /// Continues the removal of a tenant and cancels the next deliveries of a removed destination, as the leader does.
     fn cancel(&mut self, op: Op) {
+        let removal = query::removals::tenant_step(&self.world.store).unwrap();
+        self.gathered.extend(removal.map(Command::AdvanceTenantRemoval));
         let steps = query::removals::steps(&self.world.store, 8).unwrap();
         if steps.is_empty() {
             return;

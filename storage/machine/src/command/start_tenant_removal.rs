@@ -1,0 +1,97 @@
+//! `StartTenantRemoval` starts removing a tenant with everything in it, and runs the first step. From then on, the
+//! tenant accepts no events, destinations or API keys. It keeps its id until the last step, so that a new tenant with
+//! the same id never shares its change log with an unfinished removal.
+
+use pushrail_model::change::{Action, Actor, ChangeDetails};
+use pushrail_model::ids::{DestinationNo, TenantId};
+use pushrail_model::response::Response;
+use pushrail_model::shard::Partition;
+
+use crate::codec::wire::message;
+use crate::command::advance_tenant_removal;
+use crate::context::Context;
+use crate::keys::TenantRemovalKey;
+use crate::requests::{self, Act, Asked, Object};
+use crate::store::StoreError;
+use crate::tables::removed::TenantRemoval;
+use crate::tables::requests::Led;
+use crate::tables::{self, names};
+use crate::{changes, reject};
+
+/// Starts removing a tenant with everything in it. [`crate::command::AdvanceTenantRemoval`] runs the remaining steps.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StartTenantRemoval {
+    /// The tenant's id.
+    pub id: TenantId,
+    /// The expected version, or 0 to accept any version.
+    pub version: u64,
+    /// Whether the tenant's stored payloads are erased too.
+    pub erase_payloads: bool,
+    /// The request id, which makes the command idempotent.
+    pub request_id: String,
+    /// The caller.
+    pub actor: Actor,
+}
+
+message!(
+    StartTenantRemoval = StartTenantRemoval {
+        id,
+        version,
+        erase_payloads,
+        request_id,
+        actor
+    }
+);
+
+pub(super) fn handle(
+    context: &mut Context<'_, '_>,
+    command: &StartTenantRemoval,
+) -> Result<Response, StoreError> {
+    let asked = Asked {
+        tenant: &command.id,
+        object: Object::Tenant,
+        act: Act::Remove,
+        id: &command.request_id,
+    };
+    // A request for an erasure must not be mistaken for the repeat of a removal that kept the payloads.
+    let content_hash = u128::from(command.erase_payloads);
+    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
+        return Ok(answer);
+    }
+    let Some(mut tenant) = names::tenant(context.txn, &command.id)? else {
+        return Ok(reject::not_found("tenant", &command.id));
+    };
+    if command.version != 0 && command.version != tenant.version {
+        return Ok(reject::version_moved(tenant.version));
+    }
+
+    let key = TenantRemovalKey {
+        partition: Partition::of(&tenant.id),
+        tenant: tenant.number,
+    };
+    // A second request joins the removal that is running, and can add the erasure to it.
+    let mut removal = tables::get(context.txn, &key)?.unwrap_or_else(|| TenantRemoval {
+        request_id: command.request_id.clone(),
+        actor: command.actor.clone(),
+        keys_revoked: false,
+        next_destination: DestinationNo(1),
+        erasure_due: false,
+    });
+    removal.erasure_due |= command.erase_payloads;
+    if !tenant.deleting || command.erase_payloads {
+        tenant.deleting = true;
+        tenant.version += 1;
+        let details = ChangeDetails {
+            version: tenant.version,
+            ..ChangeDetails::new(&tenant.id, "", Action::TenantRemovalStarted)
+        };
+        changes::record(context, Some(&command.actor), &command.request_id, details);
+    }
+    advance_tenant_removal::step(context, &key, &mut tenant, removal)?;
+    let led = Led {
+        tenant: tenant.number,
+        object: 0,
+        version: tenant.version,
+    };
+    Ok(requests::carried_out(context, &asked, content_hash, led))
+}
