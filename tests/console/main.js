@@ -11,6 +11,7 @@ import "./event-types.js";
 import "./replay-choices.js";
 import "./replays.js";
 import "./routes.js";
+import "./tenants.js";
 
 after(async () => {
   await browser.close();

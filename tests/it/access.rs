@@ -52,7 +52,13 @@ async fn guarded() -> (World, tempfile::NamedTempFile) {
 }
 
 async fn key(cluster: &Cluster, role: &str, tenant: &str) -> String {
-    let wanted = json!({ "api_key": role, "role": role, "tenant": tenant });
+    let all_tenants = tenant.is_empty() && matches!(role, "publisher" | "reader");
+    let id = if all_tenants {
+        format!("{role}-for-all")
+    } else {
+        role.to_owned()
+    };
+    let wanted = json!({ "api_key": id, "role": role, "tenant": tenant, "all_tenants": all_tenants });
     let (status, made) = call(
         cluster.http_addresses()[0],
         BOOTSTRAP,
@@ -96,14 +102,29 @@ async fn no_key_of_a_tenant_learns_anything_of_another_and_no_role_does_more_tha
         (
             "tenant",
             "acme",
-            [Access::Publish, Access::Read, Access::Write].as_slice(),
+            [Access::Publish, Access::Read, Access::Write, Access::CreateLink].as_slice(),
         ),
         ("publisher", "acme", &[Access::Publish]),
         ("reader", "acme", &[Access::Read]),
+        ("publisher", "", &[Access::Publish]),
+        ("reader", "", &[Access::Read, Access::ReadAll]),
+        (
+            "backend",
+            "",
+            &[Access::Publish, Access::CreateTenant, Access::CreateLink],
+        ),
         (
             "operator",
             "",
-            &[Access::Publish, Access::Read, Access::Write, Access::Operate],
+            &[
+                Access::Publish,
+                Access::Read,
+                Access::ReadAll,
+                Access::Write,
+                Access::CreateTenant,
+                Access::CreateLink,
+                Access::Operate,
+            ],
         ),
     ] {
         let key = key(&world.cluster, role, tenant).await;

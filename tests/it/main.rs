@@ -6,6 +6,7 @@ mod access;
 mod addresses;
 mod application;
 mod audit;
+mod backend;
 mod backup;
 mod balance;
 mod bench;

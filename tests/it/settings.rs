@@ -288,8 +288,8 @@ async fn a_tenant_goes_only_when_it_is_empty_and_its_name_begins_anew() {
     world.comes_to_rest().await;
     let removal = v1::DeleteTenantRequest {
         tenant: "acme".to_owned(),
-        version: 0,
         request_id: "close".to_owned(),
+        ..Default::default()
     };
 
     let refused = api.tenants().delete(removal.clone()).await.unwrap_err();

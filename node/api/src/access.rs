@@ -135,7 +135,12 @@ mod tests {
             .collect();
         let without_tenant: Vec<&str> = METHODS
             .iter()
-            .filter(|(_, method)| matches!(method.access, Access::Publish | Access::Read | Access::Write))
+            .filter(|(_, method)| {
+                matches!(
+                    method.access,
+                    Access::Publish | Access::Read | Access::Write | Access::CreateLink
+                )
+            })
             .filter(|(_, method)| method.tenant.is_none())
             .map(|(path, _)| path.as_str())
             .collect();

@@ -108,9 +108,13 @@ reasons! {
         "Read the object again, and retry with its current version if the change still applies.";
     /// The tenant cannot be deleted because it is not empty.
     NOT_EMPTY, FailedPrecondition,
-        "The tenant still has destinations or routes.",
-        "Delete them first.";
-    /// The same request already succeeded earlier, but the object that it applied to has since been deleted.
+        "The tenant still has destinations, routes or API keys.",
+        "Delete them first, or set `cascade` to delete the tenant with everything in it.";
+    /// The tenant is being deleted.
+    TENANT_DELETING, Aborted,
+        "The tenant is being deleted with everything in it. It cannot be changed, and its ID cannot be reused yet.",
+        "Wait until the deletion is complete. You can then create a new tenant with this ID.";
+    /// The request succeeded earlier, but its object has since been deleted.
     REMOVED_SINCE, NotFound,
         "This request already succeeded earlier, but its object has since been deleted.",
         "No action is needed. To create the object again, use a new request ID.";

@@ -46,8 +46,13 @@ pub(crate) fn linearizable() -> Option<Consistency> {
 
 /// Reports that an object was removed.
 pub(crate) fn removed(session: &Session, what: &str, id: &str, token: &str) -> Result<(), CliError> {
+    removed_saying(session, format!("{what} {id} removed\n"), id, token)
+}
+
+/// Like [`removed`], but with another text. The JSON output is the same for all objects.
+pub(crate) fn removed_saying(session: &Session, text: String, id: &str, token: &str) -> Result<(), CliError> {
     session.show(&Output {
-        text: format!("{what} {id} removed\n"),
+        text,
         json: json!({ "removed": id, "token": token, "token_index": index(token) }),
         names: vec![id.to_owned()],
     })

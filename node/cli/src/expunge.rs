@@ -10,9 +10,10 @@ use crate::connection_args::RequestId;
 use crate::error::CliError;
 use crate::session::{Output, Session, Trying as _};
 
-/// How often the progress of a tenant's erasure is checked.
-const LOOK_EVERY: Duration = Duration::from_millis(250);
-const DISKS: &str = "running nodes will remove the data from their disks within 24 hours\n";
+/// How often the progress of a tenant's erasure or deletion is checked.
+pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(250);
+/// The last line of the output after an erasure.
+pub(crate) const DISKS: &str = "running nodes will remove the data from their disks within 24 hours\n";
 
 pub(crate) async fn event(
     session: &Session,

@@ -11,7 +11,7 @@ use pushrail_api::v1::{
 };
 use serde_json::{Value, json};
 
-use crate::change_args::{Confirm, removed};
+use crate::change_args::{Confirm, removed_saying};
 use crate::connection_args::{ConnectionArgs, Fresh, Pages, bare, text};
 use crate::error::CliError;
 use crate::free_text::FreeText;
@@ -36,7 +36,9 @@ pub(crate) enum Verb {
     #[command(after_help = "\
 Examples:
   pushrail keys create ann --role admin
-  pushrail keys create shop-backend --role publisher --tenant acme --ttl 90d")]
+  pushrail keys create shop --role backend
+  pushrail keys create support --role reader --all-tenants
+  pushrail keys create acme-orders --role publisher --tenant acme --ttl 90d")]
     Create {
         /// The key's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
         #[arg(value_parser = text)]
@@ -44,9 +46,12 @@ Examples:
         /// The key's role, which determines its permissions
         #[arg(long, value_enum)]
         role: RoleName,
-        /// The key's tenant; required for the roles tenant, publisher and reader
+        /// The key's tenant; for the roles tenant, publisher and reader
         #[arg(long, value_name = "TENANT", value_parser = bare)]
         tenant: Option<String>,
+        /// Make a publisher or reader key valid for all tenants, including future ones
+        #[arg(long, conflicts_with = "tenant")]
+        all_tenants: bool,
         /// How long the key is valid, such as 90d [default: until it is revoked]
         #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
         ttl: Option<Duration>,
@@ -133,11 +138,13 @@ pub(crate) enum RoleName {
     Admin,
     /// Manage all tenants and their data, and read metrics
     Operator,
+    /// Publish events, create tenants and create portal links, for all tenants
+    Backend,
     /// Manage one tenant's destinations, routes, events and deliveries
     Tenant,
-    /// Publish events for one tenant
+    /// Publish events for one tenant, or for all
     Publisher,
-    /// Read one tenant's data
+    /// Read the data of one tenant, or of all
     Reader,
 }
 
@@ -149,6 +156,24 @@ impl RoleName {
             Self::Tenant => Role::Tenant,
             Self::Publisher => Role::Publisher,
             Self::Reader => Role::Reader,
+            Self::Backend => Role::Backend,
+        }
+    }
+
+    /// Returns what is wrong if the role does not allow this combination of `--tenant` and `--all-tenants`.
+    fn scope_problem(self, tenant: Option<&str>, all_tenants: bool) -> Option<&'static str> {
+        match (self, tenant, all_tenants) {
+            (Self::Publisher | Self::Reader, None, false) => Some("give `--tenant` or `--all-tenants`"),
+            (Self::Tenant, None, false) => Some("give `--tenant`"),
+            (Self::Tenant, None, true) => {
+                Some("the role tenant is for one tenant; give `--tenant`, or use the role operator")
+            }
+            (Self::Admin | Self::Operator | Self::Backend, Some(_), _) => {
+                Some("this role is for all tenants, so it does not accept `--tenant`")
+            }
+            (Self::Admin | Self::Operator | Self::Backend, None, _)
+            | (Self::Publisher | Self::Reader, None, true)
+            | (Self::Tenant | Self::Publisher | Self::Reader, Some(_), _) => None,
         }
     }
 }
@@ -160,19 +185,24 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             key,
             role,
             tenant,
+            all_tenants,
             ttl,
             description,
         } => {
+            let tried = || match &key {
+                Some(key) => format!("create API key {key}"),
+                None => "create an API key".to_owned(),
+            };
+            if let Some(problem) = role.scope_problem(tenant.as_deref(), all_tenants) {
+                return Err(CliError::usage(tried(), problem));
+            }
             let request = CreateApiKeyRequest {
                 api_key: key.clone().unwrap_or_default(),
                 role: role.message().into(),
                 tenant: tenant.unwrap_or_default(),
+                all_tenants,
                 description: description.unwrap_or_default(),
                 ttl: ttl.map(times::duration),
-            };
-            let tried = || match &key {
-                Some(key) => format!("create API key {key}"),
-                None => "create an API key".to_owned(),
             };
             let answer = client.create_api_key(request).await.trying(tried)?;
             let secret = answer.secret.clone();
@@ -208,7 +238,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             confirm.check(&tried)?;
             let request = RevokeApiKeyRequest { api_key: key.clone() };
             let answer = client.revoke_api_key(request).await.trying(|| tried)?;
-            removed(session, "API key", &key, &answer.token)
+            removed_saying(session, format!("API key {key} revoked\n"), &key, &answer.token)
         }
         Verb::Denied { pages, fresh } => {
             let page = |page_size, page_token| {
@@ -270,7 +300,7 @@ impl Resource for ApiKey {
         vec![
             self.api_key.clone(),
             role(self),
-            self.tenant.clone(),
+            scope(self),
             expiry(self, times),
             self.description.clone(),
         ]
@@ -286,7 +316,7 @@ impl Detailed for ApiKey {
         vec![
             ("key", self.api_key.clone()),
             ("role", role(self)),
-            ("tenant", self.tenant.clone()),
+            ("tenant", scope(self)),
             ("description", self.description.clone()),
             ("created", times.with_distance(self.created)),
             ("expires", expiry(self, times)),
@@ -297,6 +327,14 @@ impl Detailed for ApiKey {
 fn role(key: &ApiKey) -> String {
     let role = of(key).get("role").and_then(Value::as_str).map(str::to_owned);
     role.unwrap_or_default()
+}
+
+/// Returns the key's tenant. The text for all tenants cannot be mistaken for a tenant's ID.
+fn scope(key: &ApiKey) -> String {
+    match key.tenant.as_str() {
+        "" => "(all)".to_owned(),
+        tenant => tenant.to_owned(),
+    }
 }
 
 fn expiry(key: &ApiKey, times: &Times) -> String {

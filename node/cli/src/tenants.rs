@@ -1,19 +1,23 @@
 //! `pushrail tenants`: manages tenants.
 
+mod delete;
+
+use std::collections::BTreeMap;
+
 use clap::builder::StringValueParser;
 use clap::{Args, Subcommand};
 use pushrail_api::json::of;
 use pushrail_api::v1::{
-    CreateTenantRequest, DeleteTenantRequest, GetTenantRequest, ListTenantsRequest, Quota, Tenant,
-    UpdateTenantRequest,
+    CreateTenantRequest, GetTenantRequest, Labels, ListTenantsRequest, Quota, Tenant, UpdateTenantRequest,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::change_args::{Confirm, Version, linearizable, removed};
+use crate::change_args::{Confirm, Version, linearizable};
 use crate::connection_args::{ConnectionArgs, Fresh, Pages, RequestId, text};
 use crate::error::CliError;
 use crate::expunge;
 use crate::free_text::FreeText;
+use crate::input::pair;
 use crate::quota_args::{self, QuotaArgs};
 use crate::resource::{Detailed, Resource};
 use crate::retention_args::{self, RetentionArgs};
@@ -36,11 +40,17 @@ pub(crate) enum Verb {
     #[command(after_help = "\
 Examples:
   pushrail tenants create acme
+  pushrail tenants create cus_17 --if-not-exists --display-name 'Initech Inc.' --label plan=pro
   pushrail tenants create globex --description 'Globex Ltd' --keep-events 7d")]
     Create {
         /// The tenant's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
         #[arg(value_parser = text)]
         tenant: Option<String>,
+        /// If the tenant exists, show it unchanged instead of failing
+        #[arg(long, requires = "tenant")]
+        if_not_exists: bool,
+        #[command(flatten)]
+        names: NameArgs,
         /// A description of the tenant
         #[arg(long, default_value = "", allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
         description: String,
@@ -67,6 +77,8 @@ Examples:
         /// The tenant's ID
         #[arg(value_parser = text)]
         tenant: String,
+        #[command(flatten)]
+        names: NameArgs,
         /// A description of the tenant
         #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
         description: Option<String>,
@@ -89,18 +101,12 @@ Examples:
         #[command(flatten)]
         request: RequestId,
     },
-    /// Delete a tenant; it must have no destinations or routes
-    Delete {
-        /// The tenant's ID
-        #[arg(value_parser = text)]
-        tenant: String,
-        #[command(flatten)]
-        version: Version,
-        #[command(flatten)]
-        confirm: Confirm,
-        #[command(flatten)]
-        request: RequestId,
-    },
+    /// Delete a tenant that is empty, or with --cascade a tenant with everything in it
+    #[command(after_help = "\
+Examples:
+  pushrail tenants delete acme --yes
+  pushrail tenants delete globex --cascade --erase-payloads --yes")]
+    Delete(delete::DeleteArgs),
     /// Erase the payloads of all of a tenant's events, and discard their scheduled deliveries and dead letters
     Expunge {
         /// The tenant's ID; this also works for a deleted tenant
@@ -111,12 +117,15 @@ Examples:
         #[command(flatten)]
         request: RequestId,
     },
-    /// List all tenants
+    /// List tenants
     #[command(after_help = "\
 Examples:
   pushrail tenants list
-  pushrail tenants list --all -o name")]
+  pushrail tenants list --label plan=pro --all -o name")]
     List {
+        /// Only tenants with this label. Can be repeated
+        #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
+        labels: Vec<(String, String)>,
         #[command(flatten)]
         pages: Pages,
         #[command(flatten)]
@@ -124,11 +133,33 @@ Examples:
     },
 }
 
+/// The flags that set a tenant's display name and labels.
+#[derive(Debug, Args)]
+pub(crate) struct NameArgs {
+    /// The name that people know the customer by. An empty value removes it
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+    display_name: Option<String>,
+    /// A label, such as plan=pro. An empty value removes the label. Can be repeated
+    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
+    labels: Vec<(String, String)>,
+}
+
+impl NameArgs {
+    /// Applies the `--label` flags to `labels`. Returns `None` if there are no such flags.
+    fn labels_over(&self, mut labels: BTreeMap<String, String>) -> Option<Labels> {
+        labels.extend(self.labels.iter().cloned());
+        labels.retain(|_, text| !text.is_empty());
+        (!self.labels.is_empty()).then_some(Labels { labels })
+    }
+}
+
 pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
     let client = &session.client;
     match verb {
         Verb::Create {
             tenant,
+            if_not_exists,
+            names,
             description,
             retention,
             quota,
@@ -144,10 +175,23 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                     retention: Some(retention.to_message()),
                     quota: quota.over(None),
+                    labels: names.labels_over(BTreeMap::new()),
+                    display_name: names.display_name.clone().unwrap_or_default(),
+                    if_not_exists,
                     recipients,
                 })
             };
-            session.show_change(session.change(tried, &request, make).await?)
+            let answer = session.change(tried, &request, make).await?;
+            if !if_not_exists {
+                return session.show_change(answer);
+            }
+            let existed = if answer.existed {
+                "yes, so nothing was changed"
+            } else {
+                "no"
+            };
+            let existed = ("existed", existed.to_owned(), json!(answer.existed));
+            session.show_change_with(answer, &[existed])
         }
         Verb::Get { tenant, fresh } => {
             let request = GetTenantRequest {
@@ -159,6 +203,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         }
         Verb::Update {
             tenant,
+            names,
             description,
             retention,
             quota,
@@ -182,6 +227,8 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     retention: Some(retention.to_message()),
                     retention_reset: keep_defaults,
                     quota: quota.over(seen.quota),
+                    labels: names.labels_over(seen.labels.clone()),
+                    display_name: names.display_name.clone(),
                     recipients,
                     recipients_reset: no_recipients,
                     request_id,
@@ -189,33 +236,17 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             };
             session.show_change(session.change(tried, &request, update).await?)
         }
-        Verb::Delete {
-            tenant,
-            version,
-            confirm,
-            request,
-        } => {
-            let tried = format!("delete tenant {tenant}");
-            confirm.check(&tried)?;
-            let delete = |request_id| {
-                client.delete_tenant(DeleteTenantRequest {
-                    tenant: tenant.clone(),
-                    version: version.version.unwrap_or_default(),
-                    request_id,
-                })
-            };
-            let answer = session.change(|| tried, &request, delete).await?;
-            removed(session, "tenant", &tenant, &answer.token)
-        }
+        Verb::Delete(args) => delete::run(session, args).await,
         Verb::Expunge {
             tenant,
             confirm,
             request,
         } => expunge::tenant(session, tenant, confirm, &request).await,
-        Verb::List { pages, fresh } => {
+        Verb::List { labels, pages, fresh } => {
             let tried = || "list tenants".to_owned();
             let page = |page_size, page_token| {
                 client.list_tenants(ListTenantsRequest {
+                    labels: labels.iter().cloned().collect(),
                     page_size,
                     page_token,
                     consistency: Some(fresh.consistency.clone()),
@@ -229,7 +260,15 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
 impl Resource for Tenant {
     const ONE: &'static str = "tenant";
     const MANY: &'static str = "tenants";
-    const HEADS: &'static [&'static str] = &["tenant", "destinations", "routes", "created", "description"];
+    const HEADS: &'static [&'static str] = &[
+        "tenant",
+        "destinations",
+        "routes",
+        "created",
+        "name",
+        "description",
+    ];
+    const WIDE: &'static [&'static str] = &["labels"];
 
     fn id(&self) -> String {
         self.tenant.clone()
@@ -241,8 +280,16 @@ impl Resource for Tenant {
             self.destinations.to_string(),
             self.routes.to_string(),
             times.moment(self.created),
+            match self.deleting {
+                true => format!("(being deleted) {}", self.display_name),
+                false => self.display_name.clone(),
+            },
             self.description.clone(),
         ]
+    }
+
+    fn wide(&self) -> Vec<String> {
+        vec![labels_in_a_line(self)]
     }
 
     fn json(&self) -> Value {
@@ -267,6 +314,15 @@ impl Detailed for Tenant {
             ("created", times.with_distance(self.created)),
             ("version", self.version.to_string()),
         ];
+        if !self.labels.is_empty() {
+            details.insert(2, ("labels", labels_in_a_line(self)));
+        }
+        if !self.display_name.is_empty() {
+            details.insert(1, ("name", self.display_name.clone()));
+        }
+        if self.deleting {
+            details.push(("state", "being deleted".to_owned()));
+        }
         if let Some(quota) = self.quota.filter(|quota| *quota != Quota::default()) {
             details.push(("quota", quota_args::in_words(&quota)));
         }
@@ -277,4 +333,9 @@ impl Detailed for Tenant {
         );
         details
     }
+}
+
+fn labels_in_a_line(tenant: &Tenant) -> String {
+    let labels = tenant.labels.iter().map(|(name, text)| format!("{name}={text}"));
+    labels.collect::<Vec<_>>().join(", ")
 }

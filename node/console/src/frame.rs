@@ -150,13 +150,20 @@ fn places(visit: &Visit, tenant: &str) -> Vec<Place> {
         }));
     }
     if visit.own_tenant().is_none() {
-        places.extend(
-            [("Cluster", "/console/cluster"), ("Tenants", "/console/tenants"), ("Portal", "/console/portal")].map(|(name, page)| Place {
-                name,
-                href: address(page, &[("tenant", tenant)]),
-                is_current: path == page,
-            }),
-        );
+        let pages = [
+            ("Cluster", "/console/cluster"),
+            ("Tenants", "/console/tenants"),
+            ("Portal", "/console/portal"),
+        ];
+        // Of these pages, a read-only session for all tenants may open only the list of tenants.
+        let pages = pages
+            .into_iter()
+            .filter(|(name, _)| visit.writes() || *name == "Tenants");
+        places.extend(pages.map(|(name, page)| Place {
+            name,
+            href: address(page, &[("tenant", tenant)]),
+            is_current: path == page,
+        }));
     }
     places
 }

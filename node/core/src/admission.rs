@@ -146,9 +146,14 @@ pub(crate) fn bytes_max(method: &Method) -> usize {
         _ if method.has_sample => SAMPLE_REQUEST_BYTES_MAX,
         _ if method.input.get_field_by_name("schema").is_some() => SAMPLE_REQUEST_BYTES_MAX,
         _ if method.input.get_field_by_name("document").is_some() => DOCUMENT_REQUEST_BYTES_MAX,
-        Access::Unspecified | Access::Anybody | Access::Read | Access::Write | Access::Operate => {
-            SMALL_REQUEST_BYTES_MAX
-        }
+        Access::Unspecified
+        | Access::Anybody
+        | Access::Read
+        | Access::ReadAll
+        | Access::Write
+        | Access::CreateLink
+        | Access::CreateTenant
+        | Access::Operate => SMALL_REQUEST_BYTES_MAX,
     }
 }
 

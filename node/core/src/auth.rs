@@ -288,22 +288,31 @@ impl Caller {
         }
     }
 
+    /// Whether the caller may see the cluster itself, and not only the data of tenants.
+    pub(crate) fn operates(&self) -> bool {
+        self.may(Access::Operate).is_ok()
+    }
+
+    /// Checks the caller's role. `may_name` separately limits a caller to its own tenant.
     fn may(&self, access: Access) -> Result<(), ApiError> {
-        let allowed = match (self.role, access) {
-            (Role::Admin, _) | (_, Access::Anybody) => true,
-            (_, Access::Unspecified) => false,
-            (Role::Operator, _) => true,
-            (_, Access::Operate) => false,
-            (Role::Tenant, Access::Publish | Access::Read | Access::Write)
-            | (Role::Publisher, Access::Publish)
-            | (Role::Reader, Access::Read) => true,
-            (Role::Publisher | Role::Reader, Access::Publish | Access::Read | Access::Write) => false,
+        let role = self.role;
+        let operates = matches!(role, Role::Admin | Role::Operator);
+        let allowed = match access {
+            Access::Unspecified => role == Role::Admin,
+            Access::Anybody => true,
+            Access::Publish => role != Role::Reader,
+            Access::Read => operates || matches!(role, Role::Tenant | Role::Reader),
+            Access::ReadAll => operates || (role == Role::Reader && self.tenant.is_none()),
+            Access::Write => operates || role == Role::Tenant,
+            Access::CreateLink => operates || matches!(role, Role::Tenant | Role::Backend),
+            Access::CreateTenant => operates || role == Role::Backend,
+            Access::Operate => operates,
         };
         match allowed {
             true => Ok(()),
             false => Err(ApiError::NotAllowed {
                 key: self.name.clone(),
-                why: match self.role {
+                why: match role {
                     Role::Admin | Role::Operator => {
                         "can manage all tenants, but not the cluster or its API keys"
                     }
@@ -311,7 +320,9 @@ impl Caller {
                         "can access only one tenant's destinations, routes, events and deliveries"
                     }
                     Role::Publisher => "can only publish events",
-                    Role::Reader => "is read-only",
+                    Role::Reader if self.tenant.is_none() => "can only read the data of tenants",
+                    Role::Reader => "is read-only, and limited to one tenant",
+                    Role::Backend => "can only publish events, create tenants and create portal links",
                 },
             }),
         }

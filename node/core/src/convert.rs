@@ -160,6 +160,7 @@ pub(crate) fn role(role: v1::Role) -> Option<Role> {
         v1::Role::Tenant => Some(Role::Tenant),
         v1::Role::Publisher => Some(Role::Publisher),
         v1::Role::Reader => Some(Role::Reader),
+        v1::Role::Backend => Some(Role::Backend),
     }
 }
 
@@ -171,6 +172,7 @@ pub(crate) fn role_message(role: Role) -> v1::Role {
         Role::Tenant => v1::Role::Tenant,
         Role::Publisher => v1::Role::Publisher,
         Role::Reader => v1::Role::Reader,
+        Role::Backend => v1::Role::Backend,
     }
 }
 
@@ -182,5 +184,6 @@ pub(crate) fn role_name(role: Role) -> &'static str {
         Role::Tenant => "tenant",
         Role::Publisher => "publisher",
         Role::Reader => "reader",
+        Role::Backend => "backend",
     }
 }

@@ -94,8 +94,9 @@ impl Help {
     /// Those remedies are written for API callers, so for many reasons this function suggests a command to run instead.
     pub(super) fn against(reason: &str) -> Option<Self> {
         let command = match reason {
-            // These errors need no advice, because their message has all the details.
-            "FIELD_INVALID" | "NOT_EMPTY" => return None,
+            // This error needs no advice, because its message has all the details.
+            "FIELD_INVALID" => return None,
+            "NOT_EMPTY" => "the same command with --cascade, to delete everything in the tenant too",
             "PAGE_TOKEN_INVALID" | "ROUTING_UNSETTLED" => "the same command again",
             "TENANT_NOT_FOUND" => "pushrail tenants list; pushrail tenants create <id>",
             "DESTINATION_NOT_FOUND" => "pushrail destinations list --tenant <tenant>",

@@ -1,6 +1,6 @@
 //! The start page, which redirects the visitor, and the list of tenants.
 
-use pushrail_api::v1::ListTenantsRequest;
+use pushrail_api::v1::{ListTenantsRequest, Tenant};
 use pushrail_model::ids::TenantId;
 use tonic::Status;
 
@@ -8,8 +8,15 @@ use crate::frame::{self, Outcome};
 use crate::view::table::{Cell, Filters, ListPage, Row, Table};
 use crate::visit::{Visit, base_of};
 
-/// Redirects to the visitor's tenant, or to the cluster's only tenant. If neither exists, redirects to the list of
-/// tenants.
+const COLUMNS: &[(&str, &str)] = &[
+    ("Tenant", ""),
+    ("Name", ""),
+    ("Description", "soft below"),
+    ("Labels", "soft below"),
+    ("Destinations", "num"),
+];
+
+/// Redirects to the visitor's tenant or to the cluster's only tenant, and otherwise to the list of tenants.
 pub(super) async fn home(visit: &Visit) -> Outcome {
     let mut tenant = visit.own_tenant().unwrap_or(&visit.tenant).to_owned();
     if tenant.is_empty() {
@@ -27,43 +34,52 @@ pub(super) async fn home(visit: &Visit) -> Outcome {
     frame::redirect(&format!("{}/live", base_of(&tenant)))
 }
 
+/// Lists tenants. A search for `name=value` filters by that label, and any other search opens the tenant with that ID.
 pub(super) async fn list(visit: &Visit) -> Outcome {
-    if visit.params.has("q") {
-        let tenant = visit
-            .params
-            .text("q")
-            .parse::<TenantId>()
-            .map_err(|_| Status::not_found("this is not a valid tenant ID"))?;
+    let search = visit.params.text("q");
+    let label = search.split_once('=');
+    if label.is_none() && !search.is_empty() {
+        let tenant = search.parse::<TenantId>().map_err(|_| {
+            Status::not_found("this is neither a valid tenant ID nor a label, such as plan=pro")
+        })?;
         return frame::redirect(&base_of(tenant.as_str()));
     }
+    let labels = label.map(|(name, text)| (name.trim().to_owned(), text.trim().to_owned()));
     let found = visit
         .call(ListTenantsRequest {
+            labels: labels.into_iter().collect(),
             page_size: 200,
             page_token: visit.params.text("page"),
             consistency: None,
         })
         .await?;
-    let rows = found.tenants.iter().map(|tenant| {
-        let base = base_of(&tenant.tenant);
-        Row::of([
-            Cell::link(&tenant.tenant, format!("{base}/live")),
-            Cell::text(&tenant.description),
-            Cell::link(tenant.destinations, format!("{base}/destinations")),
-        ])
-    });
-    let table = Table::new(
-        &[("Tenant", ""), ("Description", "soft"), ("Destinations", "num")],
-        rows,
-    )
-    .empty("No tenants yet. A tenant represents one of your customers. To create one, run:")
-    .command("pushrail tenants create acme".to_owned())
-    .paged(&visit.params, &found.next_page_token);
-    let filters = Some(Filters::new(&visit.params, "Exact tenant ID"));
+    let table = Table::new(COLUMNS, found.tenants.iter().map(row));
+    let table = match label {
+        Some(_) => table.empty("No tenants have this label."),
+        None => table
+            .empty("No tenants yet. A tenant represents one of your customers. To create one, run:")
+            .command("pushrail tenants create acme".to_owned()),
+    };
     ListPage {
         title: "Tenants",
-        filters,
-        table,
+        filters: Some(Filters::new(&visit.params, "Exact tenant ID, or label=value")),
+        table: table.paged(&visit.params, &found.next_page_token),
         ..Default::default()
     }
     .show()
+}
+
+fn row(tenant: &Tenant) -> Row {
+    let base = base_of(&tenant.tenant);
+    let labels = tenant.labels.iter().map(|(name, text)| format!("{name}={text}"));
+    Row::of([
+        Cell::link(&tenant.tenant, format!("{base}/live")),
+        Cell::Text(match tenant.deleting {
+            true => format!("{} (being deleted)", tenant.display_name),
+            false => tenant.display_name.clone(),
+        }),
+        Cell::text(&tenant.description),
+        Cell::Text(labels.collect::<Vec<_>>().join(", ")),
+        Cell::link(tenant.destinations, format!("{base}/destinations")),
+    ])
 }

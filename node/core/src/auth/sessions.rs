@@ -1,6 +1,7 @@
 //! Creates and verifies console sessions and portal links. No node stores them.
 //!
-//! Invariant: a grant never allows more than its API key does, and never allows an administrator-only operation.
+//! Invariant: a sign-in never allows more than its API key does, and a portal session is valid only while its key may
+//! create links for its tenant. No grant allows an administrator-only operation.
 
 use pushrail_api::v1::Access;
 use pushrail_machine::query::config;
@@ -113,16 +114,22 @@ impl Guard {
         let tenant = grant.tenant.as_deref().map(str::parse::<TenantId>).transpose();
         let tenant = tenant.map_err(|_| ApiError::KeyInvalid)?;
         let (role, needs) = match (&tenant, grant.writes) {
-            (None, _) => (Role::Operator, Access::Operate),
+            (None, true) => (Role::Operator, Access::Operate),
+            (None, false) => (Role::Reader, Access::ReadAll),
             (Some(_), true) => (Role::Tenant, Access::Write),
             (Some(_), false) => (Role::Reader, Access::Read),
+        };
+        // A `backend` key may create links although it cannot itself read or change a tenant's data.
+        let needs = match grant.purpose {
+            Purpose::Console => needs,
+            Purpose::Portal | Purpose::Link => Access::CreateLink,
         };
         if maker.may(needs).is_err() || (maker.tenant.is_some() && maker.tenant != tenant) {
             return Err(ApiError::KeyInvalid);
         }
         let name = match (grant.purpose, &tenant) {
             (Purpose::Console, _) => format!("{}/console", maker.name),
-            (Purpose::Portal, Some(tenant)) if !self.is_namesake(tenant, &grant)? => {
+            (Purpose::Portal, Some(tenant)) if !self.has_outlived(tenant, &grant)? => {
                 format!("{}/portal", maker.name)
             }
             (Purpose::Portal | Purpose::Link, _) => return Err(ApiError::KeyInvalid),
@@ -142,10 +149,11 @@ impl Guard {
         grant.sign(key_hash ^ self.0.session_secrets[0])
     }
 
-    /// Whether the grant's tenant has been deleted and a new tenant has been created with the same name.
-    fn is_namesake(&self, tenant: &TenantId, grant: &Grant) -> Result<bool, ApiError> {
+    /// Whether the grant's tenant is being deleted, or has been replaced by a new tenant with the same name.
+    fn has_outlived(&self, tenant: &TenantId, grant: &Grant) -> Result<bool, ApiError> {
         let found = config::tenant(&self.0.replica.view(), tenant)?;
         Ok(found.is_some_and(|found| match grant.tenant_created_micros {
+            _ if found.deleting => true,
             Some(created) => found.created.0 != created,
             None => found.created.0 > grant.issued_micros,
         }))

@@ -198,7 +198,8 @@ fn retry_in_a_line(policy: &RetryPolicy) -> String {
     )
 }
 
-fn in_a_line(labels: &BTreeMap<String, String>) -> String {
+/// Formats labels as `name=value` pairs on one line.
+pub(crate) fn in_a_line(labels: &BTreeMap<String, String>) -> String {
     let labels = labels.iter().map(|(name, text)| format!("{name}={text}"));
     labels.collect::<Vec<_>>().join(", ")
 }

@@ -35,7 +35,12 @@ pub(super) fn actor<T>(operations: &Operations, request: &Request<T>) -> Result<
     })
 }
 
-/// Returns the tenant to which the caller's key or session is limited.
+/// Whether the caller may see the cluster itself, as every caller may if the node requires no keys.
+pub(super) fn operates<T>(request: &Request<T>) -> bool {
+    request.extensions().get::<Caller>().is_none_or(Caller::operates)
+}
+
+/// Returns the tenant to which the caller's key or session is limited. `None` means all tenants.
 pub(super) fn own_tenant<T>(request: &Request<T>) -> Option<TenantId> {
     request.extensions().get::<Caller>()?.tenant.clone()
 }

@@ -36,7 +36,8 @@ impl changes_server::Changes for Changes {
         request: Request<ListChangesRequest>,
     ) -> Result<Response<ListChangesResponse>, Status> {
         let own_tenant = caller::own_tenant(&request);
-        self.list_page(request.into_inner(), own_tenant)
+        let operates = caller::operates(&request);
+        self.list_page(request.into_inner(), own_tenant, operates)
             .await
             .map(Response::new)
             .map_err(status::read)
@@ -45,11 +46,12 @@ impl changes_server::Changes for Changes {
 
 impl Changes {
     /// Returns a page of changes. A caller who is limited to `own_tenant` does not see the changes of deleted tenants
-    /// that had the same name.
+    /// that had the same name. Only a caller who `operates` sees the changes to the cluster and its API keys.
     async fn list_page(
         &self,
         request: ListChangesRequest,
         own_tenant: Option<TenantId>,
+        operates: bool,
     ) -> Result<ListChangesResponse, ApiError> {
         let tenant: Option<TenantId> = match request.tenant.as_str() {
             "" => None,
@@ -95,7 +97,9 @@ impl Changes {
         };
         let query = move |view: &dyn pushrail_machine::store::Read| {
             let hash_key = query::cluster(view)?.map_or(0, |row| row.hash_key);
-            let keep = |change: &Change| matches(&request, change);
+            let keep = |change: &Change| {
+                (operates || change.details.tenant != TenantId::none()) && matches(&request, change)
+            };
             let (mut count, mut bytes) = (0, 0);
             let full = |change: &Change| {
                 count += 1;
@@ -151,6 +155,7 @@ fn changed_objects(change: &Change) -> (&str, &str) {
         Action::TenantCreated
         | Action::TenantUpdated
         | Action::TenantRemoved
+        | Action::TenantRemovalStarted
         | Action::EventExpunged
         | Action::ExpungeStarted
         | Action::ExpungeDone
@@ -218,6 +223,7 @@ fn change_fact(fact: Action) -> ChangeFact {
         Action::TenantCreated => ChangeFact::TenantCreated,
         Action::TenantUpdated => ChangeFact::TenantUpdated,
         Action::TenantRemoved => ChangeFact::TenantRemoved,
+        Action::TenantRemovalStarted => ChangeFact::TenantRemovalStarted,
         Action::DestinationCreated => ChangeFact::DestinationCreated,
         Action::DestinationUpdated => ChangeFact::DestinationUpdated,
         Action::DestinationPaused => ChangeFact::DestinationPaused,
@@ -347,6 +353,7 @@ mod tests {
             quota: Default::default(),
             actor,
             recipients: Vec::new(),
+            profile: Default::default(),
         }));
         let step = removals::steps(&state.store, 1).unwrap().remove(0);
         state.run(Command::CancelDeliveries(step));

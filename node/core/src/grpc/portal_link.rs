@@ -69,8 +69,14 @@ pub(super) async fn create(
         return_url: return_url(&request.return_url).map_err(|why| ApiError::invalid("return_url", why))?,
         is_from_product: caller.is_none_or(|caller| caller.tenant.is_none()),
     };
-    let created = operations.query_tenant(parse::freshness(None)?, &tenant, |_, tenant| Ok(tenant.created));
-    let tenant_created = created.await?.value;
+    let created = operations.query_tenant(parse::freshness(None)?, &tenant, |_, tenant| {
+        Ok((!tenant.deleting).then_some(tenant.created))
+    });
+    let Some(tenant_created) = created.await?.value else {
+        return Err(ApiError::TenantDeleting {
+            id: tenant.to_string(),
+        });
+    };
     let (token, expires) = guard.link(
         caller,
         Portal {

@@ -9,7 +9,7 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::query::config;
 use pushrail_model::ids::TenantId;
-use pushrail_model::tenant;
+use pushrail_model::{limits, tenant};
 use tonic::{Request, Response, Status};
 
 use crate::convert;
@@ -18,7 +18,6 @@ use crate::grpc::page::{PageRequest, fit_page};
 use crate::grpc::{caller, service};
 use crate::operations::error::ApiError;
 use crate::operations::parse;
-use crate::operations::settings::Removal;
 use crate::operations::status;
 
 service!(
@@ -34,14 +33,15 @@ impl tenants_server::Tenants for Tenants {
     ) -> Result<Response<CreateTenantResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let (made, token) = self
+        let created = self
             .operations
             .create_tenant(request.into_inner(), actor, deadline)
             .await
             .map_err(status::write)?;
         Ok(Response::new(CreateTenantResponse {
-            tenant: Some(message(&made)),
-            token: token.to_string(),
+            tenant: Some(message(&created.tenant)),
+            existed: created.existed,
+            token: created.token.to_string(),
         }))
     }
 
@@ -110,21 +110,14 @@ impl tenants_server::Tenants for Tenants {
     ) -> Result<Response<DeleteTenantResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = request.into_inner();
-        let removal = Removal {
-            tenant: request.tenant,
-            object: String::new(),
-            version: request.version,
-            request_id: request.request_id,
-            actor,
-        };
-        let token = self
+        let deleted = self
             .operations
-            .delete_tenant(removal, deadline)
+            .delete_tenant(request.into_inner(), actor, deadline)
             .await
             .map_err(status::write)?;
         Ok(Response::new(DeleteTenantResponse {
-            token: token.to_string(),
+            running: deleted.running,
+            token: deleted.token.to_string(),
         }))
     }
 }
@@ -146,26 +139,43 @@ impl Tenants {
 
     async fn list_page(&self, request: ListTenantsRequest) -> Result<ListTenantsResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
-        let page_request = PageRequest::read(request.page_size, &request.page_token, &["tenants"])?;
+        let labels = request.labels;
+        let pairs = labels
+            .iter()
+            .flat_map(|(name, text)| [name.as_str(), text.as_str()]);
+        let filter: Vec<&str> = ["tenants"].into_iter().chain(pairs).collect();
+        let page_request = PageRequest::read(request.page_size, &request.page_token, &filter)?;
         let after: Option<TenantId> = match page_request.after_text()? {
             Some(text) => Some(text.parse().map_err(|_| ApiError::PageToken)?),
             None => None,
         };
         let rows = page_request.rows;
+        // Limit the number of tenants that are read. If few of them match the filter, the page ends early.
+        let reads = match labels.is_empty() {
+            true => rows + 1,
+            false => limits::LIST_READS_MAX.max(rows + 1),
+        };
         let answered = self
             .operations
             .query(freshness, move |view| {
-                config::tenants(view, after.as_ref(), rows + 1)
+                let mut read = config::tenants(view, after.as_ref(), reads)?;
+                let end = read.last().filter(|_| read.len() == reads);
+                let end = end.map(|last| last.id.to_string());
+                read.retain(|tenant| {
+                    let has =
+                        |(name, text): (&String, &String)| tenant.profile.labels.get(name) == Some(text);
+                    labels.iter().all(has)
+                });
+                let found: Vec<Tenant> = read.iter().take(rows + 1).map(message).collect();
+                Ok((found, end))
             })
             .await?;
-        let (tenants, more) = fit_page(answered.value, rows, |tenant| tenant.description.len() + 128);
-        let last = tenants
-            .last()
-            .filter(|_| more)
-            .map(|tenant| tenant.id.as_str().as_bytes());
+        let (found, end) = answered.value;
+        let (tenants, more) = fit_page(found, rows, prost::Message::encoded_len);
+        let last = tenants.last().filter(|_| more).map(|last| last.tenant.clone());
         Ok(ListTenantsResponse {
-            next_page_token: page_request.next(last),
-            tenants: tenants.iter().map(message).collect(),
+            next_page_token: page_request.next(last.or(end).as_deref().map(str::as_bytes)),
+            tenants,
             applied: answered.token.to_string(),
             age: answered.age.and_then(convert::length),
         })
@@ -181,6 +191,9 @@ fn message(tenant: &tenant::Tenant) -> Tenant {
         destinations: tenant.destinations,
         routes: tenant.routes,
         recipients: tenant.recipients.clone(),
+        display_name: tenant.profile.display_name.clone(),
+        labels: tenant.profile.labels.clone(),
+        deleting: tenant.deleting,
         retention: Some(convert::retention(&tenant.retention)),
         quota: Some(convert::quota_message(&tenant.quota)),
     }

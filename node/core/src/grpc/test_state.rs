@@ -48,6 +48,7 @@ impl State {
             quota: Default::default(),
             actor: None,
             recipients: Vec::new(),
+            profile: Default::default(),
         }));
         state.run(Command::PutDestination(PutDestination {
             tenant: "acme".parse().unwrap(),

@@ -107,7 +107,9 @@ pub(crate) enum ApiError {
         id: String,
         holds: String,
     },
-    /// The request was already applied, and the object that it created or changed has since been deleted.
+    /// The tenant is being deleted with everything in it.
+    TenantDeleting { id: String },
+    /// The request was already applied, and its object has since been removed.
     Removed { what: &'static str },
     /// This node cannot decrypt a credential.
     Locked { why: String },
@@ -287,6 +289,7 @@ impl From<&Rejection> for ApiError {
                 id: id.clone(),
                 holds: holds.clone(),
             },
+            Rejection::TenantDeleting { id } => Self::TenantDeleting { id: id.clone() },
             Rejection::VersionMoved { present } => Self::VersionMoved { present: *present },
             Rejection::AlreadyInitialised => Self::ClusterExists,
         }

@@ -42,7 +42,7 @@ const READ_BACK: Duration = Duration::from_millis(200);
 #[derive(Debug, Default)]
 pub(crate) struct Removal {
     pub(crate) tenant: String,
-    /// The id of the destination or route to remove. It is empty if the tenant itself is removed.
+    /// The id of the destination or route to remove.
     pub(crate) object: String,
     pub(crate) version: u64,
     pub(crate) request_id: String,

@@ -81,6 +81,7 @@ fn status(error: &ApiError, call: Call) -> Status {
             | ApiError::LimitReached { .. }
             | ApiError::VersionMoved { .. }
             | ApiError::NotEmpty { .. }
+            | ApiError::TenantDeleting { .. }
             | ApiError::Locked { .. }
             | ApiError::ClusterExists
             | ApiError::MembersUnfit(_)
@@ -153,6 +154,7 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
         ApiError::LimitReached { .. } => reasons::LIMIT_REACHED,
         ApiError::VersionMoved { .. } => reasons::VERSION_MOVED,
         ApiError::NotEmpty { .. } => reasons::NOT_EMPTY,
+        ApiError::TenantDeleting { .. } => reasons::TENANT_DELETING,
         ApiError::Removed { .. } => reasons::REMOVED_SINCE,
         ApiError::Locked { .. } => reasons::CREDENTIAL_LOCKED,
         ApiError::ClusterExists => reasons::CLUSTER_EXISTS,
@@ -240,8 +242,9 @@ fn message(error: &ApiError) -> String {
             id,
             holds,
         } => {
-            format!("{object_type} `{id}` still has {holds}: remove them first")
+            format!("{object_type} `{id}` still has {holds}: remove them first, or delete it with `cascade`")
         }
+        ApiError::TenantDeleting { id } => format!("tenant `{id}` is being deleted"),
         ApiError::Removed { what } => {
             format!("this request was already applied, and its {what} has since been deleted")
         }
@@ -433,6 +436,7 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
         | ApiError::RequestTooLarge { .. }
         | ApiError::RequestTimeout { .. }
         | ApiError::Removed { .. }
+        | ApiError::TenantDeleting { .. }
         | ApiError::Restored
         | ApiError::KeyBeforeRestore
         | ApiError::KeyRequired

@@ -154,6 +154,7 @@ impl World {
             quota: Default::default(),
             actor: None,
             recipients: Vec::new(),
+            profile: Default::default(),
         });
         replica.propose(tenant).await.unwrap();
         let destination = Command::PutDestination(PutDestination {

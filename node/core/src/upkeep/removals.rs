@@ -1,4 +1,5 @@
-//! Cancels the deliveries of deleted destinations in small steps, one destination at a time.
+//! Completes deletions in small steps: it cancels the deliveries of deleted destinations, one destination at a time,
+//! and deletes tenants with everything in them.
 
 use std::time::Duration;
 
@@ -17,7 +18,24 @@ const DESTINATIONS: usize = 8;
 /// How long to wait for this node to apply a step.
 const APPLIED_WITHIN: Duration = Duration::from_secs(2);
 
-/// Continues unfinished removals. An error means that the node cannot read its state.
+/// Continues the removals of tenants. An error means that the node cannot read its state.
+pub(crate) async fn advance_tenants(replica: &Replica, term: u64) -> Result<(), String> {
+    for _ in 0..STEPS {
+        let Some(step) = read(replica, |view| query::removals::tenant_step(view)).await? else {
+            break;
+        };
+        let proposed = replica.propose_leading(term, Command::AdvanceTenantRemoval(step));
+        // After a failure, the next round tries again.
+        let Ok(proposed) = proposed.await else {
+            break;
+        };
+        // Wait until the step is applied, because the state determines the next one.
+        replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
+    }
+    Ok(())
+}
+
+/// Continues the removals of destinations. An error means that the node cannot read its state.
 pub(crate) async fn advance(replica: &Replica, term: u64) -> Result<(), String> {
     let steps = read(replica, |view| query::removals::steps(view, DESTINATIONS)).await?;
     let mut taken = 0;

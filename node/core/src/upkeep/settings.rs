@@ -1,5 +1,5 @@
-//! Completes changes to settings in the background: deleting destinations, erasing payloads, and re-encrypting with a
-//! new key. If the leader changes, the new leader continues the work.
+//! Completes changes to settings in the background: deleting tenants and destinations, erasing payloads, and
+//! re-encrypting with a new key. If the leader changes, the new leader continues the work.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,6 +29,7 @@ pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
         let done = async {
             removals::advance(&replica, leadership.term).await?;
             expunges::advance(&replica, leadership.term).await?;
+            removals::advance_tenants(&replica, leadership.term).await?;
             event_keys::advance(&replica, leadership.term, &keyring, &mut last_key).await?;
             credentials.advance(&replica, leadership.term).await
         };

@@ -46,9 +46,7 @@ pub(super) async fn all(nodes: &[NodePorts; NODES], hooks: &str) -> Result<(), S
             tenant: TENANT.to_owned(),
             description: "The sandbox's own".to_owned(),
             request_id,
-            retention: None,
-            quota: None,
-            recipients: Vec::new(),
+            ..Default::default()
         })
     };
     make("the tenant demo", tenant)

@@ -65,6 +65,7 @@ impl World {
             quota: Default::default(),
             actor: None,
             recipients: Vec::new(),
+            profile: Default::default(),
         }));
         world.apply(Command::PutDestination(PutDestination {
             tenant: tenant(),

@@ -15,6 +15,7 @@ const ADDED: &[&str] = &[
     "disabled",
     "transform",
     "recipients",
+    "display_name",
     "labels",
     "rate_limit",
     "hold_behind_dead",
@@ -64,6 +65,7 @@ pub(super) fn differences(change: &Change) -> Vec<FieldChange> {
         Action::TenantCreated
         | Action::TenantUpdated
         | Action::TenantRemoved
+        | Action::TenantRemovalStarted
         | Action::DestinationUpdated
         | Action::DestinationPaused
         | Action::DestinationResumed
@@ -137,6 +139,7 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             retention,
             quota,
             recipients,
+            profile,
         } => vec![
             ("description", description.clone()),
             ("retention.attempts", span(retention.attempts())),
@@ -147,6 +150,8 @@ fn fields(image: &ObjectState) -> Vec<(&'static str, String)> {
             ("quota.bytes_per_second", limit(quota.bytes_per_second)),
             ("quota.deliveries_waiting", limit(quota.deliveries_waiting)),
             ("recipients", recipients.join(", ")),
+            ("display_name", profile.display_name.clone()),
+            ("labels", destination::in_a_line(&profile.labels)),
         ],
         ObjectState::Destination { spec, state } => destination::fields(spec, state),
         ObjectState::Route {

@@ -172,6 +172,7 @@ fn tenant(id: &str) -> Command {
         quota: Default::default(),
         actor: None,
         recipients: Vec::new(),
+        profile: Default::default(),
     })
 }
 

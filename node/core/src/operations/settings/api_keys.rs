@@ -7,6 +7,7 @@ use pushrail_machine::command::{Command, PutApiKey, RemoveApiKey};
 use pushrail_machine::query::api_keys;
 use pushrail_model::api_key::{ApiKey, Role};
 use pushrail_model::change::Actor;
+use pushrail_model::format::THIRD;
 use pushrail_model::ids::{ApiKeyId, LogIndex, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
@@ -39,24 +40,12 @@ impl Operations {
             validator.id_or_derived("api_key", &request.api_key, &["api key", &chance]);
         let role = convert::role(request.role());
         if role.is_none() {
-            validator.reject("role", "must be admin, operator, tenant, publisher or reader");
+            validator.reject(
+                "role",
+                "must be admin, operator, backend, tenant, publisher or reader",
+            );
         }
-        let is_of_tenant = role.is_some_and(Role::is_of_tenant);
-        let tenant: Option<TenantId> = match (is_of_tenant, request.tenant.as_str()) {
-            (true, "") => {
-                validator.reject("tenant", "is required, because this role applies to one tenant");
-                None
-            }
-            (true, tenant) => validator.id("tenant", tenant),
-            (false, "") => None,
-            (false, _) => {
-                validator.reject(
-                    "tenant",
-                    "must be empty, because this role applies to all tenants",
-                );
-                None
-            }
-        };
+        let tenant = role.and_then(|role| scope(&mut validator, role, &request));
         let description = validator.description(&request.description);
         let ttl = validator.span("ttl", request.ttl.as_ref());
         if ttl.is_some_and(|ttl| ttl.0 == 0) {
@@ -65,16 +54,24 @@ impl Operations {
         let (id, role) = validator.finish(id.zip(role))?;
         let secret = Secret::generate(&id);
         let now = self.replica().lease().state_now();
+        let key = ApiKey {
+            id: id.clone(),
+            secret_hash: secret.hash(),
+            role,
+            tenant,
+            description,
+            created: Timestamp::ZERO,
+            expires: ttl.map(|ttl| now.plus(ttl)),
+        };
+        if key.format() == THIRD {
+            self.require_third_format(if role == Role::Backend {
+                "role"
+            } else {
+                "all_tenants"
+            })?;
+        }
         let command = Command::PutApiKey(PutApiKey {
-            key: ApiKey {
-                id: id.clone(),
-                secret_hash: secret.hash(),
-                role,
-                tenant,
-                description,
-                created: Timestamp::ZERO,
-                expires: ttl.map(|ttl| now.plus(ttl)),
-            },
+            key,
             actor: Some(actor),
         });
         let proposed = self.propose(command, deadline).await?;
@@ -113,8 +110,8 @@ impl Operations {
         Ok(proposed.token)
     }
 
-    /// Waits until each node has either applied `index` or lost its lease. A node without a lease accepts no API keys.
-    async fn fence_everywhere(&self, index: LogIndex, deadline: Instant) -> Result<(), ApiError> {
+    /// Waits until each node has applied `index`, or has lost its lease and so accepts no keys.
+    pub(super) async fn fence_everywhere(&self, index: LogIndex, deadline: Instant) -> Result<(), ApiError> {
         let until = deadline.min(Instant::now() + FENCE_WITHIN);
         loop {
             let status = self.replica().cluster_status().await;
@@ -149,6 +146,35 @@ impl Operations {
     }
 }
 
+/// Returns the tenant that a new key is limited to. An empty `tenant` alone never widens a key to all tenants, because
+/// it may come from a variable that was not set.
+fn scope(validator: &mut Validator, role: Role, request: &CreateApiKeyRequest) -> Option<TenantId> {
+    let (field, why) = match (role, request.tenant.as_str(), request.all_tenants) {
+        (Role::Admin | Role::Operator | Role::Backend, "", _)
+        | (Role::Publisher | Role::Reader, "", true) => {
+            return None;
+        }
+        (Role::Admin | Role::Operator | Role::Backend, _, _) => (
+            "tenant",
+            "must be empty, because this role applies to all tenants",
+        ),
+        (Role::Tenant, _, true) => (
+            "all_tenants",
+            "must be false, because this role applies to one tenant",
+        ),
+        (Role::Tenant, "", false) => ("tenant", "is required, because this role applies to one tenant"),
+        (Role::Publisher | Role::Reader, "", false) => {
+            ("tenant", "is required, unless `all_tenants` is true")
+        }
+        (Role::Publisher | Role::Reader, _, true) => ("all_tenants", "cannot be combined with `tenant`"),
+        (Role::Tenant | Role::Publisher | Role::Reader, tenant, false) => {
+            return validator.id("tenant", tenant);
+        }
+    };
+    validator.reject(field, why);
+    None
+}
+
 /// Converts a key, without its secret.
 pub(crate) fn message(key: &ApiKey, now: Timestamp) -> v1::ApiKey {
     v1::ApiKey {
@@ -159,5 +185,6 @@ pub(crate) fn message(key: &ApiKey, now: Timestamp) -> v1::ApiKey {
         created: convert::moment(key.created),
         expires: key.expires.and_then(convert::moment),
         expired: key.is_expired(now),
+        all_tenants: key.tenant.is_none(),
     }
 }

@@ -66,9 +66,11 @@ impl Operations {
     /// Checks that the cluster's data format supports these settings and this decrypted credential, so that every node
     /// can use them.
     pub(crate) fn check_fields_format(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
-        let Some(field) = registry::format_3_field(spec) else {
-            return Ok(());
-        };
+        registry::format_3_field(spec).map_or(Ok(()), |field| self.require_third_format(field))
+    }
+
+    /// Checks that the cluster has data format 3, which the request's value of `field` needs.
+    pub(super) fn require_third_format(&self, field: &'static str) -> Result<(), ApiError> {
         match query::format(&self.replica().view())? {
             present if present < THIRD => Err(ApiError::FieldNeedsFormat {
                 field,

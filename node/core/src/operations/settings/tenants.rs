@@ -1,40 +1,66 @@
 //! Creates, updates and deletes tenants.
 
-use pushrail_api::v1::{CreateTenantRequest, UpdateTenantRequest};
-use pushrail_machine::command::{Command, PutTenant, RemoveTenant, UpdateTenant};
+use pushrail_api::v1::{CreateTenantRequest, DeleteTenantRequest, Labels, UpdateTenantRequest};
+use pushrail_machine::command::{Command, PutTenant, RemoveTenant, StartTenantRemoval, UpdateTenant};
+use pushrail_machine::query::config;
 use pushrail_machine::query::requests::Act;
 use pushrail_model::change::Actor;
 use pushrail_model::ids::TenantId;
-use pushrail_model::response::Response;
+use pushrail_model::limits;
+use pushrail_model::response::{Rejection, Response};
 use pushrail_model::retention::Retention;
-use pushrail_model::tenant::Tenant;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::{Profile, Tenant};
 use pushrail_model::token::Token;
+use pushrail_raft::replica::Proposed;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
 use crate::convert;
 use crate::operations::Operations;
-use crate::operations::error::ApiError;
+use crate::operations::error::{ApiError, applied_but};
 use crate::operations::settings::lookup::{Change, ObjectRef};
+use crate::operations::settings::read_back;
 use crate::operations::settings::validator::Validator;
-use crate::operations::settings::{Removal, read_back};
+
+/// The result of a request to create a tenant.
+pub(crate) struct Created {
+    pub(crate) tenant: Tenant,
+    /// Whether another request had already created the tenant.
+    pub(crate) existed: bool,
+    pub(crate) token: Token,
+}
+
+/// The result of a request to delete a tenant.
+pub(crate) struct Deleted {
+    /// Whether the deletion continues in the background.
+    pub(crate) running: bool,
+    pub(crate) token: Token,
+}
 
 impl Operations {
-    /// Creates a tenant.
+    /// Creates a tenant. With `if_not_exists`, returns an existing tenant instead of failing.
     pub(crate) async fn create_tenant(
         &self,
         request: CreateTenantRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(Tenant, Token), ApiError> {
+    ) -> Result<Created, ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(request.request_id);
         let id: Option<TenantId> =
             validator.id_or_derived("tenant", &request.tenant, &["tenant", &request_id]);
+        if request.if_not_exists && request.tenant.is_empty() {
+            validator.reject("tenant", "is required with `if_not_exists`");
+        }
         validator.description(&request.description);
+        let display_name = Some(request.display_name.as_str()).filter(|name| !name.is_empty());
+        check_profile(&mut validator, display_name, request.labels.as_ref());
         let retention = validator.retention(request.retention.as_ref());
         let id = validator.finish(id)?;
+        let profile = self.profile(Profile::default(), display_name, request.labels)?;
         let command = Command::PutTenant(PutTenant {
+            profile,
             id: id.clone(),
             description: request.description,
             retention,
@@ -43,7 +69,19 @@ impl Operations {
             request_id,
             actor: Some(actor),
         });
-        self.tenant_after(command, &id, deadline).await
+        // The log decides which of several concurrent requests creates the tenant. Reading first would not.
+        let proposed = self.propose(command, deadline).await?;
+        let existed = request.if_not_exists
+            && matches!(&proposed.response, Response::Rejected(Rejection::AlreadyExists { kind, .. }) if kind == "tenant");
+        let tenant = match existed {
+            true => self.existing_tenant(&proposed, &id, deadline).await?,
+            false => self.tenant_after(&proposed, &id, deadline).await?,
+        };
+        Ok(Created {
+            tenant,
+            existed,
+            token: proposed.token,
+        })
     }
 
     /// Changes a tenant.
@@ -66,7 +104,10 @@ impl Operations {
         let keeps_as_it_does = retention == Retention::default() && !request.retention_reset;
         let recipients = self.recipients(&request.recipients)?;
         let seals_as_it_does = recipients.is_empty() && !request.recipients_reset;
-        if request.description.is_none() && keeps_as_it_does && seals_as_it_does && request.quota.is_none() {
+        let display_name = request.display_name.as_deref();
+        check_profile(&mut validator, display_name, request.labels.as_ref());
+        let sets_text = request.description.is_some() || display_name.is_some() || request.labels.is_some();
+        if !sets_text && keeps_as_it_does && seals_as_it_does && request.quota.is_none() {
             validator.reject("description", "nothing to update: specify at least one field");
         }
         if let Some(description) = &request.description {
@@ -91,6 +132,7 @@ impl Operations {
         let command = Command::UpdateTenant(UpdateTenant {
             id: id.clone(),
             description: request.description.unwrap_or(present.description),
+            profile: self.profile(present.profile, display_name, request.labels)?,
             retention: retention.over(current),
             recipients: if seals_as_it_does {
                 present.recipients
@@ -103,36 +145,117 @@ impl Operations {
             content_hash,
             actor: Some(actor),
         });
-        self.tenant_after(command, &id, deadline).await
+        let proposed = self.propose(command, deadline).await?;
+        Ok((self.tenant_after(&proposed, &id, deadline).await?, proposed.token))
     }
 
-    /// Removes a tenant that has neither destinations nor routes.
-    pub(crate) async fn delete_tenant(&self, removal: Removal, deadline: Instant) -> Result<Token, ApiError> {
+    /// Deletes a tenant that is empty or, with `cascade`, starts deleting a tenant with everything in it.
+    pub(crate) async fn delete_tenant(
+        &self,
+        request: DeleteTenantRequest,
+        actor: Actor,
+        deadline: Instant,
+    ) -> Result<Deleted, ApiError> {
         let mut validator = Validator::default();
-        let request_id = validator.request_id(removal.request_id);
-        let id: Option<TenantId> = validator.id("tenant", &removal.tenant);
+        let request_id = validator.request_id(request.request_id);
+        let id: Option<TenantId> = validator.id("tenant", &request.tenant);
+        if request.erase_payloads && !request.cascade {
+            validator.reject("erase_payloads", "requires `cascade`");
+        }
         let id = validator.finish(id)?;
+        if request.cascade {
+            let removal = StartTenantRemoval {
+                id,
+                version: request.version,
+                erase_payloads: request.erase_payloads,
+                request_id,
+                actor,
+            };
+            return self.start_tenant_removal(removal, deadline).await;
+        }
         self.await_removals(&id, deadline).await?;
         let command = Command::RemoveTenant(RemoveTenant {
             id,
-            version: removal.version,
+            version: request.version,
             request_id,
-            actor: Some(removal.actor),
+            actor: Some(actor),
         });
         let proposed = self.propose(command, deadline).await?;
         let Response::Tenant { .. } = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));
         };
-        Ok(proposed.token)
+        Ok(Deleted {
+            running: false,
+            token: proposed.token,
+        })
     }
 
-    async fn tenant_after(
+    async fn start_tenant_removal(
         &self,
-        command: Command,
+        removal: StartTenantRemoval,
+        deadline: Instant,
+    ) -> Result<Deleted, ApiError> {
+        self.require_third_format("cascade")?;
+        let partition = Partition::of(&removal.id);
+        let proposed = self
+            .propose(Command::StartTenantRemoval(removal), deadline)
+            .await?;
+        let Response::Tenant { number, .. } = proposed.response else {
+            return Err(ApiError::unexpected(&proposed.response));
+        };
+        // The command has revoked keys and removed destinations. Wait until no node uses them any more.
+        self.fence_everywhere(proposed.index, deadline).await?;
+        let read = self.query_by(Freshness::AtLeast(proposed.token), deadline, move |view| {
+            config::tenant_by_number(view, partition, number)
+        });
+        let tenant = read.await.map_err(applied_but)?.value;
+        Ok(Deleted {
+            running: tenant.is_some_and(|tenant| tenant.deleting),
+            token: proposed.token,
+        })
+    }
+
+    /// Returns `current` with the fields that a request sets.
+    fn profile(
+        &self,
+        current: Profile,
+        display_name: Option<&str>,
+        labels: Option<Labels>,
+    ) -> Result<Profile, ApiError> {
+        let profile = Profile {
+            display_name: display_name.map_or(current.display_name, str::to_owned),
+            labels: labels.map_or(current.labels, |labels| labels.labels),
+        };
+        if !profile.display_name.is_empty() {
+            self.require_third_format("display_name")?;
+        } else if !profile.labels.is_empty() {
+            self.require_third_format("labels")?;
+        }
+        Ok(profile)
+    }
+
+    /// Reads the tenant because of which the creation in `proposed` was rejected.
+    async fn existing_tenant(
+        &self,
+        proposed: &Proposed,
         id: &TenantId,
         deadline: Instant,
-    ) -> Result<(Tenant, Token), ApiError> {
-        let proposed = self.propose(command, deadline).await?;
+    ) -> Result<Tenant, ApiError> {
+        let wanted = id.clone();
+        let read = self.query_by(Freshness::AtLeast(proposed.token), deadline, move |view| {
+            config::tenant(view, &wanted)
+        });
+        let tenant = read.await?.value.filter(|tenant| !tenant.deleting);
+        tenant.ok_or_else(|| ApiError::TenantDeleting { id: id.to_string() })
+    }
+
+    /// Reads the tenant that `proposed` created or changed.
+    async fn tenant_after(
+        &self,
+        proposed: &Proposed,
+        id: &TenantId,
+        deadline: Instant,
+    ) -> Result<Tenant, ApiError> {
         let Response::Tenant { number, .. } = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));
         };
@@ -146,6 +269,17 @@ impl Operations {
         if current.number != number {
             return Err(ApiError::Removed { what: "tenant" });
         }
-        Ok((current, proposed.token))
+        Ok(current)
+    }
+}
+
+fn check_profile(validator: &mut Validator, display_name: Option<&str>, labels: Option<&Labels>) {
+    let display_name = display_name.unwrap_or_default();
+    validator.size("display_name", display_name, limits::DISPLAY_NAME_BYTES_MAX);
+    if display_name.contains(char::is_control) {
+        validator.reject("display_name", "must be one line without control characters");
+    }
+    if let Some(labels) = labels {
+        validator.texts("labels", &labels.labels);
     }
 }

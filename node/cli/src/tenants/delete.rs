@@ -1,0 +1,78 @@
+//! `pushrail tenants delete`: deletes a tenant, and waits until the deletion is complete.
+
+use clap::Args;
+use pushrail_api::v1::{DeleteTenantRequest, GetTenantRequest};
+
+use crate::change_args::{Confirm, Version, linearizable, removed, removed_saying};
+use crate::connection_args::{RequestId, text};
+use crate::error::{CliError, Exit};
+use crate::expunge::{DISKS, LOOK_EVERY};
+use crate::session::{Session, Trying as _};
+
+/// The arguments of `tenants delete`.
+#[derive(Debug, Args)]
+pub(crate) struct DeleteArgs {
+    /// The tenant's ID
+    #[arg(value_parser = text)]
+    tenant: String,
+    /// Also delete its API keys, routes and destinations, and cancel its jobs, scheduled deliveries and dead letters
+    #[arg(long)]
+    cascade: bool,
+    /// Also erase its stored payloads, which otherwise stay on disk until their retention period ends
+    #[arg(long, requires = "cascade")]
+    erase_payloads: bool,
+    #[command(flatten)]
+    version: Version,
+    #[command(flatten)]
+    confirm: Confirm,
+    #[command(flatten)]
+    request: RequestId,
+}
+
+pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliError> {
+    let tenant = args.tenant.as_str();
+    let tried = match args.cascade {
+        true => format!("delete tenant {tenant} with everything in it"),
+        false => format!("delete tenant {tenant}"),
+    };
+    args.confirm.check(&tried)?;
+    let delete = |request_id| {
+        session.client.delete_tenant(DeleteTenantRequest {
+            tenant: tenant.to_owned(),
+            version: args.version.version.unwrap_or_default(),
+            cascade: args.cascade,
+            erase_payloads: args.erase_payloads,
+            request_id,
+        })
+    };
+    let answer = session.change(|| tried, &args.request, delete).await?;
+    if answer.running {
+        session.note("deleting; if you interrupt this command, the deletion continues in the background");
+        while is_deleting(session, tenant).await? {
+            tokio::time::sleep(LOOK_EVERY).await;
+        }
+    }
+    if args.erase_payloads {
+        let text = format!("tenant {tenant} removed, and its payloads erased\n{DISKS}");
+        return removed_saying(session, text, tenant, &answer.token);
+    }
+    removed(session, "tenant", tenant, &answer.token)?;
+    session.note(&format!(
+        "its payloads stay on disk until their retention period ends; to erase them now, run `pushrail tenants \
+         expunge {tenant} --yes`"
+    ));
+    Ok(())
+}
+
+async fn is_deleting(session: &Session, tenant: &str) -> Result<bool, CliError> {
+    let request = GetTenantRequest {
+        tenant: tenant.to_owned(),
+        consistency: linearizable(),
+    };
+    let found = session.client.get_tenant(request).await;
+    match found.trying(|| "check the progress of the deletion (it continues in the background)".to_owned()) {
+        Ok(found) => Ok(found.tenant.is_some_and(|tenant| tenant.deleting)),
+        Err(error) if error.exit() == Exit::NotFound => Ok(false),
+        Err(error) => Err(error),
+    }
+}
