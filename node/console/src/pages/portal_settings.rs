@@ -48,7 +48,7 @@ struct Choice {
 }
 
 pub(super) async fn edit(visit: &Visit) -> Outcome {
-    if visit.own_tenant().is_some() {
+    if visit.own_tenant().is_some() || !visit.writes() {
         return Err(Status::permission_denied("only an operator can open this page"));
     }
     let kinds = visit.call(ListKindsRequest {}).await?.kinds;

@@ -71,8 +71,11 @@ impl Operations {
         });
         // The log decides which of several concurrent requests creates the tenant. Reading first would not.
         let proposed = self.propose(command, deadline).await?;
-        let existed = request.if_not_exists
-            && matches!(&proposed.response, Response::Rejected(Rejection::AlreadyExists { kind, .. }) if kind == "tenant");
+        let id_taken = Response::Rejected(Rejection::AlreadyExists {
+            kind: "tenant".to_owned(),
+            id: id.to_string(),
+        });
+        let existed = request.if_not_exists && proposed.response == id_taken;
         let tenant = match existed {
             true => self.existing_tenant(&proposed, &id, deadline).await?,
             false => self.tenant_after(&proposed, &id, deadline).await?,
