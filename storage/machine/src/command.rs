@@ -5,6 +5,7 @@
 //! Invariant: a rejected command writes nothing, because handlers validate before they write.
 
 mod accept_events;
+mod advance_backfill;
 mod advance_expunge;
 mod advance_job;
 mod advance_tenant_removal;
@@ -63,6 +64,7 @@ use crate::codec::{DecodeError, proto};
 use crate::context::Context;
 use crate::store::StoreError;
 
+pub use crate::command::advance_backfill::SelectedEvent;
 pub use crate::command::advance_job::PassedBy;
 pub(crate) use crate::command::advance_job::waiting::waits_since_before;
 pub(crate) use crate::command::advance_job::window::{is_served, range, takes};
@@ -163,6 +165,8 @@ commands! {
     start_job::StartJob,
     /// Advances a job by one step.
     advance_job::AdvanceJob,
+    /// Advances a backfill by one step.
+    advance_backfill::AdvanceBackfill,
     /// Cancels a job.
     cancel_job::CancelJob,
     /// Runs one step of counting existing dead letters by cause.

@@ -5,6 +5,7 @@ mod change_chain;
 mod dead_letters;
 mod event_types;
 mod index;
+mod jobs;
 mod ordering;
 mod payloads;
 mod portal;
@@ -91,6 +92,8 @@ impl Check {
         ordering::check(self, read)?;
         payloads::check(self, read)?;
         portal::check(self, read)?;
+        jobs::outcomes(self, read)?;
+        jobs::backfills(self, read)?;
         index::events(self, read)?;
         index::attempts(self, read)?;
         event_types::check(self, read)?;

@@ -1,4 +1,4 @@
-//! The only module that creates and updates jobs. It also records them in the change log.
+//! Creates and updates jobs, and records them in the change log. Only `job_outcome` also writes their rows.
 //! Invariant: a job has a row in the `RunningJobs` table if and only if it is running.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails, ObjectState};

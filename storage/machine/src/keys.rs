@@ -229,6 +229,10 @@ key!(
     RetainedEvents, RetainedKey { partition: Partition, tenant: TenantNo, seq: EventSeq }
 );
 key!(
+    /// The position after a tenant's newest event that a backfill has added a destination to.
+    Meta, BackfilledKey { partition: Partition, tenant: TenantNo } tag 120
+);
+key!(
     /// A destination's counters.
     DestinationCounts, DestinationCountsKey {
         partition: Partition,

@@ -22,6 +22,7 @@ pub use crate::answers::{Answers, Applied, BatchAnswer};
 pub use crate::apply::apply;
 
 mod attempts;
+mod backfill;
 mod change_chain;
 mod changes;
 mod context;
@@ -29,6 +30,7 @@ mod event_index;
 mod expunge;
 mod format;
 mod id_offset;
+mod job_outcome;
 mod jobs;
 mod keys;
 mod lifecycle;

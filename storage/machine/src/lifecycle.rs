@@ -14,6 +14,7 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::DeathReason;
 
 use crate::context::{Context, DestinationContext};
+use crate::job_outcome;
 use crate::keys::{CauseCountKey, DeadLetterKey, DueKey, Key};
 use crate::ordering;
 use crate::store::StoreError;
@@ -52,6 +53,7 @@ pub(crate) fn begin(
         transformed_by: None,
         cancelled_by_transform: false,
         filtering: Filtering::AsPublished,
+        followed_by: None,
     };
     working_keys::count(context, key, &delivery, false)?;
     enter(context, target, key, &delivery);
@@ -93,6 +95,7 @@ pub(crate) fn dead_letter(
     let died = context.now;
     leave(context, target, key, &delivery)?;
     delivery.state = DeliveryState::Dead { at: died, reason };
+    job_outcome::note(context, key, &mut delivery)?;
     enter(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
     let letter = DeadLetter {
@@ -174,6 +177,7 @@ fn stand(
 ) -> Result<(), StoreError> {
     leave(context, target, key, &delivery)?;
     let was_open = std::mem::replace(&mut delivery.state, state).is_open();
+    job_outcome::note(context, key, &mut delivery)?;
     working_keys::count(context, key, &delivery, was_open)?;
     enter(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);

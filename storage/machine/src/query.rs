@@ -4,6 +4,7 @@
 pub mod api_keys;
 pub mod assignment;
 pub mod attempts;
+pub mod backfill;
 pub mod changes;
 pub mod config;
 pub mod counts;

@@ -2,6 +2,7 @@
 //! replayed.
 
 use crate::ids::{AttemptNumber, DestinationNo, Epoch, EventSeq, Run, TenantNo};
+use crate::job::FollowedBy;
 use crate::shard::Partition;
 use crate::time::{Span, Timestamp};
 use crate::verdict::DeathReason;
@@ -143,4 +144,6 @@ pub struct Delivery {
     pub cancelled_by_transform: bool,
     /// Whether a replay asked to run the filters again, and whether they excluded the event.
     pub filtering: Filtering,
+    /// The job that is waiting for the delivery's result. Only a scheduled delivery can have one.
+    pub followed_by: Option<FollowedBy>,
 }

@@ -7,7 +7,7 @@ use std::str::FromStr;
 use crate::ids::{DestinationNo, EventId, InvalidId, LogIndex, NodeId, TenantNo};
 use crate::limits;
 use crate::payload::{Payload, WorkingKey};
-use crate::route::{DecisionReason, RoutingDecision};
+use crate::route::{DecisionReason, NOTICES, RoutingDecision};
 use crate::time::Timestamp;
 
 /// An event's type, such as `order.paid`: dot-separated segments of `[A-Za-z0-9_-]`.
@@ -94,7 +94,8 @@ pub struct NewEvent {
     pub routing_revision: LogIndex,
     /// The decision of every route, including routes that did not match.
     pub decisions: Vec<RoutingDecision>,
-    /// The selected destinations, without duplicates. A delivery's `place` is its index in this list.
+    /// The selected destinations, without duplicates. A delivery's `place` is its index in this list. A backfill
+    /// appends to the list, and nothing else changes it.
     pub destinations: Vec<DestinationNo>,
     /// The node that received the event.
     pub received_by: NodeId,
@@ -107,6 +108,12 @@ pub struct NewEvent {
 }
 
 impl NewEvent {
+    /// Whether this is a notice, which is an event that Pushrail published itself.
+    pub fn is_notice(&self) -> bool {
+        let key = self.idempotency.as_ref().map_or("", |one| one.key.as_str());
+        self.event_type.as_str().starts_with(NOTICES) && key.starts_with("pushrail/")
+    }
+
     /// Returns each decision together with its filter's error message, if the filter failed.
     pub fn decisions_with_errors(&self) -> impl Iterator<Item = (&RoutingDecision, Option<&str>)> {
         let mut errors = self.filter_errors.iter().map(String::as_str);

@@ -1,5 +1,4 @@
-//! Jobs, which replay, discard or retry many deliveries. A job runs in steps of limited size, and the leader proposes
-//! each step.
+//! Jobs, which send or discard many deliveries in bounded steps that the leader proposes.
 
 use crate::change::Actor;
 use crate::ids::{DestinationNo, EventSeq, JobNo};
@@ -15,6 +14,10 @@ pub enum JobKind {
     Discard,
     /// Retries waiting deliveries now, instead of at their scheduled time.
     Retry,
+    /// Retries the waiting deliveries, and then replays the dead letters.
+    Recover,
+    /// Creates deliveries for stored events that were not routed to the destination.
+    Backfill,
 }
 
 /// The state of a job.
@@ -69,10 +72,107 @@ pub struct JobCursor {
     /// When the delivery became a dead letter. If the job scans deliveries that are waiting for a retry, this is the
     /// delivery's due time instead.
     pub died: Timestamp,
-    /// The delivery's event.
+    /// The delivery's event. For a backfill, the position at which the next step starts.
     pub seq: EventSeq,
     /// The delivery's destination if the job covers several destinations, otherwise 0.
     pub destination: DestinationNo,
+    /// Whether a recovery has finished the waiting deliveries, and is scanning the dead letters.
+    pub at_dead_letters: bool,
+}
+
+/// What became of the deliveries that a job sent. The job's remaining deliveries have not been attempted yet.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct JobOutcome {
+    /// Deliveries that succeeded.
+    pub delivered: u64,
+    /// Deliveries that became dead letters, or that a later job took over after they had failed.
+    pub failed: u64,
+    /// Deliveries that failed and are waiting for a retry.
+    pub retrying: u64,
+    /// Deliveries that were cancelled or discarded, or that a later job took over before they were attempted.
+    pub cancelled: u64,
+}
+
+impl JobOutcome {
+    /// Returns how many of the job's `taken` deliveries have not been attempted yet.
+    pub fn pending(self, taken: u64) -> u64 {
+        taken.saturating_sub(self.delivered + self.failed + self.retrying + self.cancelled)
+    }
+}
+
+/// A scheduled delivery's reference to the job whose outcome includes it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct FollowedBy {
+    /// The job.
+    pub job: JobNo,
+    /// Whether an attempt has failed since the job sent the delivery.
+    pub has_failed: bool,
+}
+
+/// Why a backfill skips an event.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Skip {
+    /// The event already has a delivery to the destination.
+    AlreadyRouted,
+    /// No route to the destination matches the event's type.
+    NoRoute,
+    /// The routes' filters exclude the event.
+    Filtered,
+    /// The payload is encrypted.
+    Private,
+    /// The payload was erased, or is being erased.
+    Erased,
+    /// The event is past its expiry time or its retention.
+    Expired,
+    /// The event has the maximum number of destinations.
+    TooManyDestinations,
+}
+
+/// The number of events that a backfill has skipped, for each [`Skip`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[expect(missing_docs, reason = "each field counts the `Skip` of the same name")]
+pub struct Skipped {
+    pub already_routed: u64,
+    pub no_route: u64,
+    pub filtered: u64,
+    pub private: u64,
+    pub erased: u64,
+    pub expired: u64,
+    pub too_many_destinations: u64,
+}
+
+impl Skipped {
+    /// Counts one event.
+    pub fn count(&mut self, why: Skip) {
+        *match why {
+            Skip::AlreadyRouted => &mut self.already_routed,
+            Skip::NoRoute => &mut self.no_route,
+            Skip::Filtered => &mut self.filtered,
+            Skip::Private => &mut self.private,
+            Skip::Erased => &mut self.erased,
+            Skip::Expired => &mut self.expired,
+            Skip::TooManyDestinations => &mut self.too_many_destinations,
+        } += 1;
+    }
+
+    /// Returns the sum of two counts.
+    pub fn plus(self, other: Self) -> Self {
+        Self {
+            already_routed: self.already_routed + other.already_routed,
+            no_route: self.no_route + other.no_route,
+            filtered: self.filtered + other.filtered,
+            private: self.private + other.private,
+            erased: self.erased + other.erased,
+            expired: self.expired + other.expired,
+            too_many_destinations: self.too_many_destinations + other.too_many_destinations,
+        }
+    }
+
+    /// Returns the number of skipped events.
+    pub fn total(self) -> u64 {
+        let unselected = self.already_routed + self.no_route + self.filtered;
+        unselected + self.private + self.erased + self.expired + self.too_many_destinations
+    }
 }
 
 /// A job.
@@ -97,7 +197,7 @@ pub struct Job {
     pub cursor: JobCursor,
     /// The number of deliveries that the job covered when it started, or `None` if there were too many to count.
     pub total: Option<u64>,
-    /// The number of deliveries that the job has replayed, discarded or retried.
+    /// The number of deliveries that the job has sent or discarded.
     pub taken: u64,
     /// The number of deliveries that the job has examined and skipped because they do not meet its criteria.
     pub passed: u64,
@@ -110,7 +210,7 @@ pub struct Job {
     /// The caller who started the job, if the change log recorded the start. When this is set, the change log also
     /// records the end of the job.
     pub on_record: Option<Actor>,
-    /// The time range whose events the job replays, or `None` for any other kind of job.
+    /// The time range whose events the job replays or backfills, or `None` for any other kind of job.
     pub window: Option<JobWindow>,
     /// The maximum number of events per second, or 0 for as many as the destination can handle.
     pub rate: u32,
@@ -119,4 +219,8 @@ pub struct Job {
     pub retransform: bool,
     /// Whether deliveries whose filter failed must pass their destination's current routes and filters.
     pub refilter: bool,
+    /// What became of the deliveries that the job sent, or `None` if the job does not follow them.
+    pub outcome: Option<JobOutcome>,
+    /// The events that a backfill has skipped, or `None` for any other kind of job.
+    pub skipped: Option<Skipped>,
 }

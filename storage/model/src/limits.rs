@@ -64,6 +64,12 @@ pub const JOB_STEP_TAKEN_MAX: usize = 256;
 /// Maximum deliveries that one step of a job reads. A step may read more deliveries than it changes, because skipping a
 /// delivery needs no write.
 pub const JOB_STEP_READ_MAX: usize = 1024;
+/// A recovery does not reschedule deliveries that are due within this time, because they could be attempted before its
+/// first step.
+pub const RECOVERY_DUE_WITHIN: Span = Span::from_secs(2);
+/// Maximum destinations of one event, including those that backfills add. Retention must be able to delete the event in
+/// one command.
+pub const EVENT_DESTINATIONS_MAX: usize = UPKEEP_DESTINATIONS_MAX;
 /// Maximum concurrent jobs per tenant. Each job proposes a command every 100 ms.
 pub const JOBS_RUNNING_MAX: usize = 16;
 /// Maximum stored jobs per tenant. At the limit, a new job replaces the oldest finished job.

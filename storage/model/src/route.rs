@@ -4,7 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use crate::event::EventType;
-use crate::ids::{DestinationId, DestinationNo, InvalidId, RouteId, RouteNo};
+use crate::ids::{DestinationId, DestinationNo, InvalidId, JobNo, RouteId, RouteNo};
 use crate::limits;
 use crate::time::Timestamp;
 
@@ -181,6 +181,8 @@ pub struct RoutingDecision {
     pub destination: DestinationNo,
     /// The decision and its reason.
     pub reason: DecisionReason,
+    /// The backfill that made the decision, or `None` if it was made when the event was published.
+    pub backfill: Option<JobNo>,
 }
 
 #[cfg(test)]

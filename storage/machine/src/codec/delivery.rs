@@ -32,6 +32,7 @@ message!(
         transformed_by,
         cancelled_by_transform,
         filtering: (refilter, excluded),
+        followed_by,
     }
 );
 message!(

@@ -30,6 +30,7 @@ message!(
         route,
         destination,
         reason,
+        backfill,
     }
 );
 message!(

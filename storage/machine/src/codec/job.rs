@@ -1,7 +1,7 @@
 //! The encoding of jobs.
 
 use pushrail_model::ids::DestinationId;
-use pushrail_model::job::{Job, JobCursor, JobKind, JobState, JobWindow};
+use pushrail_model::job::{FollowedBy, Job, JobCursor, JobKind, JobOutcome, JobState, JobWindow, Skipped};
 use pushrail_model::outcome::Cause;
 
 use crate::codec::error::DecodeError;
@@ -12,7 +12,9 @@ choice!(
     JobKind = JobKind {
         Replay,
         Discard,
-        Retry
+        Retry,
+        Recover,
+        Backfill
     }
 );
 choice!(
@@ -29,6 +31,27 @@ message!(
         died,
         destination,
         seq: (index, position),
+        at_dead_letters,
+    }
+);
+message!(FollowedBy = FollowedBy { job, has_failed });
+message!(
+    JobOutcome = JobOutcome {
+        delivered,
+        failed,
+        retrying,
+        cancelled,
+    }
+);
+message!(
+    Skipped = Skipped {
+        already_routed,
+        no_route,
+        filtered,
+        private,
+        erased,
+        expired,
+        too_many_destinations,
     }
 );
 message!(
@@ -63,6 +86,8 @@ message!(
         rate,
         retransform,
         refilter,
+        outcome,
+        skipped,
     }
 );
 

@@ -1,6 +1,7 @@
 //! `AdvanceJob` runs one bounded step of a job, starting at the job's cursor. A repeated step, or one from a deposed
 //! leader, names an outdated cursor and has no effect.
 
+pub(super) mod recovery;
 mod step;
 pub(super) mod waiting;
 pub(super) mod window;
@@ -19,6 +20,7 @@ use crate::codec::wire::message;
 use crate::command::advance_job::step::{Bounds, Step};
 use crate::command::start_replay::{choose_filtering, forget_transform, why_not_again};
 use crate::context::Context;
+use crate::job_outcome;
 use crate::jobs;
 use crate::keys::{DeadLetterKey, DestinationKey, JobKey, Key, prefix};
 use crate::lifecycle;
@@ -112,7 +114,11 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
         job.passed += deliveries;
     }
     let step = match (job.kind, &job.window) {
+        // `AdvanceBackfill` takes a backfill's steps. This command only cancels it once its destination is removed.
+        (JobKind::Backfill, _) => return Ok(jobs::response(&job)),
         (JobKind::Retry, _) => waiting::look(context, &key, &job, bounds)?,
+        (JobKind::Recover, _) if job.cursor.at_dead_letters => look(context.txn, &key, &job, bounds)?,
+        (JobKind::Recover, _) => recovery::then_dead_letters(waiting::look(context, &key, &job, bounds)?),
         (JobKind::Replay | JobKind::Discard, Some(window)) => {
             window::look(context.txn, &key, &job, window, bounds)?
         }
@@ -185,7 +191,7 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
         step.cursor = JobCursor {
             died: letter.died,
             seq: letter.seq,
-            ..JobCursor::default()
+            ..job.cursor
         };
         if job.cause.is_none_or(|cause| cause == row.cause) {
             step.taken.push(row.delivery);
@@ -207,17 +213,21 @@ fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<b
         forget_transform(&mut delivery);
     }
     choose_filtering(&mut delivery, job.refilter);
+    let takes_waiting =
+        job.kind == JobKind::Retry || (job.kind == JobKind::Recover && !job.cursor.at_dead_letters);
     if job.window.is_some() {
         if why_not_again(context, target, key, &delivery)?.is_some() {
             return Ok(false);
         }
-    } else if job.kind != JobKind::Retry && !matches!(delivery.state, DeliveryState::Dead { .. }) {
+    } else if !takes_waiting && !matches!(delivery.state, DeliveryState::Dead { .. }) {
         return Err(damage("a dead letter has no dead delivery"));
     }
-    match job.kind {
+    if job.kind == JobKind::Discard {
+        lifecycle::discard(context, target, key, delivery, &job.actor)?;
+    } else {
         // Like a replay job, a retry job starts a new run of the delivery, which resets the retry count.
-        JobKind::Replay | JobKind::Retry => lifecycle::run_again(context, target, key, delivery)?,
-        JobKind::Discard => lifecycle::discard(context, target, key, delivery, &job.actor)?,
+        job_outcome::follow(context, key, &mut delivery, job)?;
+        lifecycle::run_again(context, target, key, delivery)?;
     }
     Ok(true)
 }

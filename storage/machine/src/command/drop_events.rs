@@ -1,7 +1,7 @@
 //! `DropEvents` deletes a tenant's oldest expired events and their deliveries. An event that a delivery still needs is
 //! marked as retained instead, and `DropRetained` checks that event again later.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::ids::{DestinationNo, EventId, EventSeq, TenantNo};
@@ -12,13 +12,13 @@ use pushrail_model::shard::Partition;
 use crate::codec::wire::message;
 use crate::context::Context;
 use crate::event_index::{self, EventIndexRow};
-use crate::keys::{EventCursorKey, EventKey, Key, RetainedKey, prefix};
+use crate::keys::{BackfilledKey, EventCursorKey, EventKey, Key, RetainedKey, prefix};
 use crate::purge::{self, Run};
 use crate::query::page::just_after;
 use crate::reject;
 use crate::retention::{self, Need};
 use crate::store::{Direction, KeyRange, StoreError};
-use crate::tables::retained::{EventCursor, Retained};
+use crate::tables::retained::{Backfilled, EventCursor, Retained};
 use crate::tables::{self, events, transformed};
 
 /// Deletes a tenant's oldest expired events, or marks them as retained.
@@ -34,7 +34,7 @@ pub struct DropEvents {
     /// The events that follow the position `from`, in order and without gaps, at most
     /// [`pushrail_model::limits::UPKEEP_EVENTS_MAX`].
     pub events: Vec<EventSeq>,
-    /// Every destination that any of the listed events was routed to.
+    /// Every destination that any of the listed events had when the command was proposed.
     pub destinations: Vec<DestinationNo>,
     /// The events' rows in the search index, at most [`pushrail_model::limits::UPKEEP_ROWS_MAX`].
     pub index: Vec<EventIndexRow>,
@@ -148,15 +148,14 @@ fn due(context: &mut Context<'_, '_>, command: &DropEvents) -> Result<bool, Stor
 
 type Deliveries = BTreeMap<DestinationNo, Vec<(DeliveryKey, DeliveryState)>>;
 
-/// Reads the events' deliveries, grouped by destination. The destinations are taken from the command, which is safe
-/// because an event's destinations never change. The deliveries themselves must be read from the store, because their
-/// states may have changed since the command was proposed.
+/// Reads the events' deliveries, grouped by destination. A delivery's state can change between proposing and
+/// applying the command, so the states are read here.
 fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliveries, StoreError> {
     let mut found = Deliveries::new();
     let (Some(first), Some(last)) = (command.events.first(), command.events.last()) else {
         return Ok(found);
     };
-    for destination in &command.destinations {
+    for destination in &destinations(context, command)? {
         let place = |seq: &EventSeq| prefix(&[&command.partition, &command.tenant, destination, seq]);
         let range = KeyRange {
             start: place(first),
@@ -173,7 +172,25 @@ fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliver
     Ok(found)
 }
 
-/// Maps each expired event to the parts of it that its deliveries still need, and to those deliveries' destinations.
+/// Returns the events' destinations. A backfill may have added one since the command was proposed, so the events that a
+/// backfill can have changed are read again. The command's list is complete for the others.
+fn destinations(
+    context: &Context<'_, '_>,
+    command: &DropEvents,
+) -> Result<BTreeSet<DestinationNo>, StoreError> {
+    let (partition, tenant) = (command.partition, command.tenant);
+    let backfilled = tables::get(context.txn, &BackfilledKey { partition, tenant })?;
+    let Backfilled(changed_before) = backfilled.unwrap_or_default();
+    let mut all: BTreeSet<_> = command.destinations.iter().copied().collect();
+    for &seq in command.events.iter().filter(|seq| **seq < changed_before) {
+        if let Some(event) = events::get(context.txn, tenant, EventId { partition, seq })? {
+            all.extend(event.new.destinations);
+        }
+    }
+    Ok(all)
+}
+
+/// Maps each expired event to how much of it its deliveries still need, and to the destinations of those deliveries.
 type Needs = BTreeMap<EventSeq, (Need, Vec<DestinationNo>)>;
 
 fn needs(deliveries: &Deliveries, need: impl Fn(DeliveryState) -> Need) -> Needs {

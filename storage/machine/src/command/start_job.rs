@@ -1,10 +1,10 @@
-//! `StartJob` starts a job: a replay or discard of a destination's current dead letters, a replay of a time range, or a
-//! retry of all waiting deliveries. It advances cluster time by one microsecond, so that later dead letters have a
-//! later timestamp and are not part of the job.
+//! `StartJob` starts a job: a replay or discard of a destination's current dead letters, a replay or backfill of a time
+//! range, a retry of all waiting deliveries, or a recovery. It advances cluster time by one microsecond, so that later
+//! dead letters have a later timestamp and are not part of the job.
 
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId, TenantNo};
-use pushrail_model::job::{Job, JobCursor, JobKind, JobState, JobWindow};
+use pushrail_model::job::{Job, JobCursor, JobKind, JobOutcome, JobState, JobWindow, Skipped};
 use pushrail_model::limits;
 use pushrail_model::outcome::Cause;
 use pushrail_model::response::Response;
@@ -12,6 +12,7 @@ use pushrail_model::shard::Partition;
 
 use crate::changes;
 use crate::codec::wire::message;
+use crate::command::advance_job::recovery;
 use crate::context::Context;
 use crate::jobs;
 use crate::keys::{DestinationCountsKey, DestinationKey, JobKey};
@@ -37,17 +38,19 @@ pub struct StartJob {
     pub request_id: String,
     /// The caller. If `None`, neither the start nor the end of the job is written to the change log.
     pub actor: Option<Actor>,
-    /// The time range to replay, or `None` if the job is not a replay of a time range.
+    /// The time range to replay or backfill, or `None` for any other kind of job.
     pub window: Option<JobWindow>,
     /// The maximum number of events per second, or 0 for as many as the destination can handle.
     pub rate: u32,
-    /// The number of matching deliveries, as counted by the proposing node. A job that replays or discards dead letters
-    /// ignores this field, and takes the number from the stored counters.
+    /// The number of matching deliveries, as counted by the proposing node. Jobs over dead letters ignore this field
+    /// and use the stored counters. For a recovery, it is the number of deliveries that are waiting for a retry.
     pub total: Option<u64>,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
     /// Whether deliveries whose filter failed must pass their destination's current routes and filters.
     pub refilter: bool,
+    /// Whether the job counts what becomes of the deliveries that it sends.
+    pub follow: bool,
 }
 
 message!(
@@ -63,7 +66,8 @@ message!(
         rate,
         total,
         retransform,
-        refilter
+        refilter,
+        follow
     }
 );
 
@@ -73,8 +77,13 @@ impl StartJob {
         self.is_over_dead_letters() && self.rate == 0 && !self.retransform
     }
 
+    /// Whether the job needs data format 3.
+    pub(super) fn needs_third_format(&self) -> bool {
+        self.refilter || self.follow || matches!(self.kind, JobKind::Recover | JobKind::Backfill)
+    }
+
     fn is_over_dead_letters(&self) -> bool {
-        self.window.is_none() && self.kind != JobKind::Retry
+        self.window.is_none() && matches!(self.kind, JobKind::Replay | JobKind::Discard)
     }
 
     /// Whether the command has the same parameters as `job`, apart from the destination.
@@ -112,7 +121,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
     }
     let destination = match (named, &command.destination) {
         (Some(destination), _) => destination.number,
-        (None, None) if command.window.is_some() => DestinationNo(0),
+        (None, None) if command.window.is_some() && command.kind != JobKind::Backfill => DestinationNo(0),
         (None, id) => {
             let id = id.as_ref().map_or("", DestinationId::as_str);
             return Ok(reject::not_found("destination", id));
@@ -155,15 +164,21 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         rate: command.rate,
         retransform: command.retransform,
         refilter: command.refilter,
+        outcome: command.follow.then(JobOutcome::default),
+        skipped: (command.kind == JobKind::Backfill).then(Skipped::default),
     };
+    if job.kind == JobKind::Recover {
+        recovery::begin(context, &key, &mut job)?;
+    }
     let (actor, request_id) = (command.actor.as_ref(), command.request_id.as_str());
     jobs::record(context, &key, &job, actor, request_id)?;
     context.tick();
-    if total == Some(0) {
+    // A backfill with nothing to send still runs, so that it reports why it skips each event.
+    if job.total == Some(0) && job.kind != JobKind::Backfill {
         jobs::end(&mut job, JobState::Done, context.now, "");
         jobs::record(context, &key, &job, actor, request_id)?;
     }
-    if job.kind == JobKind::Retry
+    if matches!(job.kind, JobKind::Retry | JobKind::Recover)
         && let Some(target) = context.target(partition, tenant.number, destination)?
     {
         context.hint_again(target.queue);

@@ -2,6 +2,7 @@
 //! command of 80 bytes can change 256 deliveries. The proposer limits both size and weight when it combines commands.
 //! `apply` never uses the weight.
 
+use pushrail_model::job::JobKind;
 use pushrail_model::limits;
 
 use crate::command::{AcceptEvents, AdvanceJob, Batch, Command, CountCauses, IndexAttempts};
@@ -15,6 +16,8 @@ impl Command {
             Self::StartReplay(command) => command.deliveries.len(),
             Self::DiscardDeadLetters(command) => command.deliveries.len(),
             Self::AdvanceJob(AdvanceJob { taken_max, .. }) => size(*taken_max),
+            Self::AdvanceBackfill(command) => command.events.len().max(1),
+            Self::StartJob(command) if command.kind == JobKind::Recover => limits::UPKEEP_ROWS_MAX,
             Self::CountCauses(CountCauses { read_max, .. }) => size(*read_max),
             Self::IndexAttempts(IndexAttempts { read_max, .. }) => size(*read_max),
             Self::CancelDeliveries(_) => limits::COMMAND_CANCELS_MAX,

@@ -43,7 +43,8 @@ pub(super) fn jobs(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), Store
         if runs {
             running.insert(key.running());
         }
-        let over_dead_letters = job.window.is_none() && job.kind != JobKind::Retry;
+        let over_dead_letters =
+            job.window.is_none() && matches!(job.kind, JobKind::Replay | JobKind::Discard);
         let sound = job.state.is_over() == job.ended.is_some()
             && job.number == key.job
             && (!over_dead_letters || job.cursor.died <= job.started)

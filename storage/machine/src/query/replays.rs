@@ -218,7 +218,10 @@ pub fn passed_by(
         DestinationNo(0) => job.cursor.destination,
         number => number,
     };
-    let Some(window) = job.window.filter(|_| destination != DestinationNo(0)) else {
+    let Some(window) = job
+        .window
+        .filter(|_| destination != DestinationNo(0) && job.skipped.is_none())
+    else {
         return Ok(None);
     };
     let place = DestinationKey {

@@ -4,23 +4,29 @@
 use pushrail_model::ids::{DestinationNo, EventSeq};
 
 use crate::codec::wire::message;
-use crate::keys::{EventCursorKey, RetainedKey};
+use crate::keys::{BackfilledKey, EventCursorKey, RetainedKey};
 use crate::tables::Row;
 
 /// The position before which all of a tenant's events have been deleted, except the retained ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EventCursor(pub(crate) EventSeq);
 
+/// The position after a tenant's newest event that a backfill has added a destination to.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Backfilled(pub(crate) EventSeq);
+
 /// An event that is kept past its retention.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Retained {
     /// The event's destinations, so that its deliveries can be found without reading its payload.
+    /// Invariant: the list is complete, because a backfill skips the events before the deletion cursor.
     pub(crate) destinations: Vec<DestinationNo>,
     /// Whether the payload has been deleted, so that only the metadata remains.
     pub(crate) stripped: bool,
 }
 
 message!(EventCursor = EventCursor { 0: (index, position) });
+message!(Backfilled = EventCursor { 0: (index, position) });
 message!(
     Retained = Retained {
         destinations,
@@ -34,4 +40,8 @@ impl Row for EventCursorKey {
 
 impl Row for RetainedKey {
     type Value = Retained;
+}
+
+impl Row for BackfilledKey {
+    type Value = Backfilled;
 }

@@ -399,6 +399,7 @@ fn jobs_are_told_in_turns_however_many_wait() {
                 request_id: format!("{tenant}-{destination}"),
                 retransform: false,
                 refilter: false,
+                follow: false,
             };
             world.run(Command::StartJob(job));
             started += 1;

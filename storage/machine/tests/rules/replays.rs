@@ -113,6 +113,7 @@ fn one_failure_behind_many_deliveries_is_found_in_one_step() {
         total: Some(1),
         retransform: false,
         refilter: false,
+        follow: false,
     }));
     let job = query::jobs::job(&world.store, of.0, of.1, JobNo(1))
         .unwrap()

@@ -66,6 +66,7 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
         | Command::DropRetained(_)
         | Command::DropRequests(_)
         | Command::AdvanceJob(_)
+        | Command::AdvanceBackfill(_)
         | Command::CountCauses(_)
         | Command::IndexAttempts(_)
         | Command::ExpungeEvent(_)
@@ -151,6 +152,7 @@ pub(crate) fn request(command: &Command) -> Option<String> {
         | Command::DiscardDeadLetters(_)
         | Command::StartJob(_)
         | Command::AdvanceJob(_)
+        | Command::AdvanceBackfill(_)
         | Command::CancelJob(_)
         | Command::SetJobState(_)
         | Command::DisableDestination(_)
@@ -264,6 +266,7 @@ pub(crate) fn event(
             route: route.number,
             destination: route.destination,
             reason,
+            backfill: None,
         });
     }
     NewEvent {

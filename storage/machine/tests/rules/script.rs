@@ -445,6 +445,7 @@ impl Script {
             total: words.number("total"),
             retransform: false,
             refilter: false,
+            follow: false,
         })
     }
 

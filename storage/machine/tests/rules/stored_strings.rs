@@ -31,6 +31,7 @@ use pushrail_model::units::show_duration;
 /// `receiver`.
 const STORED: &[(&str, &[&str])] = &[
     ("command/accept_events", &["events in a command"]),
+    ("command/advance_backfill", &["events in a step", "job"]),
     ("command/advance_job", &["dead letters in a step", "job"]),
     ("command/cancel_job", &["tenant", "job"]),
     ("command/change_members", &["node"]),
@@ -59,7 +60,10 @@ const STORED: &[(&str, &[&str])] = &[
         "command/put_destination",
         &["tenant", "destination", "destinations of a tenant"],
     ),
-    ("command/put_event_type", &["event type", "event type", "event types"]),
+    (
+        "command/put_event_type",
+        &["event type", "event type", "event types"],
+    ),
     (
         "command/put_route",
         &["tenant", "destination", "route", "routes of a tenant"],
@@ -111,7 +115,10 @@ const STORED: &[(&str, &[&str])] = &[
     ),
     ("command/update_route", &["tenant", "route", "destination"]),
     ("command/update_tenant", &["tenant"]),
-    ("requests", &["request", "tenant", "event type", "destination", "route"]),
+    (
+        "requests",
+        &["request", "tenant", "event type", "destination", "route"],
+    ),
 ];
 
 /// String literals that occur in the modules listed in `STORED`, but never end up in the state. They appear only in
@@ -523,7 +530,12 @@ fn the_snapshot_of_a_job_never_changes() {
             r#""until":"1970-01-01T00:00:00.000002Z","failed_only":"true"}"#,
         )
     );
-    for (kind, name) in [(JobKind::Discard, "discard"), (JobKind::Retry, "retry")] {
+    for (kind, name) in [
+        (JobKind::Discard, "discard"),
+        (JobKind::Retry, "retry"),
+        (JobKind::Recover, "recover"),
+        (JobKind::Backfill, "backfill"),
+    ] {
         let text = job(kind, Cause::Auth, JobState::Running);
         assert!(text.contains(&format!(r#""kind":"{name}""#)), "{text}");
     }

@@ -59,7 +59,9 @@ pub(super) fn look(
                 "the queue lists this delivery, but its row is missing",
             ));
         };
-        if waits_since_before(&found, job.started) {
+        // Job numbers only grow, so this also leaves alone what a later job has sent.
+        let is_sent = job.outcome.is_some() && found.followed_by.is_some_and(|by| by.job >= job.number);
+        if !is_sent && waits_since_before(&found, job.started) {
             step.taken.push(delivery);
         } else {
             step.passed += 1;

@@ -67,6 +67,7 @@ pub(super) fn world_of(signed: impl Fn(Command) -> Command) -> World {
             total: None,
             retransform: false,
             refilter: false,
+            follow: false,
         })));
     }
     for (job, taken_max) in [(1, 1), (2, 1), (4, 0)] {

@@ -35,6 +35,7 @@ fn job(world: &World, kind: JobKind, window: Option<JobWindow>, request: &str) -
         total: Some(7),
         retransform: false,
         refilter: false,
+        follow: false,
     })
 }
 

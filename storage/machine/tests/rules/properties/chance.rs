@@ -378,6 +378,7 @@ impl Game {
             total: None,
             retransform: false,
             refilter: false,
+            follow: false,
         };
         self.signed(Command::StartJob(command), op);
     }

@@ -1,0 +1,64 @@
+//! Decides whether a stored event can get another destination. The leader uses these rules to plan a step of a
+//! backfill, and `apply` uses them again, because the event may have changed in between.
+
+use pushrail_model::event::Event;
+use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
+use pushrail_model::job::Skip;
+use pushrail_model::limits;
+use pushrail_model::retention::Retention;
+use pushrail_model::shard::Partition;
+use pushrail_model::time::Timestamp;
+
+use crate::keys::{EventCursorKey, ExpungeKey};
+use crate::retention;
+use crate::store::{Read, StoreError};
+use crate::tables;
+use crate::tables::retained::EventCursor;
+
+/// The parts of a tenant's state that determine which of its events can be backfilled.
+pub(crate) struct Rules {
+    retention: Retention,
+    now: Timestamp,
+    /// The events before this position are deleted or retained, even if the retention has been extended since.
+    deleted_before: EventSeq,
+    /// The start of the latest erasure of all payloads, which may not have reached every event yet.
+    erased_until: Option<Timestamp>,
+}
+
+impl Rules {
+    pub(crate) fn read(
+        read: &dyn Read,
+        (partition, tenant): (Partition, TenantNo),
+        retention: Retention,
+        now: Timestamp,
+    ) -> Result<Self, StoreError> {
+        let cursor = tables::get(read, &EventCursorKey { partition, tenant })?;
+        let EventCursor(deleted_before) = cursor.unwrap_or_default();
+        let erasure = tables::get(read, &ExpungeKey { partition, tenant })?;
+        Ok(Self {
+            retention,
+            now,
+            deleted_before,
+            erased_until: erasure.map(|erasure| erasure.started),
+        })
+    }
+
+    /// Returns why an event cannot be backfilled to `destination`, regardless of the routes.
+    pub(crate) fn obstacle(&self, event: &Event, destination: DestinationNo) -> Option<Skip> {
+        let new = &event.new;
+        if new.destinations.contains(&destination) {
+            Some(Skip::AlreadyRouted)
+        } else if event.id.seq < self.deleted_before
+            || retention::event_over(event.accepted, &self.retention, self.now)
+            || new.details.expires_at.is_some_and(|at| at <= self.now)
+        {
+            Some(Skip::Expired)
+        } else if event.stripped.is_some() || self.erased_until.is_some_and(|until| event.accepted <= until) {
+            Some(Skip::Erased)
+        } else if new.payload.is_sealed() {
+            Some(Skip::Private)
+        } else {
+            (new.destinations.len() >= limits::EVENT_DESTINATIONS_MAX).then_some(Skip::TooManyDestinations)
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! The parts that make a retry and a replay of dead letters into one job, a recovery. The job scans the waiting
+//! deliveries first, so it does not come across the dead letters that it has replayed.
+
+use pushrail_model::delivery::{DeliveryKey, NEVER};
+use pushrail_model::job::{Job, JobCursor};
+use pushrail_model::limits;
+use pushrail_model::time::{Span, Timestamp};
+
+use crate::command::advance_job::step::Step;
+use crate::command::start_replay::forget_transform;
+use crate::context::Context;
+use crate::job_outcome;
+use crate::keys::{DestinationCountsKey, DueKey, JobKey, prefix};
+use crate::lifecycle;
+use crate::store::{KeyRange, StoreError};
+use crate::tables::{self, more};
+
+/// Completes a new recovery. The job follows the first deliveries that need no rescheduling, because they are already
+/// due or wait behind an ordering key. At a failing or disabled destination, most deliveries are in that state.
+pub(in crate::command) fn begin(
+    context: &mut Context<'_, '_>,
+    key: &JobKey,
+    job: &mut Job,
+) -> Result<(), StoreError> {
+    let Some(target) = context.target(key.partition, key.tenant, job.destination)? else {
+        return Ok(());
+    };
+    let queue = target.queue;
+    let at = |due: Timestamp| prefix(&[&queue.shard, &queue.tenant, &queue.destination, &due]);
+    let all = KeyRange::prefix(&prefix(&[&queue.shard, &queue.tenant, &queue.destination]));
+    let later = context.now.plus(limits::RECOVERY_DUE_WITHIN).plus(Span(1));
+    let due = KeyRange {
+        end: Some(at(later)),
+        ..all.clone()
+    };
+    let behind = KeyRange {
+        start: at(NEVER),
+        ..all
+    };
+    let mut queued = Vec::new();
+    for range in [due, behind] {
+        tables::scan_keys(context.txn, range, |row: DueKey| {
+            let has_room = queued.len() < limits::UPKEEP_ROWS_MAX;
+            queued.extend(has_room.then_some(row.seq));
+            Ok(more(has_room))
+        })?;
+    }
+    for seq in queued {
+        let key = DeliveryKey {
+            partition: key.partition,
+            tenant: key.tenant,
+            destination: job.destination,
+            seq,
+        };
+        if let Some(mut delivery) = tables::get(context.txn, &key)? {
+            if job.retransform {
+                forget_transform(&mut delivery);
+            }
+            job_outcome::follow(context, &key, &mut delivery, job)?;
+            lifecycle::remember(context, &key, &delivery);
+            job.taken += 1;
+        }
+    }
+    let counts = DestinationCountsKey {
+        partition: key.partition,
+        tenant: key.tenant,
+        destination: job.destination,
+    };
+    let dead = context.tally.dead(context.txn, &counts, None)?;
+    job.total = job.total.map(|waiting| job.taken + waiting + dead);
+    job.cursor.died = later;
+    Ok(())
+}
+
+/// Makes the job continue with the dead letters if `step` is the last one over the waiting deliveries.
+pub(super) fn then_dead_letters(mut step: Step) -> Step {
+    if step.last {
+        step.last = false;
+        step.cursor = JobCursor {
+            at_dead_letters: true,
+            ..JobCursor::default()
+        };
+    }
+    step
+}

@@ -1,0 +1,69 @@
+//! Checks the outcomes of jobs, and the events that backfills have changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use pushrail_model::delivery::{DeliveryKey, DeliveryState};
+use pushrail_model::limits;
+
+use crate::invariants::{Check, all};
+use crate::keys::{BackfilledKey, EventKey, JobKey, Key};
+use crate::store::{KeyRange, Read, StoreError};
+use crate::tables::retained::Backfilled;
+use crate::tables::{self, events};
+
+/// Checks that only scheduled deliveries refer to a job, and that each job's counts agree with them.
+pub(super) fn outcomes(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+    let mut followed: BTreeMap<(JobKey, bool), u64> = BTreeMap::new();
+    for (key, delivery) in all::<DeliveryKey>(read)? {
+        let Some(by) = delivery.followed_by else {
+            continue;
+        };
+        let is_scheduled = matches!(delivery.state, DeliveryState::Scheduled { .. });
+        check.expect(is_scheduled, || {
+            format!("{key:?} has ended, but refers to {by:?}")
+        });
+        let job = JobKey {
+            partition: key.partition,
+            tenant: key.tenant,
+            job: by.job,
+        };
+        *followed.entry((job, by.has_failed)).or_default() += 1;
+    }
+    for (key, job) in all::<JobKey>(read)? {
+        let found = [false, true].map(|failed| followed.get(&(key.clone(), failed)).copied().unwrap_or(0));
+        let adds_up = job.outcome.map_or(found == [0, 0], |outcome| {
+            let ended = outcome.delivered + outcome.failed + outcome.cancelled;
+            outcome.retrying == found[1] && ended + found[0] + found[1] == job.taken
+        });
+        let skips_add_up = job.skipped.is_none_or(|skipped| skipped.total() == job.passed);
+        check.expect(adds_up && skips_add_up, || {
+            format!("{job:?} has these pending and retrying deliveries: {found:?}")
+        });
+    }
+    Ok(())
+}
+
+/// Checks that no event has a destination twice or too many destinations, and that retention knows about every event
+/// that a backfill has changed.
+pub(super) fn backfills(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+    let marks: BTreeMap<_, _> = all::<BackfilledKey>(read)?.into_iter().collect();
+    read.scan(EventKey::TABLE, KeyRange::prefix(&[]), &mut |key, value| {
+        let key: EventKey = tables::key_of(key)?;
+        let new = events::of_row(&key, value)?.new;
+        let distinct = new.destinations.iter().collect::<BTreeSet<_>>().len();
+        check.expect(
+            distinct == new.destinations.len() && distinct <= limits::EVENT_DESTINATIONS_MAX,
+            || format!("{key:?} has the destinations {:?}", new.destinations),
+        );
+        let mark = marks.get(&BackfilledKey {
+            partition: key.partition,
+            tenant: key.tenant,
+        });
+        let is_changed = new.decisions.iter().any(|decision| decision.backfill.is_some());
+        check.expect(
+            !is_changed || mark.is_some_and(|Backfilled(before)| key.seq < *before),
+            || format!("{key:?} was backfilled, but the tenant's mark is {mark:?}"),
+        );
+        Ok(tables::more(true))
+    })
+}

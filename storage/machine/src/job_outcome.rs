@@ -1,0 +1,87 @@
+//! Counts what becomes of the deliveries that a job has sent. Such a delivery refers to the job until it stops being
+//! scheduled, or until a later job takes it over.
+//! Invariant: a job's `retrying` and pending counts equal the numbers of deliveries that refer to it.
+
+use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
+use pushrail_model::job::{FollowedBy, Job, JobOutcome};
+
+use crate::context::Context;
+use crate::keys::JobKey;
+use crate::store::StoreError;
+use crate::tables;
+
+/// Makes a delivery count towards the outcome of `job`, if that job has one. The caller writes the delivery.
+/// Invariant: the delivery does not already refer to `job`, whose row the caller is about to overwrite.
+pub(crate) fn follow(
+    context: &mut Context<'_, '_>,
+    key: &DeliveryKey,
+    delivery: &mut Delivery,
+    job: &Job,
+) -> Result<(), StoreError> {
+    if job.outcome.is_none() {
+        return Ok(());
+    }
+    let new = FollowedBy {
+        job: job.number,
+        has_failed: false,
+    };
+    match delivery.followed_by.replace(new) {
+        Some(earlier) if earlier.has_failed => count(context, key, earlier, |outcome| &mut outcome.failed),
+        Some(earlier) => count(context, key, earlier, |outcome| &mut outcome.cancelled),
+        None => Ok(()),
+    }
+}
+
+/// Counts a delivery's new state, which is the result of an attempt, a discard or a cancellation. The caller writes the
+/// delivery.
+pub(crate) fn note(
+    context: &mut Context<'_, '_>,
+    key: &DeliveryKey,
+    delivery: &mut Delivery,
+) -> Result<(), StoreError> {
+    let Some(by) = delivery.followed_by.take() else {
+        return Ok(());
+    };
+    match delivery.state {
+        DeliveryState::Scheduled { .. } => {
+            delivery.followed_by = Some(FollowedBy {
+                has_failed: true,
+                ..by
+            });
+            match by.has_failed {
+                true => Ok(()),
+                false => count(context, key, by, |outcome| &mut outcome.retrying),
+            }
+        }
+        DeliveryState::Delivered { .. } => count(context, key, by, |outcome| &mut outcome.delivered),
+        DeliveryState::Dead { .. } | DeliveryState::Expired { .. } => {
+            count(context, key, by, |outcome| &mut outcome.failed)
+        }
+        DeliveryState::Discarded { .. } | DeliveryState::Cancelled { .. } => {
+            count(context, key, by, |outcome| &mut outcome.cancelled)
+        }
+    }
+}
+
+/// Moves a delivery to another counter of its job. Nothing changes if the job has been deleted.
+fn count(
+    context: &mut Context<'_, '_>,
+    key: &DeliveryKey,
+    by: FollowedBy,
+    counter: fn(&mut JobOutcome) -> &mut u64,
+) -> Result<(), StoreError> {
+    let key = JobKey {
+        partition: key.partition,
+        tenant: key.tenant,
+        job: by.job,
+    };
+    let Some(mut job) = tables::get(context.txn, &key)? else {
+        return Ok(());
+    };
+    if let Some(outcome) = &mut job.outcome {
+        outcome.retrying = outcome.retrying.saturating_sub(by.has_failed.into());
+        *counter(outcome) += 1;
+    }
+    tables::put(context.txn, &key, &job);
+    Ok(())
+}
