@@ -4,6 +4,7 @@
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
 pub mod access;
+mod backfill;
 pub mod backup;
 pub mod client;
 pub mod convert;

@@ -9,6 +9,7 @@ use pushrail_api::v1::{
 };
 use serde_json::json;
 
+use crate::dlq::outcome;
 use crate::error::CliError;
 use crate::resource::StateInfo;
 use crate::session::{Output, Session, Trying as _};
@@ -33,7 +34,11 @@ pub(crate) async fn deliveries(
         let answer = answer.trying(|| format!("count the events of {}", request.tenant))?;
         counted = add(counted, answer);
         if counted.next_page_token.is_empty() {
-            return show(session, &counted, "accepted", rate_limit);
+            show(session, &counted, "accepted", rate_limit)?;
+            if sum(&counted.parts, |part| part.to_replay) == 0 {
+                outcome::explain_empty_replay(session, &request).await;
+            }
+            return Ok(());
         }
     }
 }

@@ -1,5 +1,7 @@
-//! `pushrail deliveries`: lists, retries and replays deliveries.
+//! `pushrail deliveries`: lists, retries, replays and backfills deliveries, and recovers a destination.
 
+mod backfill;
+mod recover;
 mod replay;
 mod retry;
 
@@ -27,8 +29,16 @@ const REPLAY_EXAMPLES: &str = "\
 Examples:
   pushrail deliveries replay --tenant acme --since 2h --dry-run
   pushrail deliveries replay --tenant acme --since 2h --destination shop --failed --wait";
+const RECOVER_EXAMPLES: &str = "\
+Examples:
+  pushrail deliveries recover --tenant acme --destination shop --dry-run
+  pushrail deliveries recover --tenant acme --destination shop --wait";
+const BACKFILL_EXAMPLES: &str = "\
+Examples:
+  pushrail deliveries backfill --tenant acme --destination lake --since 7d --dry-run
+  pushrail deliveries backfill --tenant acme --destination lake --since 7d --wait";
 
-/// List, retry and replay deliveries
+/// List, retry, replay, recover and backfill deliveries
 #[derive(Debug, Args)]
 pub struct Noun {
     #[command(flatten)]
@@ -49,6 +59,12 @@ pub(crate) enum Verb {
     /// Resend the events of a time range to one destination or to all, in a background job
     #[command(after_help = REPLAY_EXAMPLES)]
     Replay(replay::Replay),
+    /// After an outage, send a destination's waiting deliveries and dead letters, in a background job
+    #[command(after_help = RECOVER_EXAMPLES)]
+    Recover(recover::Recover),
+    /// Send stored events to a destination that did not have them, in a background job
+    #[command(after_help = BACKFILL_EXAMPLES)]
+    Backfill(backfill::Backfill),
 }
 
 /// The arguments of `deliveries list`.
@@ -75,6 +91,8 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         Verb::List(list) => self::list(session, list).await,
         Verb::Retry(retry) => retry::run(session, retry).await,
         Verb::Replay(replay) => replay::run(session, replay).await,
+        Verb::Recover(recover) => recover::run(session, recover).await,
+        Verb::Backfill(backfill) => backfill::run(session, backfill).await,
     }
 }
 

@@ -3,6 +3,7 @@
 
 pub(crate) mod chosen;
 pub(crate) mod jobs;
+pub(crate) mod outcome;
 mod watch;
 
 use clap::{ArgGroup, Args, Subcommand};
@@ -178,12 +179,10 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             };
             count::dead_letters(session, request, which.rate_limit.unwrap_or_default()).await
         }
-        Verb::Replay {
-            which, rerun, ..
-        } if which.all => begin(session, which, DeadLetterJobKind::Replay, rerun).await,
-        Verb::Replay {
-            which, rerun, ..
-        } => {
+        Verb::Replay { which, rerun, .. } if which.all => {
+            begin(session, which, DeadLetterJobKind::Replay, rerun).await
+        }
+        Verb::Replay { which, rerun, .. } => {
             chosen::replay(
                 session,
                 &which.tenant.tenant,

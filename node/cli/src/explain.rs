@@ -154,6 +154,12 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
                 decision.patterns.join(", ")
             ));
         }
+        if !decision.backfill_job.is_empty() {
+            text.push_str(&format!(
+                "      added later by the backfill {}\n",
+                decision.backfill_job
+            ));
+        }
         if !decision.filter_error.is_empty() {
             text.push_str(&format!("      {}\n", format::one_line(&decision.filter_error)));
         }

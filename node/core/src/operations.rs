@@ -1,6 +1,7 @@
 //! The operations behind the gRPC services in `grpc`. An operation validates a request, decides what to do, and turns
 //! the request into a command or a query.
 
+pub(crate) mod backfill;
 pub(crate) mod dead_letters;
 pub(crate) mod destination_test;
 pub(crate) mod error;

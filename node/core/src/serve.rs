@@ -205,6 +205,8 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         tester,
         scripts,
     );
+    let jobs = upkeep::jobs::run(operations.clone());
+    background.push(tokio::spawn(supervisor.fallible_task("the job runner", jobs)));
     let notices = notices::run(operations.clone(), config.notices.tenant.clone());
     background.push(tokio::spawn(supervisor.fallible_task("notices", notices)));
     let guard = Guard::new(
@@ -288,12 +290,10 @@ fn background(
 ) -> Vec<JoinHandle<()>> {
     let balancer = balancer::run(replica.clone(), clock);
     let upkeep = upkeep::run(replica.clone(), Arc::clone(keyring));
-    let jobs = upkeep::jobs::run(replica.clone());
     let housekeeping = housekeeping::run(replica.clone(), Arc::clone(keyring), metrics_handle);
     vec![
         tokio::spawn(supervisor.fallible_task("shard balancing", balancer)),
         tokio::spawn(supervisor.fallible_task("upkeep", upkeep)),
-        tokio::spawn(supervisor.fallible_task("the job runner", jobs)),
         tokio::spawn(supervisor.task("housekeeping", housekeeping)),
     ]
 }

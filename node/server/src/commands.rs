@@ -213,6 +213,8 @@ mod tests {
             "pushrail stats",
             "pushrail stats --tenant acme --destination hook --by destination --every 1m --since 2h",
             "pushrail deliveries retry dlv_1 dlv_2 --tenant acme",
+            "pushrail deliveries recover --tenant acme --destination hook --resume --refilter --wait",
+            "pushrail deliveries backfill --tenant acme --destination hook --since 7d --dry-run",
             "pushrail deliveries retry --all --destination hook --tenant acme --wait",
             "pushrail deliveries replay --tenant acme --since 12:00 --until 15:00 --failed --dry-run",
             "pushrail deliveries replay --tenant acme --destination hook --since 2h --rate-limit 50 --wait",

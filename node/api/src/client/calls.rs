@@ -163,6 +163,15 @@ calls! {
         |request| named(&mut request.request_id);
     /// Counts the events that a replay of a time range would send.
     count_replay = DeliveriesClient.count_replay(CountReplayRequest) -> CountReplayResponse, |_| Repeat::Read;
+    /// Starts a job that sends a destination's waiting deliveries and dead letters.
+    recover_deliveries = DeliveriesClient.recover(RecoverDeliveriesRequest) -> RecoverDeliveriesResponse,
+        |request| named(&mut request.request_id);
+    /// Counts the events that a backfill would send and skip.
+    count_backfill = DeliveriesClient.count_backfill(CountBackfillRequest) -> CountBackfillResponse,
+        |_| Repeat::Read;
+    /// Starts a job that sends stored events to a destination that did not have them.
+    backfill_deliveries = DeliveriesClient.backfill(BackfillDeliveriesRequest) -> BackfillDeliveriesResponse,
+        |request| named(&mut request.request_id);
     /// Starts a job that replays the events of a time range.
     replay_deliveries = DeliveriesClient.replay(ReplayDeliveriesRequest) -> ReplayDeliveriesResponse,
         |request| named(&mut request.request_id);

@@ -43,7 +43,7 @@ pub(crate) struct Replay {
         value_parser = number(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: u32,
-    /// Wait for the job to finish, and print its progress
+    /// Wait until each delivery has been attempted, and fail unless all of them arrived
     #[arg(long)]
     wait: bool,
     #[command(flatten)]

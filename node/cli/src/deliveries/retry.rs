@@ -33,7 +33,7 @@ pub(crate) struct Retry {
         value_parser = number(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: Option<u32>,
-    /// Wait for the job to finish, and print its progress
+    /// Wait until each delivery has been attempted, and fail unless all of them arrived
     #[arg(long, requires = "all", conflicts_with = "deliveries")]
     wait: bool,
     #[command(flatten)]

@@ -1,5 +1,5 @@
-//! `pushrail jobs` (also available as `pushrail dlq jobs`): starts, shows, pauses and cancels jobs. A job replays,
-//! retries or discards many deliveries in the background.
+//! `pushrail jobs`, also `pushrail dlq jobs`: starts, shows, pauses and cancels jobs, which send or discard
+//! many deliveries in the background.
 
 use clap::Subcommand;
 use pushrail_api::json::of;
@@ -11,7 +11,8 @@ use pushrail_api::v1::{
 use serde_json::Value;
 
 use crate::connection_args::{Fresh, RequestId, TenantFlag, text};
-use crate::dlq::watch::{check_job, held, watch};
+use crate::dlq::outcome;
+use crate::dlq::watch::{check_job, check_outcome, held, watch};
 use crate::error::CliError;
 use crate::format;
 use crate::replay_args::Rerun;
@@ -185,7 +186,7 @@ pub(crate) async fn started(
     let mut ended = Ok(());
     if wait && let Some(job) = answer.job.take() {
         let job = watch(session, job, &answer.token).await?;
-        ended = check_job(&job);
+        ended = check_job(&job).and(check_outcome(&job, held(session, &job).await.is_some()));
         answer.job = Some(job);
     }
     let replayed = answer
@@ -195,10 +196,11 @@ pub(crate) async fn started(
     session.show_change(answer)?;
     // A job only schedules deliveries. If their destination is paused or disabled, nothing will be sent, so warn the
     // user.
-    if let Some(job) = replayed
-        && let Some(why) = held(session, &job).await
-    {
-        session.warn(&why);
+    if let Some(job) = replayed {
+        if let Some(why) = held(session, &job).await {
+            session.warn(&why);
+        }
+        outcome::explain_empty(session, &job).await;
     }
     ended
 }
@@ -232,6 +234,9 @@ fn about(job: &DeadLetterJob, times: &Times) -> String {
     if job.kind() == DeadLetterJobKind::Retry {
         return "deliveries that are waiting for a retry".to_owned();
     }
+    if job.kind() == DeadLetterJobKind::Recover {
+        return "waiting deliveries and dead letters".to_owned();
+    }
     if job.since.is_none() {
         return format!("dead letters, cause {}", cause(job));
     }
@@ -239,12 +244,27 @@ fn about(job: &DeadLetterJob, times: &Times) -> String {
         None => "the start of the job".to_owned(),
         until => times.moment(until),
     };
-    let which = if job.failed_only {
+    let which = if job.kind() == DeadLetterJobKind::Backfill {
+        "events that the destination did not have"
+    } else if job.failed_only {
         "failed deliveries"
     } else {
         "all deliveries"
     };
     format!("{which}, accepted from {} to {until}", times.moment(job.since))
+}
+
+/// Returns the number of deliveries or events that the job skipped. For a backfill, it includes the reasons.
+fn left_out(job: &DeadLetterJob) -> String {
+    let reasons = job.skipped.unwrap_or_default().reasons();
+    let reasons: Vec<_> = reasons
+        .iter()
+        .map(|(why, count)| format!("{count} {why}"))
+        .collect();
+    match reasons.as_slice() {
+        [] => job.passed.to_string(),
+        all => all.join(", "),
+    }
 }
 
 fn or_nobody(actor: &str) -> String {
@@ -265,10 +285,12 @@ impl Resource for DeadLetterJob {
         "cause",
         "state",
         "progress",
+        "delivered",
+        "failed",
         "started",
         "ended",
     ];
-    const OPTIONAL: &'static [&'static str] = &["ended", "cause", "started"];
+    const OPTIONAL: &'static [&'static str] = &["ended", "cause", "started", "delivered"];
 
     fn id(&self) -> String {
         self.job.clone()
@@ -282,6 +304,10 @@ impl Resource for DeadLetterJob {
             cause(self),
             format::job_state(self.state),
             progress(self),
+            self.outcome
+                .map_or_else(|| "-".to_owned(), |outcome| outcome.delivered.to_string()),
+            self.outcome
+                .map_or_else(|| "-".to_owned(), |_| outcome::failures(self).to_string()),
             times.moment(self.started),
             times.moment(self.ended),
         ]
@@ -305,7 +331,11 @@ impl Detailed for DeadLetterJob {
             ),
             ("state", format::job_state(self.state)),
             ("progress", progress(self)),
-            ("left out", self.passed.to_string()),
+            (
+                "outcome",
+                self.outcome.map_or_else(|| "-".to_owned(), outcome::describe),
+            ),
+            ("left out", left_out(self)),
             (
                 "rate limit",
                 match self.rate_limit {

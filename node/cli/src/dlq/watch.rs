@@ -1,14 +1,16 @@
-//! Waits for a job to finish, for commands run with `--wait`. The job continues even if the command exits.
+//! Waits for a job to finish and for its deliveries to be attempted, for commands run with `--wait`. It never waits for
+//! retries or for a paused destination. The job continues even if the command exits.
 
 use std::cell::RefCell;
 use std::time::Duration;
 
 use pushrail_api::v1::{
-    Consistency, DeadLetterJob, DeadLetterJobState, DestinationState, GetDeadLetterJobRequest,
-    GetDestinationRequest, consistency,
+    Consistency, DeadLetterJob, DeadLetterJobState, Destination, DestinationState, GetDeadLetterJobRequest,
+    GetDestinationRequest, HealthStatus, JobOutcome, consistency,
 };
 
 use crate::dlq::jobs::progress;
+use crate::dlq::outcome;
 use crate::error::{CliError, Exit};
 use crate::pending::Pending;
 use crate::session::{Session, Trying as _};
@@ -17,11 +19,15 @@ use crate::session::{Session, Trying as _};
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// If a job makes no progress for this many polls, the command checks whether the job or its destination is paused.
 const LOOKS_STILL: u32 = 4;
-/// The number of consecutive polls that may fail. The limit is high enough for the command to keep polling during a
-/// leader election.
+/// The wait ends after this many polls without progress, if something is paused or failing.
+const LOOKS_BLOCKED_MAX: u32 = 20;
+/// After a job has ended, the wait ends after this many polls in which none of its deliveries was attempted. This is
+/// longer than an attempt takes by default.
+const LOOKS_PENDING_MAX: u32 = 120;
+/// The number of consecutive polls that may fail. This many polls take longer than a leader election.
 const LOOKS_FAILED_MAX: u32 = 20;
 
-/// Waits for a job to finish. If waiting fails, the error tells the user how to check on the job later.
+/// Waits for a job to finish or to be blocked. Errors explain how to check the job later.
 pub(super) async fn watch(
     session: &Session,
     job: DeadLetterJob,
@@ -51,7 +57,13 @@ pub(super) async fn watch(
         if stands && let Some(why) = held(session, &found).await {
             session.warn(&format!("{name} is waiting: {why}"));
         }
-        Ok(found)
+        let looks = seen.borrow().looks;
+        let gives_up = match is_over(&found) {
+            true if looks >= LOOKS_PENDING_MAX => true,
+            true if looks == 1 && held(session, &found).await.is_some() => true,
+            true | false => looks >= LOOKS_BLOCKED_MAX && is_blocked(session, &found).await,
+        };
+        Ok((found, gives_up))
     };
     let said = |job: &DeadLetterJob| {
         if seen.borrow_mut().is_new(job) {
@@ -68,7 +80,9 @@ pub(super) async fn watch(
 #[derive(Debug, Default)]
 struct Seen {
     told: Option<u64>,
-    taken: u64,
+    /// The job's counts and whether it had ended, at the latest poll.
+    counts: (u64, u64, Option<JobOutcome>, bool),
+    /// The number of polls with these counts.
     looks: u32,
 }
 
@@ -80,8 +94,9 @@ impl Seen {
     /// Records a poll, and returns `true` if the job has now made no progress for `LOOKS_STILL` polls. It returns
     /// `true` only once for each stall.
     fn stands_still(&mut self, job: &DeadLetterJob) -> bool {
-        if job.taken != self.taken {
-            (self.taken, self.looks) = (job.taken, 0);
+        let counts = (job.taken, job.passed, job.outcome, is_over(job));
+        if counts != self.counts {
+            (self.counts, self.looks) = (counts, 0);
         }
         self.looks += 1;
         self.looks == LOOKS_STILL && !is_over(job)
@@ -96,22 +111,47 @@ pub(super) async fn held(session: &Session, job: &DeadLetterJob) -> Option<Strin
             "the job is paused; to continue, run: pushrail jobs resume {id} --tenant {tenant}"
         ));
     }
-    let request = GetDestinationRequest {
-        tenant: job.tenant.clone(),
-        destination: job.destination.clone(),
-        consistency: None,
-    };
-    let destination = session.client.get_destination(request).await.ok()?.destination?;
+    let destination = destination(session, job).await?;
     let state = match destination.state() {
         DestinationState::Paused => "paused",
         DestinationState::Disabled => "disabled",
         DestinationState::Active | DestinationState::Removed | DestinationState::Unspecified => return None,
     };
-    let (tenant, name) = (&job.tenant, &job.destination);
+    let (tenant, name) = (&job.tenant, &destination.destination);
     Some(format!(
         "{name} is {state}, so replayed events are not delivered until you run: \
          pushrail destinations resume {name} --tenant {tenant}"
     ))
+}
+
+/// Whether a job that makes no progress is waiting for someone to resume something, or for a receiver to recover.
+async fn is_blocked(session: &Session, job: &DeadLetterJob) -> bool {
+    if outcome::failures(job) > 0 || job.state() == DeadLetterJobState::Paused {
+        return true;
+    }
+    destination(session, job).await.is_some_and(|destination| {
+        destination.state() != DestinationState::Active
+            || destination
+                .health
+                .is_some_and(|health| health.status() == HealthStatus::Failing)
+    })
+}
+
+/// Returns the destination that a job is sending to.
+async fn destination(session: &Session, job: &DeadLetterJob) -> Option<Destination> {
+    let names = [&job.destination, &job.present_destination];
+    let request = GetDestinationRequest {
+        tenant: job.tenant.clone(),
+        destination: names.into_iter().find(|name| !name.is_empty())?.clone(),
+        consistency: None,
+    };
+    session.client.get_destination(request).await.ok()?.destination
+}
+
+/// Whether there is nothing more to wait for: the job was cancelled, or it is done and has no pending deliveries.
+fn is_settled(job: &DeadLetterJob) -> bool {
+    let is_pending = job.outcome.is_some_and(|outcome| outcome.pending > 0);
+    is_over(job) && (!is_pending || job.state() == DeadLetterJobState::Cancelled)
 }
 
 /// Whether a job has finished or was cancelled.
@@ -122,6 +162,7 @@ fn is_over(job: &DeadLetterJob) -> bool {
     )
 }
 
+/// Polls a job until it is settled. `look` returns the job, and whether to stop waiting for it.
 async fn look_until_ended<F>(
     mut job: DeadLetterJob,
     every: Duration,
@@ -129,16 +170,17 @@ async fn look_until_ended<F>(
     said: impl Fn(&DeadLetterJob),
 ) -> Result<DeadLetterJob, CliError>
 where
-    F: Future<Output = Result<DeadLetterJob, CliError>>,
+    F: Future<Output = Result<(DeadLetterJob, bool), CliError>>,
 {
     let mut failed = 0;
-    while !is_over(&job) {
+    while !is_settled(&job) {
         if failed == 0 {
             said(&job);
         }
         tokio::time::sleep(every).await;
         match look().await {
-            Ok(seen) => {
+            Ok((seen, true)) => return Ok(seen),
+            Ok((seen, false)) => {
                 job = seen;
                 failed = 0;
             }
@@ -171,6 +213,15 @@ pub(super) fn check_job(job: &DeadLetterJob) -> Result<(), CliError> {
     Err(error.exiting(exit).helping(&list))
 }
 
+/// Returns an error unless the job has ended and all its deliveries have arrived. Deliveries that only wait for a
+/// destination that `is_held` are no error, because queueing them is all that a job can do there.
+pub(super) fn check_outcome(job: &DeadLetterJob, is_held: bool) -> Result<(), CliError> {
+    match outcome::failures(job) == 0 && (is_settled(job) || (is_over(job) && is_held)) {
+        true => Ok(()),
+        false => Err(outcome::incomplete(job)),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -193,7 +244,11 @@ mod tests {
         let look = || {
             let answer = answers[looks.get().min(answers.len() - 1)].clone();
             looks.set(looks.get() + 1);
-            async { answer.map_err(|exit| CliError::failed("watch", "no").exiting(exit)) }
+            async {
+                answer
+                    .map(|job| (job, false))
+                    .map_err(|exit| CliError::failed("watch", "no").exiting(exit))
+            }
         };
         let running = job(DeadLetterJobState::Running, 0);
         let ended = look_until_ended(running, Duration::ZERO, look, |_| {}).await;
@@ -230,6 +285,31 @@ mod tests {
         assert_eq!(told, [true, false, true]);
         assert_eq!(still, [false, false, false, true, false, false]);
         assert!(!moved);
+    }
+
+    #[test]
+    fn the_exit_code_says_whether_the_deliveries_arrived() {
+        let exit = |state, (delivered, retrying, pending), is_held| {
+            let outcome = Some(JobOutcome {
+                delivered,
+                retrying,
+                pending,
+                ..JobOutcome::default()
+            });
+            let job = DeadLetterJob {
+                outcome,
+                ..job(state, 9)
+            };
+            check_outcome(&job, is_held).map_err(|error| error.exit())
+        };
+        let (done, running) = (DeadLetterJobState::Done, DeadLetterJobState::Running);
+
+        assert_eq!(exit(done, (9, 0, 0), false), Ok(()));
+        assert_eq!(exit(done, (0, 0, 9), true), Ok(()));
+        assert_eq!(exit(done, (8, 0, 1), false), Err(Exit::Partly));
+        assert_eq!(exit(done, (8, 1, 0), false), Err(Exit::Partly));
+        assert_eq!(exit(done, (0, 1, 8), true), Err(Exit::Failed));
+        assert_eq!(exit(running, (0, 0, 9), true), Err(Exit::Partly));
     }
 
     #[test]

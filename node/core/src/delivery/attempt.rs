@@ -465,9 +465,9 @@ fn count(job: &Job, due: &DueDelivery, attempt: &Attempt) {
         outcome, start, took, ..
     } = attempt;
     let kind = job.kind().map_or("unknown", |adapter| adapter.spec().kind);
-    // Record the latency only for a successful first attempt. Replays are excluded, because they happen long after the
-    // event and would distort the metric.
-    if *outcome == Outcome::Delivered && attempt.run == Run(1) && attempt.number == AttemptNumber(1) {
+    // Replays and backfills are excluded, because they happen long after the event and would distort the latency.
+    let is_first = attempt.run == Run(1) && attempt.number == AttemptNumber(1);
+    if *outcome == Outcome::Delivered && is_first && due.delivery.followed_by.is_none() {
         let since = start.plus(*took).since(due.event.accepted);
         histogram!(PUBLISH_TO_RECEIVER_SECONDS, "kind" => kind).record(since.as_duration().as_secs_f64());
     }

@@ -170,6 +170,7 @@ mod tests {
                 filtering: Filtering::AsPublished,
                 content: Content::Plain,
                 transformed_by: None,
+                followed_by: None,
             },
             event: Event {
                 id: EventId {

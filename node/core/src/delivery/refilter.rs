@@ -20,9 +20,6 @@ use crate::delivery::sealing::Sealing;
 use crate::keyring::Keyring;
 use crate::transform;
 
-/// The start of the idempotency key of every notice.
-const NOTICE_KEYS: &str = "pushrail/";
-
 /// Whether an attempt of this delivery runs the filters.
 pub(super) fn applies(due: &DueDelivery) -> bool {
     due.delivery.filtering == Filtering::Pending
@@ -84,8 +81,7 @@ fn active_routes(view: &dyn Read, queue: QueueKey) -> Result<Vec<Route>, StoreEr
 
 /// Whether a route matches an event's type. As at publishing, a notice matches only patterns that name notices.
 fn has_type(route: &Route, event: &NewEvent) -> bool {
-    let key = event.idempotency.as_ref().map_or("", |one| one.key.as_str());
-    let is_notice = event.event_type.as_str().starts_with(NOTICES) && key.starts_with(NOTICE_KEYS);
+    let is_notice = event.is_notice();
     let matches = |pattern: &Pattern| {
         (!is_notice || pattern.as_str().starts_with(NOTICES)) && pattern.matches(&event.event_type)
     };

@@ -98,8 +98,8 @@ pub(crate) fn expiry(due: &DueDelivery) -> Option<Timestamp> {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use pushrail_model::delivery::{Content, Filtering};
     use pushrail_model::delivery::DeliveryState;
+    use pushrail_model::delivery::{Content, Filtering};
     use pushrail_model::destination::{DestinationSpec, DestinationState};
     use pushrail_model::ids::{DestinationNo, Run};
     use pushrail_model::outcome::Cause;
@@ -418,6 +418,7 @@ mod tests {
             filtering: Filtering::AsPublished,
             content: Content::Plain,
             transformed_by: None,
+            followed_by: None,
         };
         let mut destination = Destination {
             id: "hooks".parse().unwrap(),

@@ -1,7 +1,9 @@
 //! The `pushrail.v1.Deliveries` service, which lists deliveries and resends them, either individually (`chosen`) or in
-//! bulk (`replays`).
+//! bulk (`replays`, `recover` and `backfill`).
 
+mod backfill;
 pub(super) mod chosen;
+mod recover;
 mod replays;
 
 use std::collections::HashMap;
@@ -92,6 +94,42 @@ impl deliveries_server::Deliveries for Deliveries {
         let failed = status::keyed_write(&request.get_ref().request_id);
         let actor = caller::actor(&self.operations, &request).map_err(failed)?;
         replays::start(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(failed)
+    }
+
+    async fn recover(
+        &self,
+        request: Request<v1::RecoverDeliveriesRequest>,
+    ) -> Result<Response<v1::RecoverDeliveriesResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        recover::start(&self.operations, request.into_inner(), actor, deadline)
+            .await
+            .map(Response::new)
+            .map_err(failed)
+    }
+
+    async fn count_backfill(
+        &self,
+        request: Request<v1::CountBackfillRequest>,
+    ) -> Result<Response<v1::CountBackfillResponse>, Status> {
+        backfill::count(&self.operations, request.into_inner())
+            .await
+            .map(Response::new)
+            .map_err(status::read)
+    }
+
+    async fn backfill(
+        &self,
+        request: Request<v1::BackfillDeliveriesRequest>,
+    ) -> Result<Response<v1::BackfillDeliveriesResponse>, Status> {
+        let deadline = call_deadline(&request);
+        let failed = status::keyed_write(&request.get_ref().request_id);
+        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
+        backfill::start(&self.operations, request.into_inner(), actor, deadline)
             .await
             .map(Response::new)
             .map_err(failed)

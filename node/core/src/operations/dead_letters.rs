@@ -2,12 +2,13 @@
 //! request runs as a job.
 
 use pushrail_machine::command::{CancelJob, Command, DiscardDeadLetters, SetJobState, StartJob, StartReplay};
-use pushrail_machine::query::{config, delivery, jobs};
+use pushrail_machine::query::{self, config, delivery, jobs};
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::DeliveryKey;
+use pushrail_model::format::THIRD;
 use pushrail_model::ids::{DeliveryId, DestinationNo, TenantId};
-use pushrail_model::job::Job;
+use pushrail_model::job::{Job, JobKind};
 use pushrail_model::replay::{DiscardAnswer, ReplayAnswer};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
@@ -120,13 +121,14 @@ impl Operations {
         Ok(linearizable.await?.value)
     }
 
-    /// Starts a job.
+    /// Starts a job. A job that sends deliveries follows them if the data format allows it.
     pub(crate) async fn start_job(
         &self,
-        wish: StartJob,
+        mut wish: StartJob,
         deadline: Instant,
     ) -> Result<(NamedJob, Token), ApiError> {
         let tenant = wish.tenant.clone();
+        wish.follow |= wish.kind != JobKind::Discard && query::format(&self.replica().view())? >= THIRD;
         let proposed = self.propose(Command::StartJob(wish), deadline).await?;
         self.job_at(deadline, &tenant, &proposed).await
     }

@@ -57,6 +57,32 @@ impl Routing {
         wanted.map(|(_, source)| Arc::clone(source)).collect()
     }
 
+    /// Returns only the routes to one destination.
+    pub(crate) fn only(&self, destination: DestinationNo) -> Self {
+        let mut routes = self.routes.clone();
+        routes.retain(|route| route.destination == destination && !route.disabled);
+        let filtered = routes
+            .iter()
+            .enumerate()
+            .filter(|(_, route)| !route.filter.is_empty());
+        Self {
+            tenant: self.tenant,
+            revision: self.revision,
+            recipients: self.recipients.clone(),
+            filters: filtered
+                .map(|(place, route)| (place, route.filter.as_str().into()))
+                .collect(),
+            routes,
+        }
+    }
+
+    /// Whether any route matches this type.
+    pub(crate) fn has_type(&self, event_type: &EventType, is_notice: bool) -> bool {
+        self.routes
+            .iter()
+            .any(|route| type_matches(route, event_type, is_notice))
+    }
+
     /// Whether any route subscribes to notices.
     pub(crate) fn wants_notices(&self) -> bool {
         let active = self.routes.iter().filter(|route| !route.disabled);
@@ -107,6 +133,7 @@ fn decide(routes: &[Route], event_type: &EventType, is_notice: bool, filtered: F
             route: route.number,
             destination: route.destination,
             reason,
+            backfill: None,
         });
     }
     routed

@@ -1,9 +1,8 @@
-//! Advances bulk jobs on deliveries. It also runs two backfills: one counts dead letters by cause, and the other
-//! indexes failed attempts. The task runs on the leader.
-//!
-//! Each job or backfill has one step in flight. A step specifies the position at which it starts, so a repeated step or
-//! a step from a previous leader has no effect.
+//! Advances bulk jobs on deliveries, and builds the counts of dead letters by cause and the index of failed
+//! attempts. The task runs on the leader. Each job has one step in flight, and a step specifies its
+//! starting point, so a repeated step or a step from a previous leader has no effect.
 
+mod backfill;
 mod pace;
 
 use std::collections::HashMap;
@@ -24,11 +23,12 @@ use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
-use pushrail_raft::replica::Replica;
 use tracing::{debug, info};
 
 use crate::convert;
+use crate::operations::Operations;
 use crate::telemetry::chain;
+use crate::upkeep::jobs::backfill::Backfills;
 use crate::upkeep::jobs::pace::Pace;
 
 /// How often the leader advances jobs. This limits a job to about 2,500 deliveries per second.
@@ -46,14 +46,18 @@ const APPLIED_WITHIN: Duration = Duration::from_secs(2);
 
 /// Advances jobs while this node is the leader, until the future is dropped. Returns only on a fatal error, with the
 /// reason. The node must then stop.
-pub(crate) async fn run(replica: Replica) -> String {
+pub(crate) async fn run(operations: Operations) -> String {
+    let replica = operations.replica();
     let mut memory = Memory::default();
+    let mut backfills = Backfills::default();
     loop {
         tokio::time::sleep(INTERVAL).await;
         let Some(leadership) = replica.leadership().filter(|_| !replica.awaits_resume()) else {
             memory = Memory::default();
             continue;
         };
+        // Order: check which backfills are busy before taking the view, so that it includes the others' last steps.
+        let busy = backfills.busy();
         let view = replica.view();
         // Query on a blocking thread. The rows are few and usually in memory, but the store may block.
         let found = tokio::task::spawn_blocking(move || {
@@ -68,6 +72,11 @@ pub(crate) async fn run(replica: Replica) -> String {
             Ok(Err(error)) => return chain(&error),
             Err(error) => return error.to_string(),
         };
+        for (place, taken_max) in std::mem::take(&mut memory.backfills) {
+            if !busy.contains(&place) {
+                backfills.start_step(&operations, leadership.term, place, taken_max);
+            }
+        }
         for step in steps {
             match replica.propose_leading(leadership.term, step).await {
                 // Wait until the step is applied, so that the next round sees it. A timeout is harmless, because
@@ -104,6 +113,8 @@ struct Memory {
     last: Option<JobPlace>,
     /// The rate limiter of each job that has a rate limit.
     paces: HashMap<JobPlace, Pace>,
+    /// The backfills that may take a step now, each with the maximum number of events.
+    backfills: Vec<(JobPlace, usize)>,
 }
 
 /// Returns the steps that can be taken now, one for each job.
@@ -157,7 +168,11 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
         if job.kind != JobKind::Discard {
             taken_max = taken_max.min(room(view, (partition, tenant), &job, memory, &mut heads)?);
         }
-        if taken_max > 0 {
+        if taken_max > 0 && is_backfilling(view, (partition, tenant), &job)? {
+            memory
+                .backfills
+                .push(((partition, tenant, job.number), taken_max));
+        } else if taken_max > 0 {
             steps.push(Command::AdvanceJob(AdvanceJob {
                 partition,
                 tenant,
@@ -180,6 +195,15 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
         memory.paces.extend(paces);
     }
     Ok(steps)
+}
+
+/// Whether a job is a backfill whose destination still exists. Once it is deleted, an ordinary step ends the job.
+fn is_backfilling(view: &dyn Read, of: (Partition, TenantNo), job: &Job) -> Result<bool, StoreError> {
+    if job.kind != JobKind::Backfill {
+        return Ok(false);
+    }
+    let destination = config::destination_by_number(view, of.0, of.1, job.destination)?;
+    Ok(destination.is_some_and(|destination| !destination.is_removed()))
 }
 
 /// Returns how many deliveries a job's next step may make due at its current destination. If that destination was

@@ -119,7 +119,9 @@ fn limit(limit: u64) -> String {
 
 /// Formats the hash that represents a large document. The result is empty if there is no document.
 fn short_hash(hash: &str) -> String {
-    hash.get(..12).map(|start| format!("sha256:{start}")).unwrap_or_default()
+    hash.get(..12)
+        .map(|start| format!("sha256:{start}"))
+        .unwrap_or_default()
 }
 
 fn secret(field: &str) -> FieldChange {
@@ -226,6 +228,8 @@ fn job(
         JobKind::Replay => "replay",
         JobKind::Discard => "discard",
         JobKind::Retry => "retry",
+        JobKind::Recover => "recover",
+        JobKind::Backfill => "backfill",
     };
     let state = match state {
         JobState::Running => "running",

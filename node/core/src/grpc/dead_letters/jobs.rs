@@ -12,7 +12,7 @@ use pushrail_machine::query::jobs;
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, JobId, TenantId};
-use pushrail_model::job::{JobKind, JobState};
+use pushrail_model::job::{JobKind, JobState, Skipped};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
@@ -41,7 +41,10 @@ pub(in crate::grpc) async fn start(
     let kind = match request.kind() {
         DeadLetterJobKind::Replay => Some(JobKind::Replay),
         DeadLetterJobKind::Discard => Some(JobKind::Discard),
-        DeadLetterJobKind::Retry | DeadLetterJobKind::Unspecified => {
+        DeadLetterJobKind::Retry
+        | DeadLetterJobKind::Recover
+        | DeadLetterJobKind::Backfill
+        | DeadLetterJobKind::Unspecified => {
             validator.reject("kind", "must be replay or discard");
             None
         }
@@ -68,6 +71,7 @@ pub(in crate::grpc) async fn start(
         total: None,
         retransform: request.retransform,
         refilter: request.refilter,
+        follow: false,
     };
     let (job, token) = operations.start_job(wish, deadline).await?;
     Ok(StartDeadLetterJobResponse {
@@ -228,6 +232,8 @@ pub(in crate::grpc) fn message(tenant: &TenantId, named: &NamedJob) -> DeadLette
         JobKind::Replay => DeadLetterJobKind::Replay,
         JobKind::Discard => DeadLetterJobKind::Discard,
         JobKind::Retry => DeadLetterJobKind::Retry,
+        JobKind::Recover => DeadLetterJobKind::Recover,
+        JobKind::Backfill => DeadLetterJobKind::Backfill,
     };
     let state = match job.state {
         JobState::Running => DeadLetterJobState::Running,
@@ -258,5 +264,26 @@ pub(in crate::grpc) fn message(tenant: &TenantId, named: &NamedJob) -> DeadLette
         failed_only: job.window.is_some_and(|window| window.failed_only),
         rate_limit: job.rate,
         present_destination: named.present_destination.clone(),
+        outcome: job.outcome.map(|outcome| v1::JobOutcome {
+            delivered: outcome.delivered,
+            failed: outcome.failed,
+            retrying: outcome.retrying,
+            pending: outcome.pending(job.taken),
+            cancelled: outcome.cancelled,
+        }),
+        skipped: job.skipped.map(skipped),
+    }
+}
+
+/// Converts the counts of the events that a backfill skips to a message.
+pub(in crate::grpc) fn skipped(counts: Skipped) -> v1::BackfillSkipped {
+    v1::BackfillSkipped {
+        already_routed: counts.already_routed,
+        no_route: counts.no_route,
+        filtered: counts.filtered,
+        private: counts.private,
+        erased: counts.erased,
+        expired: counts.expired,
+        too_many_destinations: counts.too_many_destinations,
     }
 }

@@ -148,6 +148,7 @@ pub(super) async fn start(
         refilter: request.refilter,
         rate,
         total,
+        follow: false,
     };
     let (job, token) = operations.start_job(wish, deadline).await?;
     Ok(ReplayDeliveriesResponse {
@@ -188,6 +189,7 @@ pub(super) async fn retry_all(
         total,
         retransform: false,
         refilter: false,
+        follow: false,
     };
     let (job, token) = operations.start_job(wish, deadline).await?;
     Ok(RetryAllDeliveriesResponse {
@@ -197,14 +199,14 @@ pub(super) async fn retry_all(
 }
 
 /// Validates a time range. Its start is required, and its end is optional.
-fn span(
+pub(super) fn span(
     validator: &mut Validator,
     since: Option<&prost_types::Timestamp>,
     until: Option<&prost_types::Timestamp>,
     now: Timestamp,
 ) -> Option<(Timestamp, Timestamp)> {
     let Some(given) = since else {
-        validator.reject("since", "required: the start of the time range to replay");
+        validator.reject("since", "required: the start of the time range");
         return None;
     };
     let (since, until) = filter::span(Some(given), until);
@@ -237,7 +239,7 @@ fn number(
     Ok(found.map(|found| Some(found.number)))
 }
 
-fn no_destination(id: &str) -> ApiError {
+pub(super) fn no_destination(id: &str) -> ApiError {
     ApiError::NotFound {
         object_type: ObjectType::Destination,
         id: id.to_owned(),

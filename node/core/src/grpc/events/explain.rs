@@ -9,7 +9,7 @@ use pushrail_machine::query::counts::DestinationCounts;
 use pushrail_machine::query::event::{self, Explained};
 use pushrail_model::delivery::{Delivery, DeliveryState, Filtering};
 use pushrail_model::destination::{Destination, DestinationState};
-use pushrail_model::ids::{DeliveryId, EventId, TenantId};
+use pushrail_model::ids::{DeliveryId, EventId, JobId, TenantId};
 use pushrail_model::limits;
 use pushrail_model::retention::Retention;
 use pushrail_model::route::{DecisionReason, Route};
@@ -109,6 +109,10 @@ fn decisions(input: &ExplainInput) -> Vec<RoutingDecision> {
                     .map(|route| format!("{:.1024}", route.filter))
                     .unwrap_or_default(),
                 filter_error: error.unwrap_or_default().to_owned(),
+                backfill_job: decision
+                    .backfill
+                    .map(|job| JobId(job).to_string())
+                    .unwrap_or_default(),
             }
         })
         .collect()
@@ -283,6 +287,7 @@ mod tests {
             filtering: Filtering::AsPublished,
             content: Content::Plain,
             transformed_by: None,
+            followed_by: None,
         }
     }
 

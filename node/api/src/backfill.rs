@@ -1,0 +1,39 @@
+//! Adds up and describes the counts of a backfill, for the command line and the console.
+
+use crate::v1::{BackfillSkipped, CountBackfillResponse};
+
+impl CountBackfillResponse {
+    /// Adds the counts of the earlier pages to this page.
+    pub fn plus(mut self, earlier: &Self) -> Self {
+        self.to_send += earlier.to_send;
+        self.filter_failed += earlier.filter_failed;
+        let (sum, more) = (
+            self.skipped.get_or_insert_default(),
+            earlier.skipped.unwrap_or_default(),
+        );
+        sum.already_routed += more.already_routed;
+        sum.no_route += more.no_route;
+        sum.filtered += more.filtered;
+        sum.private += more.private;
+        sum.erased += more.erased;
+        sum.expired += more.expired;
+        sum.too_many_destinations += more.too_many_destinations;
+        self
+    }
+}
+
+impl BackfillSkipped {
+    /// Returns each count that is not zero, with its reason in lowercase words.
+    pub fn reasons(self) -> Vec<(&'static str, u64)> {
+        let all = [
+            ("already routed to this destination", self.already_routed),
+            ("not subscribed to the event type", self.no_route),
+            ("excluded by a filter", self.filtered),
+            ("private", self.private),
+            ("erased", self.erased),
+            ("expired", self.expired),
+            ("at the limit of destinations", self.too_many_destinations),
+        ];
+        all.into_iter().filter(|(_, count)| *count > 0).collect()
+    }
+}

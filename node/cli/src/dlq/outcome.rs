@@ -1,0 +1,133 @@
+//! Reports what became of a job's deliveries, and why a job had nothing to send.
+
+use pushrail_api::v1::{CountReplayRequest, DeadLetterJob, DeadLetterJobKind, JobOutcome, ReplayPart};
+
+use crate::error::{CliError, Exit};
+use crate::session::Session;
+
+/// Describes how many deliveries arrived, failed again and still wait.
+pub(super) fn describe(outcome: JobOutcome) -> String {
+    let failed = match (outcome.failed, outcome.retrying) {
+        (0, 0) => "0 failed".to_owned(),
+        (failed, 0) => format!("{failed} failed permanently"),
+        (0, retrying) => format!("{retrying} failed and will be retried"),
+        (failed, retrying) => format!("{failed} failed permanently, {retrying} failed and will be retried"),
+    };
+    let cancelled = match outcome.cancelled {
+        0 => String::new(),
+        cancelled => format!(", {cancelled} cancelled"),
+    };
+    format!(
+        "{} delivered, {failed}, {} waiting{cancelled}",
+        outcome.delivered, outcome.pending
+    )
+}
+
+/// Returns the number of a job's deliveries whose latest attempt failed.
+pub(super) fn failures(job: &DeadLetterJob) -> u64 {
+    job.outcome.map_or(0, |outcome| outcome.failed + outcome.retrying)
+}
+
+/// Returns the error for a job whose deliveries failed, or that the command has stopped waiting for.
+pub(super) fn incomplete(job: &DeadLetterJob) -> CliError {
+    let outcome = job.outcome.unwrap_or_default();
+    let (id, tenant) = (&job.job, &job.tenant);
+    let wrong = match job.outcome {
+        Some(outcome) => describe(outcome),
+        None => "the job is making no progress".to_owned(),
+    };
+    let error = CliError::failed(format!("complete the deliveries of job {id}"), wrong);
+    let has_only_failures = failures(job) > 0 && outcome.delivered == 0;
+    let error = error.exiting(if has_only_failures {
+        Exit::Failed
+    } else {
+        Exit::Partly
+    });
+    let continues = job
+        .ended
+        .is_none()
+        .then(|| format!("job {id} continues in the background"));
+    let error = error.noting(continues.into_iter());
+    match (failures(job), job.destination.as_str()) {
+        (0, _) | (_, "") => error.helping(&format!("pushrail jobs get {id} --tenant {tenant}")),
+        (_, name) => error.helping(&format!(
+            "pushrail attempts list --tenant {tenant} --destination {name}"
+        )),
+    }
+}
+
+/// If a job is a replay or a retry that selected nothing, says why and what to do instead.
+pub(super) async fn explain_empty(session: &Session, job: &DeadLetterJob) {
+    if job.total != Some(0) {
+        return;
+    }
+    let flags = flags(&job.tenant, &job.destination);
+    match job.kind() {
+        DeadLetterJobKind::Replay if job.since.is_some() => {
+            let request = CountReplayRequest {
+                tenant: job.tenant.clone(),
+                destination: job.destination.clone(),
+                since: job.since,
+                until: job.until,
+                failed_only: job.failed_only,
+                ..CountReplayRequest::default()
+            };
+            explain_empty_replay(session, &request).await;
+        }
+        DeadLetterJobKind::Replay => session.warn(&format!(
+            "no dead letters match; to send the deliveries that are waiting for a retry, run: \
+             pushrail deliveries recover {flags}"
+        )),
+        DeadLetterJobKind::Retry => session.warn(&format!(
+            "no delivery is waiting for a later retry; to send the dead letters too, run: \
+             pushrail deliveries recover {flags}"
+        )),
+        DeadLetterJobKind::Recover => session.note("nothing is waiting, and there are no dead letters"),
+        DeadLetterJobKind::Backfill | DeadLetterJobKind::Discard | DeadLetterJobKind::Unspecified => {}
+    }
+}
+
+/// Says why the replay of a time range selects nothing, and what to do instead.
+pub(crate) async fn explain_empty_replay(session: &Session, request: &CountReplayRequest) {
+    let one_part = CountReplayRequest {
+        parts: 1,
+        ..request.clone()
+    };
+    if let Ok(counted) = session.client.count_replay(one_part).await {
+        session.warn(&why_empty(
+            request,
+            counted.parts.first().copied().unwrap_or_default(),
+        ));
+    }
+}
+
+fn why_empty(request: &CountReplayRequest, found: ReplayPart) -> String {
+    let flags = flags(&request.tenant, &request.destination);
+    if found.scheduled > 0 {
+        return format!(
+            "a replay skips deliveries that are still waiting ({}); to send them now, run: \
+             pushrail deliveries recover {flags}",
+            found.scheduled
+        );
+    }
+    if found.delivered > 0 && request.failed_only {
+        return "no delivery in this time range failed; omit --failed to resend the successful ones"
+            .to_owned();
+    }
+    let why = match (
+        found.delivered + found.expired + found.discarded,
+        request.destination.as_str(),
+    ) {
+        (0, "") => "no event in this time range was routed to an active destination".to_owned(),
+        (0, name) => format!("no event in this time range was routed to {name}"),
+        _ => "the deliveries in this time range are discarded, erased or private".to_owned(),
+    };
+    format!(
+        "{why}; to send events that a destination never had, run: pushrail deliveries backfill {flags} --since TIME"
+    )
+}
+
+fn flags(tenant: &str, destination: &str) -> String {
+    let destination = if destination.is_empty() { "ID" } else { destination };
+    format!("--tenant {tenant} --destination {destination}")
+}

@@ -1,0 +1,182 @@
+//! Counts and starts backfills, which send stored events to a destination that did not have them.
+
+use std::time::Duration;
+
+use pushrail_api::v1::{
+    BackfillDeliveriesRequest, BackfillDeliveriesResponse, CountBackfillRequest, CountBackfillResponse,
+};
+use pushrail_machine::command::StartJob;
+use pushrail_machine::query::config;
+use pushrail_machine::query::replays::{self, Wanted};
+use pushrail_machine::store::{Read, StoreError};
+use pushrail_model::change::Actor;
+use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId};
+use pushrail_model::job::{JobKind, JobWindow};
+use pushrail_model::limits;
+use pushrail_model::shard::Partition;
+use pushrail_model::tenant::Tenant;
+use pushrail_model::time::Timestamp;
+use pushrail_raft::state::view::Freshness;
+use tokio::time::{Instant, timeout};
+
+use crate::convert;
+use crate::grpc::dead_letters::jobs::{message, rate_limit, skipped};
+use crate::grpc::deliveries::replays::{no_destination, span};
+use crate::grpc::page::PageRequest;
+use crate::operations::Operations;
+use crate::operations::backfill::Search;
+use crate::operations::error::ApiError;
+use crate::operations::parse;
+use crate::operations::settings::validator::Validator;
+
+/// How long one call counts events.
+const COUNT_WITHIN: Duration = Duration::from_millis(500);
+
+/// Counts the events that a backfill would send and skip.
+pub(super) async fn count(
+    operations: &Operations,
+    request: CountBackfillRequest,
+) -> Result<CountBackfillResponse, ApiError> {
+    let mut validator = Validator::default();
+    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
+    let now = operations.replica().lease().state_now();
+    let span = span(
+        &mut validator,
+        request.since.as_ref(),
+        request.until.as_ref(),
+        now,
+    );
+    let ((tenant, id), (since, until)) = validator.finish(tenant.zip(destination).zip(span))?;
+    let freshness = parse::freshness(request.consistency.as_ref())?;
+    let filter = CountBackfillRequest {
+        page_token: String::new(),
+        consistency: None,
+        ..request.clone()
+    };
+    let page = PageRequest::of(0, &request.page_token, "backfill", &filter)?;
+    // The page token carries the end of the time range, so that all pages of one count use the same end.
+    let (until, from) = match &page.after {
+        Some(token) => decode(token).ok_or(ApiError::PageToken)?,
+        None => (until.min(now), EventSeq::ZERO),
+    };
+    let query = move |view: &dyn Read, tenant: &Tenant| window(view, tenant, &id, (since, until));
+    let answered = operations.query_tenant(freshness, &tenant, query).await?;
+    let (number, window) = answered
+        .value
+        .ok_or_else(|| no_destination(&request.destination))?;
+    let search = Search::counting(number, (window.first.max(from), window.end), COUNT_WITHIN);
+    let found = operations.count_backfill(&tenant, search).await?;
+    let failed = found
+        .events
+        .iter()
+        .filter(|event| event.filter_error.is_some())
+        .count();
+    let next = (!found.last).then(|| encode(until, found.next));
+    Ok(CountBackfillResponse {
+        to_send: (found.events.len() - failed) as u64,
+        filter_failed: failed as u64,
+        skipped: Some(skipped(found.skipped)),
+        next_page_token: page.next(next.as_deref()),
+        applied: answered.token.to_string(),
+        age: answered.age.and_then(convert::length),
+    })
+}
+
+/// Starts a backfill.
+pub(super) async fn start(
+    operations: &Operations,
+    request: BackfillDeliveriesRequest,
+    actor: Actor,
+    deadline: Instant,
+) -> Result<BackfillDeliveriesResponse, ApiError> {
+    let mut validator = Validator::default();
+    let request_id = validator.request_id(request.request_id);
+    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
+    let now = operations.replica().lease().state_now();
+    let span = span(
+        &mut validator,
+        request.since.as_ref(),
+        request.until.as_ref(),
+        now,
+    );
+    let rate = match rate_limit(&mut validator, request.rate_limit) {
+        0 => limits::REPLAY_RATE_DEFAULT,
+        rate => rate,
+    };
+    let ((tenant, id), span) = validator.finish(tenant.zip(destination).zip(span))?;
+    let wanted = id.clone();
+    let query = move |view: &dyn Read, tenant: &Tenant| window(view, tenant, &wanted, span);
+    // Read linearizably, so that the backfill includes every event that was acknowledged before this call.
+    let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
+    let (number, window) = found.await?.value.ok_or_else(|| no_destination(id.as_str()))?;
+    // The total is only for showing progress, so the job starts without it if counting takes too long.
+    let search = Search::counting(number, (window.first, window.end), COUNT_WITHIN);
+    let counted = timeout(
+        2 * COUNT_WITHIN,
+        Box::pin(operations.count_backfill(&tenant, search)),
+    )
+    .await;
+    let counted = counted.ok().and_then(Result::ok).filter(|found| found.last);
+    let wish = StartJob {
+        tenant: tenant.clone(),
+        kind: JobKind::Backfill,
+        destination: Some(id),
+        cause: None,
+        former_actor: String::new(),
+        request_id,
+        actor: Some(actor),
+        window: Some(window),
+        rate,
+        total: counted.map(|found| found.events.len() as u64),
+        retransform: false,
+        refilter: false,
+        follow: true,
+    };
+    let (job, token) = operations.start_job(wish, deadline).await?;
+    Ok(BackfillDeliveriesResponse {
+        job: Some(message(&tenant, &job)),
+        token: token.to_string(),
+    })
+}
+
+/// Returns a destination's number and the log positions of a time range, or `None` if there is no such destination.
+fn window(
+    view: &dyn Read,
+    tenant: &Tenant,
+    id: &DestinationId,
+    (since, until): (Timestamp, Timestamp),
+) -> Result<Option<(DestinationNo, JobWindow)>, StoreError> {
+    let Some(destination) = config::destination(view, tenant, id)? else {
+        return Ok(None);
+    };
+    let wanted = Wanted {
+        since,
+        until,
+        failed_only: false,
+        cancelled_too: false,
+        excluded_too: false,
+    };
+    let window = replays::window(view, (Partition::of(&tenant.id), tenant.number), wanted)?;
+    Ok(Some((destination.number, window)))
+}
+
+fn encode(until: Timestamp, next: EventSeq) -> Vec<u8> {
+    [
+        until.0.to_be_bytes().as_slice(),
+        &next.index.to_be_bytes(),
+        &next.position.to_be_bytes(),
+    ]
+    .concat()
+}
+
+fn decode(token: &[u8]) -> Option<(Timestamp, EventSeq)> {
+    let (until, rest) = token.split_first_chunk::<8>()?;
+    let (index, position) = rest.split_first_chunk::<8>()?;
+    let next = EventSeq {
+        index: u64::from_be_bytes(*index),
+        position: u32::from_be_bytes(position.try_into().ok()?),
+    };
+    Some((Timestamp(u64::from_be_bytes(*until)), next))
+}

@@ -1,0 +1,96 @@
+//! Recovers a destination after an outage: starts one job for its waiting deliveries and its dead letters, and resumes
+//! the destination if necessary.
+
+use pushrail_api::v1::{RecoverDeliveriesRequest, RecoverDeliveriesResponse};
+use pushrail_machine::command::{StartJob, WantedState};
+use pushrail_machine::query::{config, replays};
+use pushrail_machine::store::Read;
+use pushrail_model::change::Actor;
+use pushrail_model::destination::DestinationState;
+use pushrail_model::hint::QueueKey;
+use pushrail_model::ids::{DestinationId, TenantId};
+use pushrail_model::job::JobKind;
+use pushrail_model::limits;
+use pushrail_model::tenant::Tenant;
+use pushrail_raft::state::view::Freshness;
+use tokio::time::Instant;
+
+use crate::grpc::dead_letters::jobs::{message, rate_limit};
+use crate::grpc::deliveries::replays::no_destination;
+use crate::operations::Operations;
+use crate::operations::error::{ApiError, applied_but};
+use crate::operations::settings::validator::Validator;
+
+pub(super) async fn start(
+    operations: &Operations,
+    request: RecoverDeliveriesRequest,
+    actor: Actor,
+    deadline: Instant,
+) -> Result<RecoverDeliveriesResponse, ApiError> {
+    let mut validator = Validator::default();
+    let request_id = validator.request_id(request.request_id);
+    let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
+    let destination: Option<DestinationId> = validator.id("destination", &request.destination);
+    let rate = rate_limit(&mut validator, request.rate_limit);
+    let (tenant, id) = validator.finish(tenant.zip(destination))?;
+
+    let later = operations
+        .replica()
+        .lease()
+        .state_now()
+        .plus(limits::RECOVERY_DUE_WITHIN);
+    let wanted = id.clone();
+    let query = move |view: &dyn Read, tenant: &Tenant| {
+        let Some(destination) = config::destination(view, tenant, &wanted)? else {
+            return Ok(None);
+        };
+        let queue = QueueKey {
+            shard: destination.shard,
+            tenant: tenant.number,
+            destination: destination.number,
+        };
+        let waiting = replays::waiting(view, queue, later, limits::COUNT_READS_MAX)?;
+        Ok(Some((destination, waiting)))
+    };
+    let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
+    let (destination, waiting) = found.await?.value.ok_or_else(|| no_destination(id.as_str()))?;
+    if destination.state == DestinationState::Paused && !request.resume {
+        let why = "required because the destination is paused; nothing can be sent until it is resumed";
+        return Err(ApiError::invalid("resume", why));
+    }
+
+    let wish = StartJob {
+        tenant: tenant.clone(),
+        kind: JobKind::Recover,
+        destination: Some(id.clone()),
+        cause: None,
+        former_actor: String::new(),
+        request_id: request_id.clone(),
+        actor: Some(actor.clone()),
+        window: None,
+        rate,
+        total: waiting,
+        retransform: request.retransform,
+        refilter: request.refilter,
+        follow: true,
+    };
+    // Order: start the job first. Nothing changes if it is rejected, and its outcome includes the deliveries that are
+    // sent as soon as the destination is resumed.
+    let (job, mut token) = operations.start_job(wish, deadline).await?;
+    // A repeated request must not undo a pause or a disabling that happened after its job started.
+    let was_held = destination
+        .held_since
+        .is_some_and(|since| since <= job.job.started);
+    let mut resumed = false;
+    if destination.state.holds() && was_held {
+        let (tenant, active) = (tenant.as_str(), WantedState::Active);
+        let resuming = operations.set_state(tenant, id.as_str(), active, request_id, actor, deadline);
+        token = resuming.await.map_err(applied_but)?.1;
+        resumed = true;
+    }
+    Ok(RecoverDeliveriesResponse {
+        job: Some(message(&tenant, &job)),
+        resumed,
+        token: token.to_string(),
+    })
+}

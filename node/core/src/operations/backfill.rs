@@ -1,0 +1,210 @@
+//! Runs a destination's current routes and filters on stored events, with the result that publishing would give now.
+//! Counting a backfill and planning its steps both use this, so they agree.
+
+use std::time::{Duration, Instant};
+
+use pushrail_adapters::payload;
+use pushrail_machine::command::SelectedEvent;
+use pushrail_machine::query::backfill::{self, Candidates};
+use pushrail_machine::store::Read;
+use pushrail_model::event::Event;
+use pushrail_model::ids::{DestinationNo, EventSeq, LogIndex, TenantId};
+use pushrail_model::job::{Skip, Skipped};
+use pushrail_model::limits;
+use pushrail_model::route::DecisionReason;
+use pushrail_model::tenant::Tenant;
+use pushrail_raft::state::view::Freshness;
+use pushrail_scripts::{ScriptError, ScriptEvent};
+
+use crate::operations::Operations;
+use crate::operations::error::ApiError;
+use crate::operations::routing::{Filtered, Routing};
+use crate::transform;
+
+/// The number of events that are read and filtered at a time. The tenant's new events can wait behind their filters.
+const PIECE_EVENTS: usize = 64;
+
+/// The events to examine, and when to stop.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Search {
+    pub(crate) destination: DestinationNo,
+    /// The first position, and the position after the last.
+    pub(crate) range: (EventSeq, EventSeq),
+    /// The maximum number of events to select.
+    pub(crate) events_max: usize,
+    /// The search stops once the selected events' payloads have this size.
+    pub(crate) bytes_max: usize,
+    /// The search reads no further events after this time has passed.
+    pub(crate) within: Duration,
+}
+
+impl Search {
+    /// Returns a search for counting, which covers as many events as it can `within` the given time.
+    pub(crate) fn counting(
+        destination: DestinationNo,
+        range: (EventSeq, EventSeq),
+        within: Duration,
+    ) -> Self {
+        Self {
+            destination,
+            range,
+            events_max: limits::COUNT_READS_MAX,
+            bytes_max: usize::MAX,
+            within,
+        }
+    }
+}
+
+/// The result of examining consecutive events.
+#[derive(Debug, Default)]
+pub(crate) struct Selection {
+    /// The revision of the routes that examined all of the events.
+    pub(crate) revision: Option<LogIndex>,
+    pub(crate) events: Vec<SelectedEvent>,
+    pub(crate) skipped: Skipped,
+    /// The position after the last examined event.
+    pub(crate) next: EventSeq,
+    /// Whether the end of the range was reached.
+    pub(crate) last: bool,
+}
+
+impl Operations {
+    /// Like [`Operations::select_backfill`], but for an API call, of which only a few may run filters at a time.
+    pub(crate) async fn count_backfill(
+        &self,
+        tenant: &TenantId,
+        search: Search,
+    ) -> Result<Selection, ApiError> {
+        let slot = self.inner.previews.take(tenant.as_str(), 1);
+        let _slot = slot.ok_or(ApiError::Busy {
+            with: "counts, previews and route tests (at most 8 for one tenant)",
+        })?;
+        self.select_backfill(tenant, search).await
+    }
+
+    /// Examines events from the start of the range, until the range ends or the search reaches one of its limits.
+    pub(crate) async fn select_backfill(&self, id: &TenantId, search: Search) -> Result<Selection, ApiError> {
+        let began = Instant::now();
+        let mut found = Selection {
+            next: search.range.0,
+            ..Selection::default()
+        };
+        let mut bytes = 0;
+        loop {
+            let (routing, piece) = self.read_piece(id, search, found.next).await?;
+            if *found.revision.get_or_insert(routing.revision) != routing.revision {
+                return Ok(found);
+            }
+            let filtered = self.filter_piece(id, &routing, &piece).await?;
+            for ((event, obstacle), filtered) in piece.events.iter().zip(filtered) {
+                if found.events.len() >= search.events_max || bytes >= search.bytes_max {
+                    return Ok(found);
+                }
+                match select(&routing, event, *obstacle, filtered) {
+                    Ok(selected) => {
+                        bytes += event.new.payload.bytes.len();
+                        found.events.push(selected);
+                    }
+                    Err(why) => found.skipped.count(why),
+                }
+                found.next = EventSeq {
+                    position: event.id.seq.position + 1,
+                    ..event.id.seq
+                };
+            }
+            found.last = piece.last;
+            if found.last || began.elapsed() >= search.within {
+                return Ok(found);
+            }
+        }
+    }
+
+    async fn read_piece(
+        &self,
+        id: &TenantId,
+        search: Search,
+        from: EventSeq,
+    ) -> Result<(Routing, Candidates), ApiError> {
+        let (this, now) = (self.clone(), self.replica().lease().state_now());
+        let query = move |view: &dyn Read, tenant: &Tenant| {
+            let routing = this.inner.routing.of_tenant(view, tenant)?;
+            let range = (from, search.range.1);
+            let piece = backfill::candidates(view, tenant, search.destination, range, PIECE_EVENTS, now)?;
+            Ok((routing.only(search.destination), piece))
+        };
+        Ok(self.query_tenant(Freshness::Local, id, query).await?.value)
+    }
+
+    /// Returns the results of each event's filters. No filter runs on an event that cannot be backfilled.
+    async fn filter_piece(
+        &self,
+        tenant: &TenantId,
+        routing: &Routing,
+        piece: &Candidates,
+    ) -> Result<Vec<Filtered>, ApiError> {
+        let mut results = vec![Filtered::new(); piece.events.len()];
+        let (mut places, mut events) = (Vec::new(), Vec::new());
+        for (place, (event, obstacle)) in piece.events.iter().enumerate() {
+            let filters = routing.filters(&event.new.event_type, event.new.is_notice());
+            if obstacle.is_some() || filters.is_empty() {
+                continue;
+            }
+            let Ok(payload) = payload::open(&event.new.payload) else {
+                results[place] = vec![Err("the payload cannot be read".to_owned()); filters.len()];
+                continue;
+            };
+            // As at publishing, filters do not see the event's id.
+            let event = ScriptEvent {
+                id: String::new(),
+                ..transform::script_event(event, payload)
+            };
+            places.push(place);
+            events.push((event, filters));
+        }
+        if events.is_empty() {
+            return Ok(results);
+        }
+        let answers = self.inner.scripts.filter(tenant.as_str(), events).await;
+        for (place, answers) in places.into_iter().zip(answers) {
+            for answer in answers {
+                results[place].push(match answer {
+                    Ok(passes) => Ok(passes),
+                    Err(ScriptError::Unavailable(why)) => return Err(ApiError::NotAccepted { why }),
+                    Err(error @ ScriptError::Failed { .. }) => Err(error.to_string()),
+                });
+            }
+        }
+        Ok(results)
+    }
+}
+
+/// Returns the route that selects an event, or why the event is skipped. `routing` has only one destination's routes.
+fn select(
+    routing: &Routing,
+    event: &Event,
+    obstacle: Option<Skip>,
+    filtered: Filtered,
+) -> Result<SelectedEvent, Skip> {
+    let (event_type, is_notice) = (&event.new.event_type, event.new.is_notice());
+    if obstacle != Some(Skip::AlreadyRouted) && !routing.has_type(event_type, is_notice) {
+        return Err(Skip::NoRoute);
+    }
+    if let Some(why) = obstacle {
+        return Err(why);
+    }
+    let routed = routing.decide(event_type, is_notice, filtered);
+    let first = |reason| routed.decisions.iter().find(|decision| decision.reason == reason);
+    let (decision, filter_error) = match (
+        first(DecisionReason::Matched),
+        first(DecisionReason::FilterFailed),
+    ) {
+        (Some(matched), _) => (matched, None),
+        (None, Some(failed)) => (failed, routed.filter_errors.first().cloned()),
+        (None, None) => return Err(Skip::Filtered),
+    };
+    Ok(SelectedEvent {
+        seq: event.id.seq,
+        route: decision.route,
+        filter_error,
+    })
+}

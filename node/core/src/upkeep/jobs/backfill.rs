@@ -1,0 +1,105 @@
+//! Plans and proposes the steps of backfills. Each step runs in its own task, because it evaluates a tenant's filters,
+//! which must not delay other jobs. A step that fails or has no effect is planned again in a later round.
+
+use std::collections::HashMap;
+use std::time::Duration;
+
+use pushrail_machine::command::{AdvanceBackfill, Command};
+use pushrail_machine::query::jobs::JobPlace;
+use pushrail_machine::query::{config, jobs};
+use pushrail_machine::store::Read;
+use pushrail_model::ids::JobId;
+use pushrail_model::limits;
+use pushrail_raft::state::view::Freshness;
+use tokio::task::{AbortHandle, JoinSet};
+use tracing::debug;
+
+use crate::operations::Operations;
+use crate::operations::backfill::Search;
+use crate::operations::error::ApiError;
+
+/// How long a step searches for events to send. A backfill that skips most events therefore needs few log entries.
+const SEARCH_WITHIN: Duration = Duration::from_millis(50);
+/// How long to wait for this node to apply a step.
+const APPLIED_WITHIN: Duration = Duration::from_secs(2);
+
+/// The steps that are in flight. Dropping this stops them.
+#[derive(Default)]
+pub(super) struct Backfills {
+    tasks: JoinSet<()>,
+    of_job: HashMap<JobPlace, AbortHandle>,
+}
+
+impl Backfills {
+    /// Returns the jobs that have a step in flight.
+    pub(super) fn busy(&mut self) -> Vec<JobPlace> {
+        while self.tasks.try_join_next().is_some() {}
+        self.of_job.retain(|_, task| !task.is_finished());
+        self.of_job.keys().copied().collect()
+    }
+
+    /// Starts a step that sends up to `events_max` events.
+    pub(super) fn start_step(
+        &mut self,
+        operations: &Operations,
+        term: u64,
+        place: JobPlace,
+        events_max: usize,
+    ) {
+        let operations = operations.clone();
+        let task = self.tasks.spawn(async move {
+            let (replica, job) = (operations.replica(), JobId(place.2));
+            match Box::pin(plan(&operations, place, events_max)).await {
+                Ok(Some(step)) => match replica
+                    .propose_leading(term, Command::AdvanceBackfill(step))
+                    .await
+                {
+                    Ok(proposed) => {
+                        replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
+                    }
+                    Err(error) => debug!(%job, %error, "job step failed; retrying"),
+                },
+                Ok(None) => {}
+                Err(error) => debug!(%job, ?error, "job step failed; retrying"),
+            }
+        });
+        self.of_job.insert(place, task);
+    }
+}
+
+/// Selects the events for a job's next step. Returns `None` if the job no longer exists.
+async fn plan(
+    operations: &Operations,
+    (partition, tenant, number): JobPlace,
+    events_max: usize,
+) -> Result<Option<AdvanceBackfill>, ApiError> {
+    let query = move |view: &dyn Read| {
+        let owner = config::tenant_by_number(view, partition, tenant)?;
+        Ok(owner.zip(jobs::job(view, partition, tenant, number)?))
+    };
+    let Some((owner, job)) = operations.query(Freshness::Local, query).await?.value else {
+        return Ok(None);
+    };
+    let Some(window) = job.window else {
+        return Ok(None);
+    };
+    let search = Search {
+        destination: job.destination,
+        range: (window.first.max(job.cursor.seq), window.end),
+        events_max,
+        bytes_max: limits::UPKEEP_BYTES_MAX,
+        within: SEARCH_WITHIN,
+    };
+    let found = operations.select_backfill(&owner.id, search).await?;
+    Ok(found.revision.map(|routing_revision| AdvanceBackfill {
+        partition,
+        tenant,
+        job: number,
+        from: job.cursor.seq,
+        to: found.next,
+        last: found.last,
+        routing_revision,
+        events: found.events,
+        skipped: found.skipped,
+    }))
+}
