@@ -34,6 +34,7 @@ calls! {
     "DeadLetters/List": ListDeadLettersRequest -> ListDeadLettersResponse;
     "DeadLetters/ListCauses": ListDeadLetterCausesRequest -> ListDeadLetterCausesResponse;
     "DeadLetters/ListJobs": ListDeadLetterJobsRequest -> ListDeadLetterJobsResponse;
+    "Deliveries/CountBackfill": CountBackfillRequest -> CountBackfillResponse;
     "Deliveries/CountReplay": CountReplayRequest -> CountReplayResponse;
     "Deliveries/List": ListDeliveriesRequest -> ListDeliveriesResponse;
     "Destinations/Get": GetDestinationRequest -> GetDestinationResponse;
@@ -59,8 +60,11 @@ calls! {
     "DeadLetters/PauseJob": PauseDeadLetterJobRequest -> PauseDeadLetterJobResponse;
     "DeadLetters/ResumeJob": ResumeDeadLetterJobRequest -> ResumeDeadLetterJobResponse;
     "DeadLetters/StartJob": StartDeadLetterJobRequest -> StartDeadLetterJobResponse;
+    "Deliveries/Backfill": BackfillDeliveriesRequest -> BackfillDeliveriesResponse;
+    "Deliveries/Recover": RecoverDeliveriesRequest -> RecoverDeliveriesResponse;
     "Deliveries/Replay": ReplayDeliveriesRequest -> ReplayDeliveriesResponse;
     "Deliveries/Retry": RetryDeliveriesRequest -> RetryDeliveriesResponse;
+    "Deliveries/RetryAll": RetryAllDeliveriesRequest -> RetryAllDeliveriesResponse;
     "Destinations/Create": CreateDestinationRequest -> CreateDestinationResponse;
     "Destinations/Delete": DeleteDestinationRequest -> DeleteDestinationResponse;
     "Destinations/Pause": PauseDestinationRequest -> PauseDestinationResponse;

@@ -13,13 +13,14 @@ use crate::visit::{Visit, base_of};
 
 /// The navigation entries for a tenant's pages. Each has a label, the page that it links to, and the other pages on
 /// which it is marked as current.
-const PLACES: [(&str, &str, &[&str]); 7] = [
+const PLACES: [(&str, &str, &[&str]); 8] = [
     ("Live", "live", &["waiting"]),
     ("Events", "events", &[]),
     ("Destinations", "destinations", &["catalogue", "routes"]),
     ("Event types", "event-types", &[]),
     ("Dead letters", "dead-letters", &[]),
-    ("Replay", "replay", &["jobs"]),
+    ("Recover", "recover", &[]),
+    ("Replay", "replay", &["jobs", "backfill"]),
     ("Changes", "changes", &[]),
 ];
 
@@ -67,6 +68,9 @@ fn note(done: &str) -> &'static str {
         "recounted" => {
             "Nothing was discarded because the number of dead letters has changed. Review them and try again. \
              If new ones keep appearing, pause the destination first."
+        }
+        "recovering" => {
+            "The waiting deliveries and the dead letters are being sent. Their jobs are listed below."
         }
         "resumed" => "The destination was resumed.",
         "sent" => "The event is being replayed.",

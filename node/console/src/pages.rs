@@ -1,6 +1,7 @@
 //! Maps a URL path to its page or action.
 
 mod add;
+mod backfill;
 mod catalogue;
 mod changes;
 mod cluster;
@@ -17,6 +18,7 @@ mod events;
 mod jobs;
 mod live;
 mod portal_settings;
+mod recover;
 mod replay;
 mod replay_choices;
 mod route;
@@ -66,6 +68,8 @@ fn view<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
         ["destinations", id] => destination::show(visit, id).boxed(),
         ["catalogue"] => catalogue::list(visit).boxed(),
         ["dead-letters"] => dead_letters::list(visit).boxed(),
+        ["recover"] => recover::show(visit).boxed(),
+        ["backfill"] => backfill::show(visit).boxed(),
         ["replay"] => replay::show(visit).boxed(),
         ["replay", "counts"] => replay::counts(visit).boxed(),
         ["jobs", id] => jobs::show(visit, id).boxed(),
@@ -94,6 +98,9 @@ fn action<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
         ["event-types", _] => event_types::send_test(visit).boxed(),
         ["destinations", id] => destination::act(visit, id).boxed(),
         ["dead-letters"] => dead_letters::start(visit).boxed(),
+        ["recover"] => recover::start(visit).boxed(),
+        ["recover", "retry"] => recover::retry_all(visit).boxed(),
+        ["backfill"] => backfill::start(visit).boxed(),
         ["replay"] => replay::start(visit).boxed(),
         ["jobs", id] => jobs::act(visit, id).boxed(),
         _ => return None,

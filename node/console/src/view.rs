@@ -2,6 +2,7 @@
 //!
 //! Invariant: only templates write HTML, and they escape all strings. Therefore only templates are marked `HtmlSafe`.
 
+pub(super) mod backlog;
 pub(super) mod chart;
 pub(super) mod form;
 pub(super) mod marks;

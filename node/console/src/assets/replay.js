@@ -5,7 +5,7 @@ import { one, remember } from "./dom.js";
 import { ask } from "./refresh.js";
 import { moment } from "./times.js";
 
-/** @typedef {{delivered: number, failed: number, replayed: number}} Part */
+/** @typedef {{delivered: number, failed: number, waiting: number, replayed: number}} Part */
 /** @typedef {{edges: number[], parts: Part[], next: string}} Counts */
 
 export function startReplay() {
@@ -54,7 +54,7 @@ class Replay {
 
   /** Fetches and sums the delivery counts page by page, and redraws after each page. A new call cancels this one. */
   async count() {
-    const parts = this.bars.map(() => ({ delivered: 0, failed: 0, replayed: 0 }));
+    const parts = this.bars.map(() => ({ delivered: 0, failed: 0, waiting: 0, replayed: 0 }));
     [this.parts, this.pending] = [parts, "Counting…"];
     const query = new URLSearchParams({
       destination: one("[name=destination]", HTMLInputElement, this.form).value,
@@ -77,6 +77,7 @@ class Replay {
       for (const [index, part] of counts.parts.entries()) {
         parts[index].delivered += part.delivered;
         parts[index].failed += part.failed;
+        parts[index].waiting += part.waiting;
         parts[index].replayed += part.replayed;
       }
       if (this.since.length === 0) this.label(counts.edges);
@@ -139,7 +140,14 @@ class Replay {
     const span = one(".span", HTMLElement).style;
     span.left = `${(first / this.bars.length) * 100}%`;
     span.width = `${((last - first + 1) / this.bars.length) * 100}%`;
-    this.describe(this.parts.slice(first, last + 1).reduce((sum, part) => sum + part.replayed, 0));
+    /** @param {"delivered" | "waiting" | "replayed"} name */
+    const sum = (name) => this.parts.slice(first, last + 1).reduce((total, part) => total + part[name], 0);
+    this.describe(sum("replayed"));
+    let why = "No event in this time range has a delivery that can be replayed.";
+    if (sum("delivered") > 0 && !this.delivered.checked) why = "No delivery in this time range has failed.";
+    if (sum("waiting") > 0) why = "A replay skips deliveries that are still waiting for a retry.";
+    one("#nothing", HTMLElement).hidden = this.pending !== "" || sum("replayed") > 0;
+    one("#nothing span", HTMLElement).textContent = why;
   }
 
   /** @param {number} count */

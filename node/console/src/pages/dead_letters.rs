@@ -11,8 +11,8 @@ use pushrail_api::v1::{
 use tonic::Status;
 
 use crate::frame::{self, Outcome};
-use crate::pages::destinations;
 use crate::pages::replay_choices::ReplayChoices;
+use crate::pages::{destinations, jobs};
 use crate::params::invalid;
 use crate::view::marks::Shape;
 use crate::view::table::{Cell, Filters, Row, Table};
@@ -158,11 +158,7 @@ pub(super) async fn start(visit: &Visit) -> Outcome {
         ..Default::default()
     };
     let answer = visit.call(request).await?;
-    frame::done(
-        &visit.object("jobs", &answer.job.unwrap_or_default().job),
-        "",
-        &answer.token,
-    )
+    jobs::started(visit, answer.job, &answer.token)
 }
 
 /// Returns whether the number of dead letters still matches the number that the visitor saw on the button. A job

@@ -13,6 +13,7 @@ use crate::frame::{self, Outcome};
 use crate::kind_fields;
 use crate::pages::{dead_letters, destinations, route};
 use crate::params::invalid;
+use crate::view::backlog::Backlog;
 use crate::view::chart::{self, Bars, Window};
 use crate::view::marks::{Exchange, Figures, Shape, State, Time};
 use crate::view::table::{Filters, Table};
@@ -28,6 +29,7 @@ struct DestinationPage<'a> {
     state: State,
     why: String,
     is_active: bool,
+    backlog: Backlog,
     test: Option<(State, Exchange)>,
     /// The event types that are suggested for a test.
     known_types: Vec<EventType>,
@@ -105,7 +107,9 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
 }
 
 fn has_example(known_types: &[EventType], name: &str) -> bool {
-    known_types.iter().any(|known| known.event_type == name && known.has_example)
+    known_types
+        .iter()
+        .any(|known| known.event_type == name && known.has_example)
 }
 
 async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outcome {
@@ -170,6 +174,7 @@ async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outco
             .as_ref()
             .map(|health| health.why.clone())
             .unwrap_or_default(),
+        backlog: Backlog::of(visit, std::slice::from_ref(&destination)),
         is_active: destination.state() == DestinationState::Active,
         test,
         lacks_example: !tested_type.is_empty() && !has_example(&known_types, &tested_type),

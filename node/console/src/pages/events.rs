@@ -6,6 +6,7 @@ use pushrail_model::ids::{DeliveryId, EventId};
 use crate::curl;
 use crate::frame::{self, Outcome};
 use crate::pages::destinations;
+use crate::view::backlog::Backlog;
 use crate::view::marks::Shape;
 use crate::view::table::{Cell, Filters, ListPage, Row, Table};
 use crate::view::words;
@@ -108,11 +109,12 @@ pub(super) async fn waiting(visit: &Visit) -> Outcome {
     )
     .empty("No waiting deliveries. A delivery is listed here while it waits for its next attempt.")
     .paged(params, &found.next_page_token);
-    let filters = Some(
-        Filters::new(params, "Event type").destinations(&destinations::first(visit).await?.destinations),
-    );
+    let mut all = destinations::first(visit).await?.destinations;
+    let filters = Some(Filters::new(params, "Event type").destinations(&all));
+    all.retain(|one| one.counts.is_some_and(|counts| counts.scheduled > 0));
     ListPage {
         title: "Waiting deliveries",
+        backlog: Backlog::of(visit, &all),
         filters,
         table,
         ..Default::default()

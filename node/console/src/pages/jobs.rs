@@ -1,13 +1,15 @@
-//! Lists bulk jobs, shows the progress of a job, and pauses or cancels it.
+//! Lists bulk jobs, shows a job's progress and outcome, and pauses or cancels it.
 
 use askama::Template;
 use pushrail_api::v1::{
-    CancelDeadLetterJobRequest, DeadLetterJob, DeadLetterJobState, GetDeadLetterJobRequest,
-    ListDeadLetterJobsRequest, PauseDeadLetterJobRequest, ResumeDeadLetterJobRequest,
+    CancelDeadLetterJobRequest, DeadLetterJob, DeadLetterJobKind, DeadLetterJobState,
+    GetDeadLetterJobRequest, ListDeadLetterJobsRequest, PauseDeadLetterJobRequest,
+    ResumeDeadLetterJobRequest,
 };
 use tonic::Status;
 
 use crate::frame::{self, Outcome};
+use crate::pages::backfill;
 use crate::params::invalid;
 use crate::view::marks::{Shape, State, Time};
 use crate::view::table::{Cell, Row, Table};
@@ -19,6 +21,7 @@ const COLUMNS: &[(&str, &str)] = &[
     ("Job", ""),
     ("State", "tight"),
     ("Deliveries", "num"),
+    ("Arrived", "num wide"),
     ("By", "soft wide"),
 ];
 
@@ -33,7 +36,16 @@ struct JobPage<'a> {
     span: Option<(Time, Time)>,
     is_open: bool,
     is_paused: bool,
+    /// Whether the page can still change, because the job or its deliveries have not finished.
+    refreshes: bool,
+    outcome: Vec<(&'static str, String)>,
+    has_failures: bool,
+    /// Why the job had nothing to send, or empty if it had something.
+    why_empty: &'static str,
+    skipped: Vec<(String, String)>,
     live: String,
+    recover: String,
+    backfill: String,
     job: DeadLetterJob,
 }
 
@@ -45,6 +57,11 @@ pub(super) async fn table(visit: &Visit) -> Result<Table, Status> {
             Cell::Link(title(job), visit.object("jobs", &job.job)),
             Cell::State(state(job)),
             Cell::Text(progress(job)),
+            Cell::Text(
+                job.outcome
+                    .map(|outcome| words::number(outcome.delivered))
+                    .unwrap_or_default(),
+            ),
             Cell::text(&job.actor),
         ])
     });
@@ -60,6 +77,7 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
         .await?
         .job
         .unwrap_or_default();
+    let counts = job.outcome.unwrap_or_default();
     let page = JobPage {
         visit,
         title: title(&job),
@@ -74,10 +92,22 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
             DeadLetterJobState::Running | DeadLetterJobState::Paused
         ),
         is_paused: job.state() == DeadLetterJobState::Paused,
+        refreshes: job.ended.is_none() || counts.pending + counts.retrying > 0,
+        outcome: outcome(&job),
+        has_failures: counts.failed + counts.retrying > 0,
+        why_empty: why_empty(&job),
+        skipped: backfill::skipped(job.skipped),
+        recover: visit.list("recover", &[("destination", &job.destination)]),
+        backfill: visit.list("backfill", &[("destination", &job.destination)]),
         live: visit.list("live", &[("destination", &job.destination)]),
         job,
     };
     frame::page(&page.title, &page)
+}
+
+/// Redirects to the page of a job that was just started.
+pub(super) fn started(visit: &Visit, job: Option<DeadLetterJob>, token: &str) -> Outcome {
+    frame::done(&visit.object("jobs", &job.unwrap_or_default().job), "", token)
 }
 
 pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
@@ -126,7 +156,10 @@ fn title(job: &DeadLetterJob) -> String {
 }
 
 fn state(job: &DeadLetterJob) -> State {
+    let counts = job.outcome.unwrap_or_default();
     match job.state() {
+        DeadLetterJobState::Done if counts.failed + counts.retrying > 0 => Shape::Dead.says("failures"),
+        DeadLetterJobState::Done if counts.pending > 0 => Shape::Waiting.says("waiting"),
         DeadLetterJobState::Running | DeadLetterJobState::Unspecified => Shape::Retrying.says("running"),
         DeadLetterJobState::Paused => Shape::Waiting.says("paused"),
         DeadLetterJobState::Done => Shape::Delivered.says("done"),
@@ -140,4 +173,41 @@ fn progress(job: &DeadLetterJob) -> String {
         || taken.clone(),
         |total| format!("{taken} of {}", words::number(total)),
     )
+}
+
+/// Returns what became of the job's deliveries, as labels with counts.
+fn outcome(job: &DeadLetterJob) -> Vec<(&'static str, String)> {
+    let Some(counts) = job.outcome else {
+        return Vec::new();
+    };
+    let failed = match job.kind() == DeadLetterJobKind::Backfill {
+        true => "Failed",
+        false => "Failed again",
+    };
+    let mut all = vec![
+        ("Arrived", counts.delivered),
+        (failed, counts.failed + counts.retrying),
+        ("Still waiting", counts.pending),
+    ];
+    all.extend((counts.cancelled > 0).then_some(("Not sent", counts.cancelled)));
+    all.into_iter()
+        .map(|(name, count)| (name, words::number(count)))
+        .collect()
+}
+
+fn why_empty(job: &DeadLetterJob) -> &'static str {
+    if job.state() != DeadLetterJobState::Done || job.taken > 0 {
+        return "";
+    }
+    match job.kind() {
+        DeadLetterJobKind::Replay if job.since.is_some() => {
+            "No delivery in this time range could be replayed. A replay skips deliveries that are still waiting."
+        }
+        DeadLetterJobKind::Replay => "There were no matching dead letters.",
+        DeadLetterJobKind::Retry => {
+            "No delivery was waiting for a later retry. Any that were due are being sent."
+        }
+        DeadLetterJobKind::Recover => "Nothing was waiting, and there were no dead letters.",
+        DeadLetterJobKind::Backfill | DeadLetterJobKind::Discard | DeadLetterJobKind::Unspecified => "",
+    }
 }

@@ -4,14 +4,15 @@
 use askama::Template;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse as _;
-use pushrail_api::{convert, random_id};
 use pushrail_api::v1::{CountReplayRequest, ReplayDeliveriesRequest};
+use pushrail_api::{convert, random_id};
 use pushrail_model::time::Timestamp;
 use serde_json::json;
 
 use crate::frame::{self, Outcome, Reply};
 use crate::pages::replay_choices::ReplayChoices;
 use crate::pages::{destinations, jobs};
+use crate::view::backlog::Backlog;
 use crate::view::chart;
 use crate::view::marks::micros;
 use crate::view::table::{Filters, Table};
@@ -33,6 +34,9 @@ struct Replay<'a> {
     bars: u32,
     choices: ReplayChoices,
     jobs: Table,
+    backlog: Backlog,
+    /// The URL of the page that backfills the same destination.
+    backfill: String,
     request_id: String,
 }
 
@@ -57,6 +61,8 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     let all = destinations::first(visit).await?.destinations;
     let since = Timestamp(u64::try_from(until_micros - length).unwrap_or_default());
     let choices = ReplayChoices::load(visit, params.get("destination"), convert::moment(since)).await?;
+    let mut waiting = all.clone();
+    waiting.retain(|one| one.counts.is_some_and(|counts| counts.scheduled > 0));
     let page = Replay {
         visit,
         filters: chart::range_filter(params).destinations(&all),
@@ -70,6 +76,14 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
         },
         bars: BARS,
         choices,
+        backlog: Backlog::of(visit, &waiting),
+        backfill: visit.list(
+            "backfill",
+            &[
+                ("destination", params.get("destination")),
+                ("range", params.get("range")),
+            ],
+        ),
         jobs: jobs::table(visit).await?,
         request_id: random_id("console"),
     };
@@ -98,7 +112,7 @@ pub(super) async fn counts(visit: &Visit) -> Outcome {
         .chain([answer.until])
         .map(micros)
         .collect();
-    let parts = answer.parts.iter().map(|part| json!({ "delivered": part.delivered, "failed": part.dead + part.expired, "replayed": part.to_replay }));
+    let parts = answer.parts.iter().map(|part| json!({ "delivered": part.delivered, "failed": part.dead + part.expired, "waiting": part.scheduled, "replayed": part.to_replay }));
     let counts =
         json!({ "edges": edges, "parts": parts.collect::<Vec<_>>(), "next": answer.next_page_token });
     Ok(Reply::Bare(
@@ -120,9 +134,5 @@ pub(super) async fn start(visit: &Visit) -> Outcome {
         ..Default::default()
     };
     let answer = visit.call(request).await?;
-    frame::done(
-        &visit.object("jobs", &answer.job.unwrap_or_default().job),
-        "",
-        &answer.token,
-    )
+    jobs::started(visit, answer.job, &answer.token)
 }

@@ -60,7 +60,11 @@ impl Stop {
 }
 
 /// Returns all entries of an event's timeline. `forms` has the replay form of each delivery, in order.
-pub(super) fn stops(event: &Event, story: &ExplainEventResponse, forms: Vec<Option<ReplayForm>>) -> Vec<Stop> {
+pub(super) fn stops(
+    event: &Event,
+    story: &ExplainEventResponse,
+    forms: Vec<Option<ReplayForm>>,
+) -> Vec<Stop> {
     let mut later = Vec::new();
     for (delivery, form) in story.deliveries.iter().zip(forms) {
         later.extend(delivery.attempts.iter().map(|one| attempt(event, delivery, one)));
@@ -140,7 +144,10 @@ fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
                 continue;
             }
         };
-        stop.lines.push(line);
+        stop.lines.push(match decision.backfill_job.as_str() {
+            "" => line,
+            job => format!("{line} (added later by the backfill {job})"),
+        });
     }
     stop
 }

@@ -6,6 +6,7 @@ use prost_types::Timestamp;
 
 use crate::frame::{self, Outcome};
 use crate::params::Params;
+use crate::view::backlog::Backlog;
 use crate::view::chart::Bars;
 use crate::view::marks::{Figures, State, Time, Track};
 
@@ -163,6 +164,7 @@ pub(crate) struct ListPage {
     /// The label and URL of the page's main button.
     pub(crate) action: Option<(&'static str, String)>,
     pub(crate) warning: String,
+    pub(crate) backlog: Backlog,
     pub(crate) figures: Figures,
     pub(crate) filters: Option<Filters>,
     pub(crate) table: Table,
