@@ -10,6 +10,7 @@ import "./destinations.js";
 import "./event-types.js";
 import "./replay-choices.js";
 import "./replays.js";
+import "./recover.js";
 import "./routes.js";
 import "./tenants.js";
 

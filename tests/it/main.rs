@@ -67,6 +67,7 @@ mod prove;
 mod publish;
 mod quota;
 mod reads;
+mod recover;
 mod redirects;
 mod refilter;
 mod released;

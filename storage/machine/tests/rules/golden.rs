@@ -2,6 +2,7 @@
 //! log or state would be misread. Set `UPDATE=1` only to add new files, because existing ones must never change.
 
 mod asking_world;
+mod backfill;
 mod event_types;
 mod format;
 mod full_world;
@@ -104,6 +105,7 @@ fn name_of(command: &Command) -> &'static str {
         Command::DiscardDeadLetters(_) => "discard_dead_letters",
         Command::StartJob(_) => "start_job",
         Command::AdvanceJob(_) => "advance_job",
+        Command::AdvanceBackfill(_) => "advance_backfill",
         Command::CancelJob(_) => "cancel_job",
         Command::CountCauses(_) => "count_causes",
         Command::UpdateTenant(_) => "update_tenant",

@@ -7,6 +7,7 @@
 )]
 
 mod api_keys;
+mod backfill;
 mod bounds;
 mod disabled;
 mod event_types;
@@ -25,6 +26,7 @@ mod portal;
 mod properties;
 mod queries;
 mod recorded;
+mod recovery;
 mod refilter;
 mod removals;
 mod render;

@@ -192,8 +192,50 @@ proptest! {
     }
 }
 
-/// Returns the requests that changed settings within the last day, with their responses. A request's age counts from
-/// when it was first applied, even if it has been repeated since.
+proptest! {
+    #![proptest_config(Config { cases: 48, failure_persistence: None, ..Config::default() })]
+
+    #[test]
+    fn backfills_and_recoveries_are_deterministic_and_keep_what_is_owed(ops in ops(160), cuts in cuts()) {
+        let (mut world, one_by_one) = chance::backfills::play(&ops);
+        prop_assert_eq!(in_memory(&world.entries, &cuts), (digest(&world.store).unwrap(), one_by_one));
+        let owed = scheduled(&world);
+        world.received_by = NodeId(9);
+
+        for _ in 0..2 {
+            world.time = world.clock().plus(Span(100 * Span::DAY.0));
+            run_upkeep(&mut world);
+        }
+
+        prop_assert_eq!(&scheduled(&world), &owed);
+        prop_assert_eq!(deliveries(&world).len(), deliveries_of_events_of(&world, &owed));
+    }
+}
+
+#[test]
+fn the_random_backfills_send_and_skip_events() {
+    let mut runner = TestRunner::deterministic();
+    let (mut sent, mut skipped) = (0, 0);
+    for _ in 0..12 {
+        let (world, _) = chance::backfills::play(&ops(160).new_tree(&mut runner).unwrap().current());
+        let tenants: BTreeSet<_> = world
+            .events
+            .iter()
+            .map(|(tenant, id)| (id.partition, *tenant))
+            .collect();
+        for (partition, tenant) in tenants {
+            let jobs = query::jobs::list(&world.store, partition, tenant).unwrap();
+            for job in jobs.iter().filter(|job| job.skipped.is_some()) {
+                sent += job.taken;
+                skipped += job.passed;
+            }
+        }
+    }
+    assert!(sent > 10 && skipped > 10, "{sent} sent, {skipped} skipped");
+}
+
+/// Returns the settings requests that were applied within the last day, with their responses. A request's age is
+/// measured from when it was first applied, not from its repeats.
 fn granted(world: &World, applied: &[Applied]) -> Vec<(Command, Response)> {
     let mut found = Vec::new();
     let mut first_times = BTreeMap::new();

@@ -1,6 +1,7 @@
 //! Turns random numbers into commands that a node, a shard's owner or the leader could send in the current state. Most
 //! commands are valid, and some are late or repeated.
 
+pub(super) mod backfills;
 mod settings;
 
 use pushrail_machine::command::{
