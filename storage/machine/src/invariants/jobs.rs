@@ -46,7 +46,6 @@ pub(super) fn outcomes(check: &mut Check, read: &dyn Read) -> Result<(), StoreEr
 /// Checks that no event has a destination twice or too many destinations, and that retention knows about every event
 /// that a backfill has changed.
 pub(super) fn backfills(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    let marks: BTreeMap<_, _> = all::<BackfilledKey>(read)?.into_iter().collect();
     read.scan(EventKey::TABLE, KeyRange::prefix(&[]), &mut |key, value| {
         let key: EventKey = tables::key_of(key)?;
         let new = events::of_row(&key, value)?.new;
@@ -55,13 +54,16 @@ pub(super) fn backfills(check: &mut Check, read: &dyn Read) -> Result<(), StoreE
             distinct == new.destinations.len() && distinct <= limits::EVENT_DESTINATIONS_MAX,
             || format!("{key:?} has the destinations {:?}", new.destinations),
         );
-        let mark = marks.get(&BackfilledKey {
-            partition: key.partition,
-            tenant: key.tenant,
-        });
+        let mark = tables::get(
+            read,
+            &BackfilledKey {
+                partition: key.partition,
+                tenant: key.tenant,
+            },
+        )?;
         let is_changed = new.decisions.iter().any(|decision| decision.backfill.is_some());
         check.expect(
-            !is_changed || mark.is_some_and(|Backfilled(before)| key.seq < *before),
+            !is_changed || mark.is_some_and(|Backfilled(before)| key.seq < before),
             || format!("{key:?} was backfilled, but the tenant's mark is {mark:?}"),
         );
         Ok(tables::more(true))
