@@ -54,6 +54,10 @@ impl Operations {
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
         let parts = ["destination", &request.tenant, &request_id];
         let id: Option<DestinationId> = validator.id_or_derived("destination", &request.destination, &parts);
+        // A generated route id depends on the destination's id, because one request id may create several destinations.
+        let parts = ["subscription", &request.tenant, &request.destination, &request_id];
+        let subscription = request.subscription.take();
+        let subscription = subscription.and_then(|given| routes::subscription(&mut validator, given, &parts));
         let plain = given_spec(
             &request.kind,
             &request.settings,

@@ -167,8 +167,8 @@ impl Operations {
     }
 }
 
-/// Validates the subscription of a new destination, except for its filter. `parts` identify the request, and are used to
-/// derive the route's id.
+/// Validates the subscription of a new destination, except for its filter. A generated route id is derived from
+/// `parts`, which identify the request.
 pub(super) fn subscription(
     validator: &mut Validator,
     given: v1::Subscription,
