@@ -113,7 +113,7 @@ scenario(
     for (const name of ["Destinations", "hook", "Pause"]) await press(portal, name);
     await sees(portal, "The destination is paused.");
     assert.equal((await api("changes?tenant=embedded")).changes[0].actor.name, "embedded/portal");
-    await press(portal, "Live");
+    await press(portal, "Activity");
     await sees(portal, "Live deliveries");
 
     await api("api-keys/embedded", undefined, "DELETE");

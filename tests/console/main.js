@@ -9,6 +9,7 @@ import "./deliveries.js";
 import "./destinations.js";
 import "./event-types.js";
 import "./replay-choices.js";
+import "./look.js";
 import "./replays.js";
 import "./recover.js";
 import "./routes.js";

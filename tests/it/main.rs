@@ -60,6 +60,7 @@ mod pace;
 mod partition;
 mod pause;
 mod portal;
+mod portal_settings;
 mod postgres;
 mod private;
 mod process_log;

@@ -19,6 +19,7 @@ use crate::auth::grant::{Grant, Purpose};
 use crate::auth::sessions::SessionToken;
 use crate::http::grpc;
 use crate::http::problem::Problem;
+use crate::operations::destination_test::TestSender;
 use crate::operations::error::ApiError;
 use crate::operations::settings::portal::{message, offer};
 use crate::operations::settings::redirects::FromConsole;
@@ -117,14 +118,19 @@ impl Backend for ConsoleBackend {
         session: Option<&Session>,
         from: &Parts,
     ) -> Result<Bytes, Status> {
+        let mut sender = TestSender::Pushrail;
         // A portal session reaches the API only through this method.
         if let Some(session) = session.filter(|session| session.is_portal) {
             let tenant = session.tenant.as_deref().unwrap_or_default();
             offer::check(&self.replica.view(), tenant, path, &request).map_err(status::write)?;
+            if !self.portal_settings()?.name.is_empty() {
+                sender = TestSender::Product;
+            }
         }
         let token = session.map(|session| SessionToken(session.token.clone()));
         let services = Router::new().fallback_service(self.services.clone());
         let services = services.layer(Extension(FromConsole { credential }));
+        let services = services.layer(Extension(sender));
         grpc::call(services, path, request, token, from).await
     }
 }

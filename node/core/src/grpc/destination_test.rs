@@ -4,18 +4,20 @@ use pushrail_adapters::http::shown::ShownRequest;
 use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestDraftResponse, TestHeader, TestRequest};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::state::view::Freshness;
+use tonic::Request;
 
 use crate::convert;
 use crate::operations::Operations;
-use crate::operations::destination_test::TestResult;
+use crate::operations::destination_test::{TestResult, TestSender};
 use crate::operations::error::ApiError;
 use crate::operations::parse;
 
 /// Sends the test event, and returns the request that was sent, the receiver's response and the outcome.
 pub(super) async fn test(
     operations: &Operations,
-    request: TestDestinationRequest,
+    request: Request<TestDestinationRequest>,
 ) -> Result<TestDestinationResponse, ApiError> {
+    let (sender, request) = (sender(&request), request.into_inner());
     let tenant = parse::id("tenant", &request.tenant)?;
     let destination = parse::id("destination", &request.destination)?;
     let freshness = match request.consistency {
@@ -32,7 +34,7 @@ pub(super) async fn test(
         false => None,
     };
     let result = operations
-        .test(freshness, tenant, destination, event_type.as_ref(), example)
+        .test(freshness, tenant, destination, event_type.as_ref(), example, sender)
         .await?;
     Ok(message(operations.replica().node(), result))
 }
@@ -40,12 +42,17 @@ pub(super) async fn test(
 /// Sends the test event to a destination that has not been saved.
 pub(super) async fn test_draft(
     operations: &Operations,
-    request: TestDraftRequest,
+    request: Request<TestDraftRequest>,
 ) -> Result<TestDraftResponse, ApiError> {
-    let result = operations.test_draft(request).await?;
+    let (sender, request) = (sender(&request), request.into_inner());
+    let result = operations.test_draft(request, sender).await?;
     Ok(TestDraftResponse {
         result: Some(message(operations.replica().node(), result)),
     })
+}
+
+fn sender<T>(request: &Request<T>) -> TestSender {
+    request.extensions().get().copied().unwrap_or_default()
 }
 
 fn message(node: NodeId, result: TestResult) -> TestDestinationResponse {

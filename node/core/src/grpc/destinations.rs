@@ -156,7 +156,7 @@ impl destinations_server::Destinations for Destinations {
         &self,
         request: Request<TestDestinationRequest>,
     ) -> Result<Response<TestDestinationResponse>, Status> {
-        destination_test::test(&self.operations, request.into_inner())
+        destination_test::test(&self.operations, request)
             .await
             .map(Response::new)
             .map_err(status::write)
@@ -166,7 +166,7 @@ impl destinations_server::Destinations for Destinations {
         &self,
         request: Request<TestDraftRequest>,
     ) -> Result<Response<TestDraftResponse>, Status> {
-        destination_test::test_draft(&self.operations, request.into_inner())
+        destination_test::test_draft(&self.operations, request)
             .await
             .map(Response::new)
             .map_err(status::write)

@@ -42,8 +42,26 @@ const TESTS_MAX: usize = 32;
 const TRIES_MAX: usize = 5;
 /// The prefix of a test event's id. No real event's id has this prefix.
 const ID_PREFIX: &str = "test_";
-/// Type of a test event, unless the caller names one.
-const EVENT_TYPE: &str = "pushrail.test";
+
+/// On whose behalf a test event is sent. The portal sets it as a request extension, so no external caller can.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum TestSender {
+    #[default]
+    Pushrail,
+    /// A product whose portal has its own name. The customer sees the event, so it names neither Pushrail nor the
+    /// tenant.
+    Product,
+}
+
+impl TestSender {
+    /// Returns the type of a test event, unless the caller names one.
+    fn event_type(self) -> &'static str {
+        match self {
+            Self::Pushrail => "pushrail.test",
+            Self::Product => "test.event",
+        }
+    }
+}
 
 /// Limits tests on this node.
 pub(crate) struct DestinationTester {
@@ -93,6 +111,7 @@ impl Operations {
         id: DestinationId,
         event_type: Option<&EventType>,
         example: Option<Bytes>,
+        sender: TestSender,
     ) -> Result<TestResult, ApiError> {
         let _slot = self.tester().places.take(tenant.as_str(), 1).ok_or_else(too_many)?;
         let wanted = id.clone();
@@ -116,11 +135,11 @@ impl Operations {
         }
         let now = self.replica().lease().wall_now();
         let event_id = format!("{ID_PREFIX}{:032x}", rand::random::<u128>());
-        let body = example.unwrap_or_else(|| body(&tenant, &destination.id, now));
+        let body = example.unwrap_or_else(|| body(sender, &tenant, &destination.id, now));
         let plain = self.unlock(&tenant, &destination)?;
         let event = TestEvent {
             id: &event_id,
-            event_type: event_type.map_or(EVENT_TYPE, EventType::as_str),
+            event_type: event_type.map_or(sender.event_type(), EventType::as_str),
             body,
         };
         let (request, reply, took) = self.sent(plain, &tenant, event, now).await;
@@ -237,15 +256,18 @@ fn classified(kind: &str, reply: &Reply) -> Result<(Reply, Outcome), ApiError> {
 }
 
 /// Builds the test payload, which identifies the destination and the time of the test.
-fn body(tenant: &TenantId, destination: &DestinationId, now: Timestamp) -> Bytes {
+fn body(sender: TestSender, tenant: &TenantId, destination: &DestinationId, now: Timestamp) -> Bytes {
     let sent = i64::try_from(now.0)
         .ok()
         .and_then(|micros| jiff::Timestamp::from_microsecond(micros).ok());
-    let body = serde_json::json!({
-        "type": EVENT_TYPE,
+    let mut body = serde_json::json!({
+        "type": sender.event_type(),
         "tenant": tenant.to_string(),
         "destination": destination.to_string(),
         "sent": sent.map(|sent| sent.to_string()),
     });
+    if let (TestSender::Product, Some(fields)) = (sender, body.as_object_mut()) {
+        fields.retain(|name, _| name != "tenant");
+    }
     body.to_string().into()
 }

@@ -11,7 +11,7 @@ use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
 
 use crate::operations::Operations;
-use crate::operations::destination_test::{EVENT_TYPE, ID_PREFIX, TestEvent, TestResult, body, classified, too_many};
+use crate::operations::destination_test::{ID_PREFIX, TestEvent, TestResult, TestSender, body, classified, too_many};
 use crate::operations::error::ApiError;
 use crate::operations::settings::destinations::given_spec;
 use crate::operations::settings::validator::Validator;
@@ -21,12 +21,12 @@ const UNNAMED: &str = "unsaved";
 
 impl Operations {
     /// Sends a test event with the settings and the credential of the request.
-    pub(crate) async fn test_draft(&self, mut request: TestDraftRequest) -> Result<TestResult, ApiError> {
+    pub(crate) async fn test_draft(&self, mut request: TestDraftRequest, sender: TestSender) -> Result<TestResult, ApiError> {
         let mut validator = Validator::default();
         let or = |given: &str, default: &str| if given.is_empty() { default } else { given }.to_owned();
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
         let id: Option<DestinationId> = validator.id("destination", &or(&request.destination, UNNAMED));
-        let event_type: Option<EventType> = validator.id("event_type", &or(&request.event_type, EVENT_TYPE));
+        let event_type: Option<EventType> = validator.id("event_type", &or(&request.event_type, sender.event_type()));
         let spec = given_spec(&request.kind, &request.settings, &mut request.credential, &mut validator);
         if registry::adapter(&spec.kind).is_some() {
             validator.adapter_result(registry::open(&spec, self.net()).map(|_| ()));
@@ -51,7 +51,7 @@ impl Operations {
         let event = TestEvent {
             id: &event_id,
             event_type: event_type.as_str(),
-            body: example.unwrap_or_else(|| body(&tenant, &id, now)),
+            body: example.unwrap_or_else(|| body(sender, &tenant, &id, now)),
         };
         let (shown, reply, took) = self.sent((spec, Vec::new()), &tenant, event, now).await;
         let (reply, outcome) = classified(&request.kind, &reply)?;
