@@ -16,7 +16,7 @@ pub const EVENT_TYPE_DESCRIPTION_BYTES_MAX: usize = 8 * 1024;
 pub const EVENT_TYPE_SCHEMA_BYTES_MAX: usize = 512 * 1024;
 /// Maximum bytes in the example of an event type, which equals the default limit of a payload.
 pub const EVENT_TYPE_EXAMPLE_BYTES_MAX: usize = PAYLOAD_BYTES_DEFAULT;
-/// Maximum bytes in a document from which event types are imported. The largest public OpenAPI documents have 15 MB.
+/// Maximum bytes in a document from which event types are imported. Large OpenAPI documents have several MB.
 pub const IMPORT_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// The number of a tenant's newest events whose types are offered in addition to the catalogue.
 pub const RECENT_TYPES_EVENTS: usize = 1000;

@@ -12,8 +12,8 @@ use serde_saphyr::budget::BudgetBreach;
 use crate::operations::event_types::definition::Definition;
 use crate::operations::event_types::openapi;
 
-/// The maximum number of values in a document, after YAML aliases are expanded. The largest public OpenAPI documents
-/// have less than half as many.
+/// The maximum number of values in a document, after YAML aliases are expanded. The limit bounds the memory that
+/// an import uses.
 const VALUES_MAX: usize = 1_000_000;
 /// The maximum nesting of a YAML document, whose parser needs much more stack for each level than that of JSON.
 const YAML_DEPTH_MAX: usize = 64;

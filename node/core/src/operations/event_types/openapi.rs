@@ -37,8 +37,8 @@ impl<'a> Reader<'a> {
         }
     }
 
-    /// Returns the name and the content of a webhook. The name is the webhook's key. If the key is not a valid event
-    /// type, the operation's id is used instead.
+    /// Returns the name and the content of a webhook. The name is the webhook's key, which some documents write like a
+    /// path, with a leading slash. If the key is not a valid event type, the operation's id is used instead.
     pub(super) fn webhook(&mut self, key: &str, item: &'a Value) -> (String, Result<Definition, String>) {
         let item = match self.references.follow(item) {
             Ok(item) => item,
@@ -47,9 +47,12 @@ impl<'a> Reader<'a> {
         let Some(operation) = METHODS.iter().find_map(|method| item.get(method)) else {
             return (key.to_owned(), Err("has no operation, such as `post`".to_owned()));
         };
-        let mut names = [Some(key), operation["operationId"].as_str()]
-            .into_iter()
-            .flatten();
+        let mut names = [
+            Some(key.trim_start_matches('/')),
+            operation["operationId"].as_str(),
+        ]
+        .into_iter()
+        .flatten();
         let name = names
             .find(|name| name.parse::<EventType>().is_ok())
             .unwrap_or(key);
@@ -74,7 +77,8 @@ impl<'a> Reader<'a> {
             .as_str()
             .and_then(|text| pushrail_model::json::parse(text).ok());
         let structured = text.filter(|parsed| parsed.is_object() || parsed.is_array());
-        let description = [operation, item, body, &schema].into_iter().find_map(description);
+        let described = [operation, item, body, &schema];
+        let description = described.into_iter().find_map(|object| description(name, object));
         Definition::new(
             description.unwrap_or_default(),
             &schema,
@@ -125,12 +129,15 @@ fn json_media(content: &Map<String, Value>) -> Option<&Value> {
         .or_else(|| content.values().next())
 }
 
-/// Joins an object's summary and description as paragraphs. Returns `None` if it has neither.
-fn description(object: &Value) -> Option<String> {
+/// Joins an object's summary and description as paragraphs, except one that only repeats the type's name.
+fn description(event_type: &str, object: &Value) -> Option<String> {
     let texts = ["summary", "description"]
         .into_iter()
         .filter_map(|name| object[name].as_str());
-    let mut texts: Vec<&str> = texts.map(str::trim).filter(|text| !text.is_empty()).collect();
+    let texts = texts
+        .map(str::trim)
+        .filter(|text| !text.is_empty() && *text != event_type);
+    let mut texts: Vec<&str> = texts.collect();
     texts.dedup();
     (!texts.is_empty()).then(|| texts.join("\n\n"))
 }

@@ -8,7 +8,7 @@ use super::*;
 const OPENAPI: &str = r#"
 openapi: 3.1.0
 webhooks:
-  folder.created:
+  /folder.created:
     post:
       summary: Folder created
       description: Sent for each new folder.
@@ -18,6 +18,7 @@ webhooks:
   Files / deleted:
     put:
       operationId: file.deleted
+      summary: file.deleted
       requestBody:
         content:
           application/cloudevents+json:
@@ -76,6 +77,7 @@ fn a_webhook_becomes_a_type_whose_schema_stands_alone() {
         definition_of(&found, "file.deleted").example,
         r#"{"$ref":"kept"}"#
     );
+    assert_eq!(definition_of(&found, "file.deleted").description, "");
     assert_eq!(found.skipped.len(), 1);
     assert!(found.skipped[0].1.contains("in another file"), "{found:?}");
 }
