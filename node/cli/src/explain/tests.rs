@@ -48,6 +48,12 @@ fn failed(number: u32, started: &str, status: u32, next_due: &str, wait: i64) ->
         }),
         effective: true,
         next_due: proto(next_due),
+        destination_version: Some(1),
+        request: Some(pushrail_api::v1::RequestHead {
+            url: "https://old.example/in".to_owned(),
+            method: "POST".to_owned(),
+            ..Default::default()
+        }),
         ..Attempt::default()
     }
 }
@@ -157,6 +163,7 @@ routing    3 of 4 routes matched
 
 dlv_1 → hooks  (webhook https://hooks.example/in)
   #1  14:00:00 +02:00  500 transient (server), took 12 ms, by node 3
+      POST https://old.example/in
       sent in a batch with 2 other events
       the receiver failed
       response: {\"error\": \"no\"}
@@ -170,6 +177,7 @@ dlv_1 → hooks  (webhook https://hooks.example/in)
 
 dlv_2 → ledger  (webhook https://ledger.example/in)
   #1  14:00:00 +02:00  401 permanent (auth), took 3 ms, by node 1
+      URL (not recorded)
       the receiver does not accept the credential
   ⇒ dead since 14:00:01 +02:00, 3 m 10 s ago: the failure was permanent; kept until 2026-12-08 14:00:01 +02:00; to replay it: pushrail dlq replay dlv_2 --tenant acme
 "
@@ -205,6 +213,7 @@ fn a_held_destination_a_late_attempt_and_a_replay_are_told() {
         "\
 dlv_1 → hooks  (webhook https://hooks.example/in)
   #1  14:00:00 +02:00  500 transient (server), took 12 ms, by node 3
+      POST https://old.example/in
       the receiver failed
       response: {\"error\": \"no\"}
       this attempt was recorded too late to affect the delivery

@@ -47,6 +47,7 @@ impl Game {
         };
         let command = StartJob {
             retransform: kind == recover && op.b > 128,
+            refilter: kind != backfill && kind != JobKind::Retry && op.d > 128,
             ..start(of(&TENANTS[..2], op.a), kind, destination)
         };
         self.signed(Command::StartJob(command), op);
