@@ -311,6 +311,14 @@ pub struct AttemptId {
     pub epoch: Epoch,
 }
 
+impl AttemptId {
+    /// Returns the event of the attempt whose id is `text`.
+    pub(crate) fn event_of(text: &str) -> Option<EventId> {
+        let bytes = base32::decode::<32>(text.strip_prefix("att_")?)?;
+        EventId::from_slice(&bytes[..14])
+    }
+}
+
 impl fmt::Display for AttemptId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut bytes = [0; 32];

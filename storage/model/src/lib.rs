@@ -31,6 +31,7 @@ pub mod response;
 pub mod retention;
 pub mod retry;
 pub mod route;
+pub mod search;
 pub mod shard;
 pub mod stray;
 pub mod tenant;

@@ -255,6 +255,11 @@ pub const LIST_READS_MAX: usize = 1024;
 pub const PAGE_MAX: usize = 1000;
 /// Maximum event type patterns in a list's filter. Each is matched against every event that is read.
 pub const LIST_PATTERNS_MAX: usize = 32;
+/// Maximum bytes of a search query. It fits the longest attribute with its name.
+pub const SEARCH_QUERY_BYTES_MAX: usize = 1024;
+/// Maximum tenants that are probed to find an event by its id alone. Only the tenants of the event's partition are
+/// probed, so this is enough for a cluster with a million tenants.
+pub const SEARCH_TENANTS_MAX: usize = 20_000;
 /// How long a list call may wait for the next event. Clients and proxies treat a longer silence as a lost connection.
 pub const LIST_WAIT_MAX: Span = Span::from_secs(30);
 /// Maximum public keys (recipients) that a tenant's private payloads are encrypted for. Each recipient costs a key

@@ -1,19 +1,23 @@
 //! Lists a tenant's events in order of acceptance, using the search index where it helps. Ids are log positions, so a
 //! new event never sorts before an existing one.
 
+pub mod find;
 mod search;
 
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 
+use pushrail_model::delivery::DeliveryState;
 use pushrail_model::event::{Event, EventType};
 use pushrail_model::ids::{EventSeq, LogIndex, TenantNo};
 use pushrail_model::route::Pattern;
+use pushrail_model::search::Query;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
 use crate::event_index::Term;
 use crate::keys::{EventKey, FormatKey, IndexReachKey, Key, prefix};
+use crate::query::event::delivery_keys;
 use crate::query::events::search::search;
 use crate::query::page::{Budget, Look, Page, behind, just_after};
 use crate::store::{Direction, KeyRange, Read, StoreError};
@@ -36,6 +40,47 @@ pub struct Filter {
     pub since: Timestamp,
     /// Only events accepted before this time.
     pub until: Timestamp,
+    /// Only events that this search finds.
+    pub query: Option<Query>,
+    /// Only events whose deliveries have this outcome.
+    pub outcome: Option<Outcome>,
+}
+
+/// What has become of an event's deliveries. An event with several deliveries can be both waiting and failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Outcome {
+    /// At least one delivery succeeded, and none is waiting or has failed.
+    Delivered,
+    /// At least one delivery is scheduled.
+    Waiting,
+    /// At least one delivery is dead, has expired or was discarded.
+    Failed,
+}
+
+impl Outcome {
+    /// Whether an event has this outcome. Each delivery that is read is charged to the page's budget.
+    fn applies<T>(self, read: &dyn Read, event: &Event, look: &mut Look<'_, T>) -> Result<bool, StoreError> {
+        let mut has_delivered = false;
+        for key in delivery_keys(event) {
+            look.read(0);
+            let found = match tables::get(read, &key)?.map(|delivery| delivery.state) {
+                Some(DeliveryState::Delivered { .. }) => Self::Delivered,
+                Some(DeliveryState::Scheduled { .. }) => Self::Waiting,
+                Some(
+                    DeliveryState::Dead { .. }
+                    | DeliveryState::Expired { .. }
+                    | DeliveryState::Discarded { .. },
+                ) => Self::Failed,
+                Some(DeliveryState::Cancelled { .. }) | None => continue,
+            };
+            if found == Self::Delivered {
+                has_delivered = true;
+            } else if self == found || self == Self::Delivered {
+                return Ok(self == found);
+            }
+        }
+        Ok(self == Self::Delivered && has_delivered)
+    }
 }
 
 impl Default for Filter {
@@ -48,6 +93,8 @@ impl Default for Filter {
             after: None,
             since: Timestamp::ZERO,
             until: Timestamp::MAX,
+            query: None,
+            outcome: None,
         }
     }
 }
@@ -67,6 +114,7 @@ impl Filter {
                 .all(|(name, value)| new.details.attributes.get(name) == Some(value))
             && self.idempotency_key.as_ref().is_none_or(has_key)
             && (!self.unrouted || new.destinations.is_empty())
+            && self.query.as_ref().is_none_or(|query| query.matches(event))
     }
 
     /// Returns the hashes of the filter's search terms. If there are none, the index cannot be used.
@@ -75,7 +123,16 @@ impl Filter {
         let attributes = attributes.map(|(name, value)| Term::Attribute(name, value));
         let key = self.idempotency_key.as_deref().map(Term::IdempotencyKey);
         let unrouted = self.unrouted.then_some(Term::Unrouted);
-        attributes.chain(key).chain(unrouted).map(Term::hash).collect()
+        let typed = match &self.query {
+            Some(Query::Attributes(pairs)) => {
+                let pairs = pairs.iter();
+                pairs.map(|(name, value)| Term::Attribute(name, value)).collect()
+            }
+            Some(Query::IdempotencyKey(key)) => vec![Term::IdempotencyKey(key)],
+            Some(Query::Event(_) | Query::Text { .. }) | None => Vec::new(),
+        };
+        let terms = attributes.chain(key).chain(unrouted).chain(typed);
+        terms.map(Term::hash).collect()
     }
 }
 
@@ -102,9 +159,15 @@ pub fn list<T>(
 ) -> Result<Page<T>, StoreError> {
     let mut look = Look::new(budget);
     let range = behind(range(read, of, filter, direction, from, &mut look)?, from);
-    let mut show = |event: Event| match filter.takes(&event) {
-        true => show(event).map_or(Candidate::NoRoom, Candidate::Row),
-        false => Candidate::Unwanted,
+    let mut show = |event: Event, look: &mut Look<'_, T>| -> Result<Candidate<T>, StoreError> {
+        let is_wanted = match (filter.takes(&event), filter.outcome) {
+            (true, Some(outcome)) => outcome.applies(read, &event, look)?,
+            (is_taken, _) => is_taken,
+        };
+        Ok(match is_wanted {
+            true => show(event).map_or(Candidate::NoRoom, Candidate::Row),
+            false => Candidate::Unwanted,
+        })
     };
     let hashes = filter.hashes();
     if hashes.is_empty() {
@@ -132,7 +195,7 @@ fn scan<T>(
     read: &dyn Read,
     range: KeyRange,
     look: &mut Look<'_, T>,
-    show: &mut impl FnMut(Event) -> Candidate<T>,
+    show: &mut impl FnMut(Event, &mut Look<'_, T>) -> Result<Candidate<T>, StoreError>,
 ) -> Result<bool, StoreError> {
     let mut ended = false;
     if range.is_empty() {
@@ -143,7 +206,7 @@ fn scan<T>(
         if ended {
             return Ok(look.stop());
         }
-        let row = match show(events::of_row(&tables::key_of(key)?, value)?) {
+        let row = match show(events::of_row(&tables::key_of(key)?, value)?, look)? {
             Candidate::Row(row) => Some(row),
             Candidate::Unwanted => None,
             Candidate::NoRoom => {
@@ -166,9 +229,10 @@ fn split(
 ) -> Result<(KeyRange, KeyRange), StoreError> {
     // Attributes were introduced together with the search index, so every event with attributes is indexed. A filter by
     // attributes can therefore use the index for the whole range.
-    let from = match filter.attributes.is_empty() {
-        true => tables::get(read, &IndexReachKey {})?.map_or(u64::MAX, |reach| reach.events_from),
-        false => 0,
+    let has_attributes = !filter.attributes.is_empty() || matches!(filter.query, Some(Query::Attributes(_)));
+    let from = match has_attributes {
+        true => 0,
+        false => tables::get(read, &IndexReachKey {})?.map_or(u64::MAX, |reach| reach.events_from),
     };
     let from = prefix(&[&of.0, &of.1, &from]);
     let before = KeyRange {
@@ -244,6 +308,14 @@ fn range<T>(
     let goes_on = |to| from.is_some() && direction == to;
     let prefix = prefix(&[&of.0, &of.1]);
     let at = |seq: EventSeq| [prefix.as_slice(), &seq.to_bytes()].concat();
+    if let Some(Query::Event(id)) = filter.query {
+        let after = filter.after.map(|after| just_after(&at(after)));
+        return Ok(KeyRange {
+            start: at(id.seq).max(after.unwrap_or_default()),
+            end: Some(just_after(&at(id.seq))),
+            direction,
+        });
+    }
     let since = match filter.since {
         _ if goes_on(Direction::Ascending) => EventSeq::ZERO,
         since => first_since(read, of, since, look)?,

@@ -19,7 +19,7 @@ pub(super) fn search<T>(
     hashes: &[u64],
     mut range: KeyRange,
     look: &mut Look<'_, T>,
-    show: &mut impl FnMut(Event) -> Candidate<T>,
+    show: &mut impl FnMut(Event, &mut Look<'_, T>) -> Result<Candidate<T>, StoreError>,
 ) -> Result<bool, StoreError> {
     let key_of = |seq| {
         let (partition, tenant) = of;
@@ -47,7 +47,11 @@ pub(super) fn search<T>(
         };
         let event = events::get(read, of.1, id)?;
         let bytes = event.as_ref().map_or(0, |event| event.new.payload.bytes.len());
-        let row = match event.map_or(Candidate::Unwanted, &mut *show) {
+        let candidate = match event {
+            Some(event) => show(event, look)?,
+            None => Candidate::Unwanted,
+        };
+        let row = match candidate {
             Candidate::Row(row) => Some(row),
             Candidate::Unwanted => None,
             Candidate::NoRoom => {
@@ -98,7 +102,7 @@ fn next<T>(
 }
 
 /// Returns the first event in `range` that is indexed under `hash`.
-fn first(
+pub(super) fn first(
     read: &dyn Read,
     (partition, tenant): (Partition, TenantNo),
     hash: u64,

@@ -1,0 +1,88 @@
+//! Finds events from incomplete information, without an index of its own: the tenant that an event id belongs to, and
+//! the attributes under which a bare value is indexed.
+
+use std::collections::BTreeSet;
+
+use pushrail_model::event::Event;
+use pushrail_model::ids::{EventId, TenantId, TenantNo};
+use pushrail_model::limits;
+use pushrail_model::search::without_number_sign;
+use pushrail_model::shard::Partition;
+
+use crate::event_index::Term;
+use crate::keys::{EventKey, TenantKey, prefix};
+use crate::query::events::search::first;
+use crate::query::events::{Filter, list};
+use crate::query::page::Budget;
+use crate::store::{Direction, KeyRange, Read, StoreError};
+use crate::tables::{self, more};
+
+/// The maximum number of attribute names that are tried with a value. Each costs up to three index seeks.
+const NAMES_MAX: usize = 64;
+
+/// The result of looking for an event's tenant.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Holder {
+    /// This tenant has the event.
+    Tenant(TenantId),
+    /// No tenant has the event, or its tenant was removed.
+    Missing,
+    /// The event's partition has more tenants than may be probed, and none of the probed tenants has the event.
+    TooManyTenants,
+}
+
+/// Looks for an event in each tenant of the partition that its id names, newest tenant first.
+pub fn holder(read: &dyn Read, id: EventId) -> Result<Holder, StoreError> {
+    let (mut holder, mut probes) = (Holder::Missing, 0);
+    let tenants = KeyRange::prefix(&prefix(&[&id.partition])).descending();
+    tables::scan_keys(read, tenants, |key: TenantKey| {
+        if probes == limits::SEARCH_TENANTS_MAX {
+            holder = Holder::TooManyTenants;
+            return Ok(more(false));
+        }
+        probes += 1;
+        if !tables::exists(read, &EventKey::of(key.tenant, id))? {
+            return Ok(more(true));
+        }
+        let tenant = tables::get(read, &key)?.filter(|tenant| tenant.removed.is_none());
+        holder = tenant.map_or(Holder::Missing, |tenant| Holder::Tenant(tenant.id));
+        Ok(more(false))
+    })?;
+    Ok(holder)
+}
+
+/// Returns the queries, such as `order=17`, under which the search index has events for the bare value `text`. The
+/// index is keyed by name and value, so the value is tried with the attribute names of the tenant's newest events.
+pub fn indexed_queries(
+    read: &dyn Read,
+    of: (Partition, TenantNo),
+    text: &str,
+) -> Result<Vec<String>, StoreError> {
+    let mut budget = Budget {
+        rows: limits::LIST_READS_MAX,
+        reads: limits::LIST_READS_MAX,
+    };
+    let mut names = BTreeSet::new();
+    let note = |event: Event| {
+        let room = NAMES_MAX - names.len();
+        names.extend(event.new.details.attributes.into_keys().take(room));
+        Some(())
+    };
+    let any = Filter::default();
+    list(read, of, &any, Direction::Descending, None, &mut budget, note)?;
+
+    let all = KeyRange::prefix(&prefix(&[&of.0, &of.1]));
+    let lowercase = text.to_ascii_lowercase();
+    let mut queries = Vec::new();
+    for value in BTreeSet::from([text, without_number_sign(text), lowercase.as_str()]) {
+        for name in &names {
+            if first(read, of, Term::Attribute(name, value).hash(), &all)?.is_some() {
+                queries.push(format!("{name}={value}"));
+            }
+        }
+        if first(read, of, Term::IdempotencyKey(value).hash(), &all)?.is_some() {
+            queries.push(format!("key:{value}"));
+        }
+    }
+    Ok(queries)
+}

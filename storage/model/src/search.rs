@@ -1,0 +1,201 @@
+//! Interprets the text that people type or paste to find an event. Every text has a meaning, so parsing never fails.
+
+use crate::event::Event;
+use crate::ids::{AttemptId, DeliveryId, EventId};
+use crate::limits;
+use crate::route::Pattern;
+
+/// The prefix of each id that leads to an event, and the number of characters after the prefix.
+const ID_FORMS: [(&str, usize); 3] = [("evt_", 23), ("dlv_", 26), ("att_", 52)];
+
+/// What a search looks for.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Query {
+    /// The event with this id.
+    Event(EventId),
+    /// The events with all of these attributes, as names and values.
+    Attributes(Vec<(String, String)>),
+    /// The events with this idempotency key.
+    IdempotencyKey(String),
+    /// The events that have this text as an attribute's value, as a key or as their type.
+    Text {
+        /// The text, without surrounding spaces and quotes.
+        text: String,
+        /// The words of the text as patterns of event types. Empty unless every word is a valid pattern.
+        patterns: Vec<Pattern>,
+    },
+}
+
+impl Query {
+    /// Interprets a search. Returns `None` if it is blank.
+    pub fn parse(typed: &str) -> Option<Self> {
+        let text = unquoted(typed);
+        if text.is_empty() {
+            return None;
+        }
+        if let Some(key) = text.strip_prefix("key:") {
+            return Some(Self::IdempotencyKey(unquoted(key).to_owned()));
+        }
+        let several: Option<Vec<_>> = text.split_whitespace().map(attribute).collect();
+        let several = several.filter(|pairs| pairs.len() <= limits::TEXTS_MAX);
+        if let Some(pairs) = several.or_else(|| attribute(text).map(|pair| vec![pair])) {
+            return Some(Self::Attributes(pairs));
+        }
+        if let Some(id) = event_in(text) {
+            return Some(Self::Event(id));
+        }
+        let words = text.split([' ', ',']).filter(|word| !word.is_empty());
+        let patterns: Option<Vec<Pattern>> = words.map(|word| word.parse().ok()).collect();
+        let patterns = patterns.filter(|patterns| patterns.len() <= limits::LIST_PATTERNS_MAX);
+        Some(Self::Text {
+            text: text.to_owned(),
+            patterns: patterns.unwrap_or_default(),
+        })
+    }
+
+    /// Whether the search finds this event.
+    pub fn matches(&self, event: &Event) -> bool {
+        let (new, attributes) = (&event.new, &event.new.details.attributes);
+        let idempotency_key = new.idempotency.as_ref().map(|key| key.key.as_str());
+        match self {
+            Self::Event(id) => event.id == *id,
+            Self::Attributes(pairs) => pairs
+                .iter()
+                .all(|(name, value)| attributes.get(name) == Some(value)),
+            Self::IdempotencyKey(key) => idempotency_key == Some(key.as_str()),
+            Self::Text { text, patterns } => {
+                let wanted = without_number_sign(text);
+                let others = [new.details.ordering_key.as_str(), new.event_type.as_str()];
+                let values = attributes.values().map(String::as_str);
+                let mut values = values.chain(idempotency_key).chain(others);
+                values.any(|value| without_number_sign(value).eq_ignore_ascii_case(wanted))
+                    || patterns.iter().any(|pattern| pattern.matches(&new.event_type))
+            }
+        }
+    }
+}
+
+/// Returns the event that the id of an event, a delivery or an attempt in `text` refers to. Pasted ids are often
+/// untidy, so the id may be in upper case, be broken by spaces, or be surrounded by other text.
+pub fn event_in(text: &str) -> Option<EventId> {
+    if text.len() > limits::SEARCH_QUERY_BYTES_MAX {
+        return None;
+    }
+    let text = text.to_ascii_lowercase();
+    ID_FORMS.into_iter().find_map(|(prefix, length)| {
+        let mut rest = text.split_once(prefix)?.1.chars();
+        let code: String = rest.by_ref().filter(|one| !is_blank(*one)).take(length).collect();
+        if rest.next().is_some_and(|next| next.is_ascii_alphanumeric()) {
+            return None;
+        }
+        let id = format!("{prefix}{code}");
+        let of_delivery = || Some(id.parse::<DeliveryId>().ok()?.event);
+        let of_attempt = || AttemptId::event_of(&id);
+        id.parse().ok().or_else(of_delivery).or_else(of_attempt)
+    })
+}
+
+/// Removes the `#` with which people write numbers such as order #17.
+pub fn without_number_sign(text: &str) -> &str {
+    let number = text.strip_prefix('#').map(str::trim_start);
+    number.filter(|number| !number.is_empty()).unwrap_or(text)
+}
+
+/// Parses `name=value`. A text that only ends with `=`, as base64 does, is not an attribute.
+fn attribute(text: &str) -> Option<(String, String)> {
+    let (name, value) = text.split_once('=')?;
+    let (name, value) = (name.trim(), unquoted(value));
+    let is_known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    let is_name = !name.is_empty() && name.bytes().all(is_known);
+    (is_name && !value.trim_matches('=').is_empty()).then(|| (name.to_owned(), value.to_owned()))
+}
+
+/// Removes surrounding blanks, and then one pair of quotes.
+fn unquoted(text: &str) -> &str {
+    let text = text.trim_matches(is_blank);
+    let quotes = [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('<', '>')];
+    let mut inner = quotes
+        .into_iter()
+        .filter_map(|(open, close)| text.strip_prefix(open)?.strip_suffix(close));
+    inner.next().unwrap_or(text).trim_matches(is_blank)
+}
+
+/// Whether a character is white space, or one of the invisible characters that chat programs insert.
+fn is_blank(character: char) -> bool {
+    character.is_whitespace()
+        || matches!(
+            character,
+            '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}'
+        )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ids::{AttemptNumber, Epoch, Run};
+
+    const ID: &str = "evt_00r001k3abf8knze0000000";
+
+    #[test]
+    fn an_id_is_recognized_however_it_was_pasted() {
+        let event: EventId = ID.parse().unwrap();
+        let delivery = DeliveryId { event, place: 2 };
+        let attempt = AttemptId {
+            delivery,
+            run: Run(1),
+            number: AttemptNumber(3),
+            epoch: Epoch(7),
+        };
+
+        for pasted in [
+            format!("  {ID}\n"),
+            format!("\"{ID}\","),
+            format!("webhook-id: {ID} failed"),
+            format!("https://example.com/console/t/acme/events/{ID}"),
+            ID.to_uppercase(),
+            ID.replace("k3", "k \u{200b}3"),
+            delivery.to_string(),
+            attempt.to_string(),
+        ] {
+            assert_eq!(Query::parse(&pasted), Some(Query::Event(event)), "{pasted}");
+        }
+        for other in ["evt_17", "evt_", &format!("{ID}0"), "att_é"] {
+            assert_eq!(event_in(other), None, "{other}");
+        }
+    }
+
+    #[test]
+    fn attributes_and_keys_are_told_apart_from_other_text() {
+        let attributes = |pairs: &[(&str, &str)]| {
+            let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
+            Some(Query::Attributes(pairs.iter().map(owned).collect()))
+        };
+
+        assert_eq!(Query::parse("order = 17"), attributes(&[("order", "17")]));
+        assert_eq!(Query::parse("a=1 b=2"), attributes(&[("a", "1"), ("b", "2")]));
+        assert_eq!(
+            Query::parse("name=\"Ann Lee\""),
+            attributes(&[("name", "Ann Lee")])
+        );
+        assert_eq!(
+            Query::parse(&format!("parent={ID}")),
+            attributes(&[("parent", ID)])
+        );
+        assert_eq!(
+            Query::parse("key: a=b"),
+            Some(Query::IdempotencyKey("a=b".to_owned()))
+        );
+        assert_eq!(Query::parse(" \u{200b}"), None);
+        for text in [
+            "17",
+            "#",
+            "ann@example.com",
+            "YQ==",
+            "=",
+            "https://a.example/?b=c",
+            "\"",
+        ] {
+            assert!(matches!(Query::parse(text), Some(Query::Text { .. })), "{text}");
+        }
+    }
+}
