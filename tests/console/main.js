@@ -12,6 +12,7 @@ import "./replay-choices.js";
 import "./look.js";
 import "./replays.js";
 import "./recover.js";
+import "./search.js";
 import "./routes.js";
 import "./tenants.js";
 

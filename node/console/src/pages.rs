@@ -22,6 +22,7 @@ mod recover;
 mod replay;
 mod replay_choices;
 mod route;
+mod search;
 mod sent;
 mod setup;
 mod story;
@@ -59,7 +60,7 @@ fn view<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
         ["live", "rows"] => live::rows(visit).boxed(),
         ["live", "figures"] => live::headline(visit).boxed(),
         ["waiting"] => events::waiting(visit).boxed(),
-        ["events"] => events::list(visit).boxed(),
+        ["events"] => search::list(visit).boxed(),
         ["events", id] => event::show(visit, id).boxed(),
         ["events", id, "curl"] => event::as_curl(visit, id).boxed(),
         ["event-types"] => event_types::list(visit).boxed(),

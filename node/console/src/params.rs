@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
+use pushrail_api::duration;
 use pushrail_api::v1::Cause;
-use pushrail_model::units::parse_duration;
 use tonic::{Code, Status};
 use tonic_types::{ErrorDetails, StatusExt as _};
 use url::form_urlencoded;
@@ -65,7 +65,7 @@ impl Params {
         match self.get(name).trim() {
             "" => Ok(None),
             text => {
-                let length = parse_duration(text).and_then(|length| length.try_into().ok());
+                let length = duration::parse(text).and_then(|length| length.try_into().ok());
                 length
                     .map(Some)
                     .ok_or_else(|| invalid(name, "must be a duration, such as 30m or 24h"))

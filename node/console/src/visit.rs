@@ -79,13 +79,27 @@ impl Visit {
     /// Like `call`, but also passes the credential fields that were entered with a destination update.
     pub(super) async fn call_with<C: Call>(
         &self,
+        request: C,
+        credential: String,
+    ) -> Result<C::Answer, Status> {
+        self.send(&self.tenant, request, credential).await
+    }
+
+    /// Like `call`, but for another tenant than the page's, or for none. The node still authorizes the call.
+    pub(super) async fn call_for<C: Call>(&self, tenant: &str, request: C) -> Result<C::Answer, Status> {
+        self.send(tenant, request, String::new()).await
+    }
+
+    async fn send<C: Call>(
+        &self,
+        tenant: &str,
         mut request: C,
         credential: String,
     ) -> Result<C::Answer, Status> {
         let at_least = self.params.has("applied").then(|| Consistency {
             level: Some(consistency::Level::AtLeast(self.params.text("applied"))),
         });
-        request.complete(&self.tenant, at_least);
+        request.complete(tenant, at_least);
         let (backend, request) = (&self.console.backend, Bytes::from(request.encode_to_vec()));
         let session = self.session.as_ref();
         let answer = match backend.call(C::PATH, request.clone(), credential, session, &self.parts).await {

@@ -8,7 +8,7 @@ import { startLogo } from "./logo.js";
 import { startPortal } from "./portal.js";
 import { startRefresh } from "./refresh.js";
 import { startReplay } from "./replay.js";
-import { localize, showZone } from "./times.js";
+import { localize, localizeControls, showZone } from "./times.js";
 import { startTypePicker } from "./type-picker.js";
 
 localize(document);
@@ -16,6 +16,8 @@ showZone();
 startControls();
 if (document.querySelector(".portal")) startPortal();
 if (document.querySelector("#logo-file")) startLogo();
+const search = document.querySelector("#event-search");
+if (search instanceof HTMLFormElement) localizeControls(search);
 for (const picker of document.querySelectorAll("[data-type-picker]")) startTypePicker(picker);
 if (document.querySelector("#add")) startAdd();
 if (document.querySelector("#keys")) startKeys();

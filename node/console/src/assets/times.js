@@ -42,3 +42,19 @@ export function localize(within) {
 export function showZone() {
   document.querySelector("#zone")?.replaceChildren(`Times in UTC${offset(new Date())}`);
 }
+
+/**
+ * Shows a form's date and time controls in the user's time zone. The page and its URL contain UTC, so that a link means
+ * the same to everyone.
+ * @param {HTMLFormElement} form
+ */
+export function localizeControls(form) {
+  /** @param {number} millis */
+  const minutes = (millis) => (Number.isNaN(millis) ? "" : new Date(millis).toISOString().slice(0, 16));
+  for (const input of form.querySelectorAll("input")) {
+    if (input.type !== "datetime-local") continue;
+    const time = new Date(`${input.defaultValue}Z`);
+    input.value = minutes(time.getTime() - time.getTimezoneOffset() * 60_000);
+    form.addEventListener("formdata", ({ formData }) => formData.set(input.name, minutes(Date.parse(input.value))));
+  }
+}

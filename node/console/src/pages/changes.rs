@@ -3,7 +3,7 @@
 use pushrail_api::v1::{Change, ListChangesRequest};
 
 use crate::frame::Outcome;
-use crate::pages::destinations;
+use crate::pages::{destinations, search};
 use crate::view::table::{Cell, Filters, ListPage, Row, Table};
 use crate::view::words;
 use crate::visit::Visit;
@@ -30,7 +30,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
         page_token: params.text("page"),
         ..Default::default()
     };
-    let found = visit.call(request).await?;
+    let (found, warning) = search::explained(visit.call(request).await)?;
     let filters = Some(
         Filters::new(params, search)
             .destinations(&destinations::first(visit).await?.destinations),
@@ -40,6 +40,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
         .paged(params, &found.next_page_token);
     ListPage {
         title: "Changes",
+        warning,
         filters,
         table,
         ..Default::default()

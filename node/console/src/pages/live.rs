@@ -14,7 +14,7 @@ use tonic::{Code, Status};
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::frame::{self, Outcome, Reply};
-use crate::pages::{destinations, events};
+use crate::pages::{destinations, events, search};
 use crate::view::marks::{Figures, State, Track};
 use crate::view::table::{Cell, Filters, Row, Table};
 use crate::view::words;
@@ -56,18 +56,20 @@ struct Rows {
 impl HtmlSafe for Rows {}
 
 pub(super) async fn show(visit: &Visit) -> Outcome {
-    let query = visit.params.text("q");
-    if query.contains(['=', '*']) || events::named(&query).is_some() {
-        return frame::redirect(&visit.list("events", &[("q", &query)]));
+    let found = attempts(visit).await?;
+    if found.attempts.is_empty()
+        && let Some(page) = search::instead(visit).await?
+    {
+        return frame::redirect(&page);
     }
     let all = destinations::first(visit).await?;
-    let filters = Filters::new(&visit.params, "Event type or ID, status code, or attribute=value")
+    let filters = Filters::new(&visit.params, "Event type, status code, ID or any value")
         .select("outcome", "Result", OUTCOMES)
         .destinations(&all.destinations);
     let page = Live {
         figures: figures(visit, &all).await?,
         filters,
-        rows: table(visit, &attempts(visit).await?).await?,
+        rows: table(visit, &found).await?,
         is_first_page: !visit.params.has("page"),
     };
     frame::page("Live deliveries", &page)
@@ -153,7 +155,7 @@ async fn attempts(visit: &Visit) -> Result<ListAttemptsResponse, Status> {
         Ok(status @ 100..600) => request.status = status,
         Ok(_) | Err(_) => request.event_type = params.text("q"),
     }
-    visit.call(request).await
+    search::explained(visit.call(request).await).map(|(found, _)| found)
 }
 
 fn version(found: &ListAttemptsResponse) -> String {

@@ -1,10 +1,10 @@
 //! The start page, which redirects the visitor, and the list of tenants.
 
-use pushrail_api::v1::{ListTenantsRequest, Tenant};
-use pushrail_model::ids::TenantId;
-use tonic::Status;
+use pushrail_api::v1::{ListEventsRequest, ListTenantsRequest, Tenant};
+use tonic::{Code, Status};
 
 use crate::frame::{self, Outcome};
+use crate::pages::search;
 use crate::view::table::{Cell, Filters, ListPage, Row, Table};
 use crate::visit::{Visit, base_of};
 
@@ -34,15 +34,13 @@ pub(super) async fn home(visit: &Visit) -> Outcome {
     frame::redirect(&format!("{}/live", base_of(&tenant)))
 }
 
-/// Lists tenants. A search for `name=value` filters by that label, and any other search opens the tenant with that ID.
+/// Lists tenants. A search for `name=value` filters by that label, and any other search opens the object with that ID.
 pub(super) async fn list(visit: &Visit) -> Outcome {
-    let search = visit.params.text("q");
-    let label = search.split_once('=');
-    if label.is_none() && !search.is_empty() {
-        let tenant = search.parse::<TenantId>().map_err(|_| {
-            Status::not_found("this is neither a valid tenant ID nor a label, such as plan=pro")
-        })?;
-        return frame::redirect(&base_of(tenant.as_str()));
+    let typed = visit.params.text("q");
+    let label = typed.split_once('=');
+    let is_id = label.is_none() && !typed.is_empty();
+    if is_id && let Some(page) = named(visit).await? {
+        return frame::redirect(&page);
     }
     let labels = label.map(|(name, text)| (name.trim().to_owned(), text.trim().to_owned()));
     let found = visit
@@ -52,7 +50,8 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             page_token: visit.params.text("page"),
             consistency: None,
         })
-        .await?;
+        .await;
+    let (found, problem) = search::explained(found)?;
     let table = Table::new(COLUMNS, found.tenants.iter().map(row));
     let table = match label {
         Some(_) => table.empty("No tenants have this label."),
@@ -62,7 +61,11 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     };
     ListPage {
         title: "Tenants",
-        filters: Some(Filters::new(&visit.params, "Exact tenant ID, or label=value")),
+        warning: match is_id {
+            true => "No tenant or event has this ID.".to_owned(),
+            false => problem,
+        },
+        filters: Some(Filters::new(&visit.params, "Tenant ID, event ID, or label=value")),
         table: table.paged(&visit.params, &found.next_page_token),
         ..Default::default()
     }
@@ -82,4 +85,21 @@ fn row(tenant: &Tenant) -> Row {
         Cell::Text(labels.collect::<Vec<_>>().join(", ")),
         Cell::link(tenant.destinations, format!("{base}/destinations")),
     ])
+}
+
+/// Returns the page of the event or the tenant whose ID is in the search box, if it exists.
+async fn named(visit: &Visit) -> Result<Option<String>, Status> {
+    if let Some(page) = search::event_page(visit).await? {
+        return Ok(Some(page));
+    }
+    let tenant = visit.params.text("q");
+    let probe = ListEventsRequest {
+        page_size: 1,
+        ..Default::default()
+    };
+    match visit.call_for(&tenant, probe).await {
+        Ok(_) => Ok(Some(base_of(&tenant))),
+        Err(error) if matches!(error.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
+        Err(error) => Err(error),
+    }
 }

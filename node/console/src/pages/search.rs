@@ -1,0 +1,258 @@
+//! The Events page with its search box, and the helpers that make the search boxes of other pages accept any text.
+//!
+//! Invariant: a search or a filter that the API rejects is explained on its own page, next to the search box.
+
+use std::time::{Duration, Instant};
+
+use askama::Template;
+use jiff::tz::TimeZone;
+use pushrail_api::v1::{Event, EventOutcome, GetEventRequest, ListEventsRequest, ListEventsResponse};
+use pushrail_api::{convert, failure, reasons};
+use pushrail_model::event::EventType;
+use pushrail_model::search::Query;
+use tonic::{Code, Status};
+
+use crate::frame::{self, Outcome};
+use crate::pages::events;
+use crate::params::{Params, invalid};
+use crate::view::marks::Time;
+use crate::view::table::{Cell, Row, Table};
+use crate::view::words;
+use crate::visit::{Visit, base_of};
+
+/// The number of events on a page.
+const ROWS: u32 = 50;
+/// How long one page keeps scanning for matches before it offers to continue.
+const SCAN_TIME: Duration = Duration::from_secs(1);
+/// The maximum number of indexed searches that complete an unfinished scan.
+const INDEXED_QUERIES_MAX: usize = 4;
+
+const COLUMNS: &[(&str, &str)] = &[
+    ("Time", "soft"),
+    ("Type", ""),
+    ("Attributes", "soft below"),
+    ("ID", "id soft wide"),
+];
+/// The values and labels of the outcome filter.
+const OUTCOMES: [(&str, &str); 5] = [
+    ("", "Any outcome"),
+    ("delivered", "Delivered"),
+    ("waiting", "Waiting"),
+    ("failed", "Failed"),
+    ("unrouted", "No matching route"),
+];
+/// The values and labels of the time filter. Each value is a duration that ends now.
+const RANGES: [(&str, &str); 5] = [
+    ("", "Any time"),
+    ("1h", "Last hour"),
+    ("24h", "Last 24 hours"),
+    ("7d", "Last 7 days"),
+    ("30d", "Last 30 days"),
+];
+
+#[derive(Template)]
+#[template(path = "console/events.html")]
+struct EventsPage<'a> {
+    params: &'a Params,
+    /// The name, label and options of each drop-down list. An option has a value, a label, and whether it is selected.
+    selects: [(
+        &'static str,
+        &'static str,
+        [(&'static str, &'static str, bool); 5],
+    ); 2],
+    /// Why the search was rejected. Empty if it ran.
+    problem: String,
+    /// How far back the search has come, if it ended before the page was full.
+    searched_to: Option<Time>,
+    /// The indexed searches whose matches were added from beyond `searched_to`.
+    indexed: String,
+    table: Table,
+}
+
+pub(super) async fn list(visit: &Visit) -> Outcome {
+    if let Some(page) = event_page(visit).await? {
+        return frame::redirect(&page);
+    }
+    let mut params = visit.params.clone();
+    // Links from earlier versions select unrouted events with a parameter of their own.
+    if params.has("unrouted") {
+        params.set("outcome", "unrouted");
+    }
+    let (found, problem) = explained(search(visit, &mut params).await)?;
+    let filters = ["q", "outcome", "range", "since", "until"];
+    let table = Table::new(COLUMNS, found.events.iter().map(|event| row(visit, event)));
+    let table = match Query::parse(params.get("q")) {
+        Some(Query::Event(_)) => table.empty("No event has this ID. It may be too old to be stored."),
+        Some(_) | None if filters.iter().any(|name| params.has(name)) => table.empty(
+            "No events match. Search for a value such as an order number or an email address, an event type such as \
+             order.*, or an event ID. Payloads are not searched.",
+        ),
+        Some(_) | None => table
+            .empty("Events appear here once they are published.")
+            .command(events::example(visit)),
+    };
+    let select = |name: &'static str, label: &'static str, options: [(&'static str, &'static str); 5]| {
+        let options = options.map(|(value, text)| (value, text, value == params.get(name)));
+        (name, label, options)
+    };
+    let page = EventsPage {
+        params: &params,
+        selects: [
+            select("outcome", "Outcome", OUTCOMES),
+            select("range", "Time", RANGES),
+        ],
+        problem,
+        searched_to: found.searched_to.map(|time| Time::of(Some(time))),
+        indexed: found.indexed_queries.join(" or "),
+        table: table.paged(&params, &found.next_page_token),
+    };
+    frame::page("Events", &page)
+}
+
+/// If the search box contains the ID of an event that the visitor may see, in any tenant, returns the event's page.
+pub(super) async fn event_page(visit: &Visit) -> Result<Option<String>, Status> {
+    let Some(Query::Event(id)) = Query::parse(visit.params.get("q")) else {
+        return Ok(None);
+    };
+    let request = GetEventRequest {
+        event: id.to_string(),
+        ..Default::default()
+    };
+    match visit.call_for("", request).await {
+        Ok(found) => Ok(found
+            .event
+            .map(|event| format!("{}/events/{id}", base_of(&event.tenant)))),
+        Err(error) if matches!(error.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// For a page whose own search found nothing, returns the event search if that is likely what the visitor meant. A
+/// status code or a dotted event type is the page's own kind of search, so it leads there only if some event matches.
+pub(super) async fn instead(visit: &Visit) -> Result<Option<String>, Status> {
+    let query = visit.params.text("q");
+    if query.is_empty() {
+        return Ok(None);
+    }
+    let is_status = matches!(query.parse::<u16>(), Ok(100..600));
+    if is_status || (query.contains('.') && query.parse::<EventType>().is_ok()) {
+        let request = ListEventsRequest {
+            query: query.clone(),
+            page_size: 1,
+            ..Default::default()
+        };
+        let found = visit.call(request).await?;
+        let is_its_type = found.events.first().map(|event| event.event_type == query);
+        if is_its_type.unwrap_or(found.indexed_queries.is_empty()) {
+            return Ok(None);
+        }
+    }
+    Ok(Some(visit.list("events", &[("q", &query)])))
+}
+
+/// Turns the rejection of a search or a filter into an empty list and a sentence that explains it.
+pub(super) fn explained<T: Default>(result: Result<T, Status>) -> Result<(T, String), Status> {
+    let error = match result {
+        Ok(found) => return Ok((found, String::new())),
+        Err(error) => error,
+    };
+    let is_unknown = failure::reason(&error).as_deref() == Some(reasons::DESTINATION_NOT_FOUND.name);
+    match is_unknown || error.code() == Code::InvalidArgument {
+        true => Ok((T::default(), words::sentence(error.message()))),
+        false => Err(error),
+    }
+}
+
+/// Scans until the page is full or its time is up. If the scan is unfinished, adds the matches that the index has.
+async fn search(visit: &Visit, params: &mut Params) -> Result<ListEventsResponse, Status> {
+    let request = request(params)?;
+    let (begun, mut found) = (Instant::now(), visit.call(request.clone()).await?);
+    let room =
+        |found: &ListEventsResponse| ROWS.saturating_sub(found.events.len().try_into().unwrap_or(ROWS));
+    while room(&found) > 0 && !found.next_page_token.is_empty() && begun.elapsed() < SCAN_TIME {
+        let next = ListEventsRequest {
+            page_size: room(&found),
+            page_token: found.next_page_token.clone(),
+            ..request.clone()
+        };
+        let next = visit.call(next).await?;
+        found.events.extend(next.events);
+        (found.next_page_token, found.searched_to) = (next.next_page_token, next.searched_to);
+    }
+    if room(&found) == 0 || found.next_page_token.is_empty() {
+        found.searched_to = None;
+        found.indexed_queries.clear();
+    }
+    found.indexed_queries.truncate(INDEXED_QUERIES_MAX);
+    for query in &found.indexed_queries {
+        let indexed = ListEventsRequest {
+            query: query.clone(),
+            ..request.clone()
+        };
+        found.events.extend(visit.call(indexed).await?.events);
+    }
+    found.events.sort_by(|one, other| other.event.cmp(&one.event));
+    found.events.dedup_by(|one, other| one.event == other.event);
+    Ok(found)
+}
+
+/// Builds the request of the first call. A page token is valid only for the same filter, so the start of a relative
+/// time range is stored in `params`, from which the link to the next page is built.
+fn request(params: &mut Params) -> Result<ListEventsRequest, Status> {
+    if let Some(range) = params.duration("range")?.filter(|_| !params.has("start")) {
+        let range = Duration::try_from(range).unwrap_or_default();
+        let now = Duration::try_from(jiff::Timestamp::now().as_duration()).unwrap_or_default();
+        params.set("start", now.saturating_sub(range).as_micros());
+    }
+    let outcome = match params.get("outcome") {
+        "" => Some(EventOutcome::Unspecified),
+        name => EventOutcome::from_str_name(&format!("EVENT_OUTCOME_{}", name.to_uppercase())),
+    };
+    let outcome =
+        outcome.ok_or_else(|| invalid("outcome", "must be delivered, waiting, failed or unrouted"))?;
+    let (since, until) = (moment(params, "since")?, moment(params, "until")?);
+    if let (Some(since), Some(until)) = (&since, &until)
+        && convert::moment_of(since) >= convert::moment_of(until)
+    {
+        return Err(Status::invalid_argument(
+            "the end of the time range must be after its start",
+        ));
+    }
+    let since = since.into_iter().chain(params.time("start")?);
+    Ok(ListEventsRequest {
+        query: params.text("q"),
+        outcome: outcome.into(),
+        since: since.max_by_key(convert::moment_of),
+        until,
+        page_size: ROWS,
+        page_token: params.text("page"),
+        ..Default::default()
+    })
+}
+
+/// Parses the value of a date and time control, which the page submits in UTC.
+fn moment(params: &Params, name: &str) -> Result<Option<prost_types::Timestamp>, Status> {
+    if !params.has(name) {
+        return Ok(None);
+    }
+    let civil = params.text(name).parse::<jiff::civil::DateTime>().ok();
+    let time = civil.and_then(|civil| TimeZone::UTC.to_timestamp(civil).ok());
+    let time = time.ok_or_else(|| invalid(name, "must be a date and a time, such as 2026-03-01T09:30"))?;
+    Ok(Some(prost_types::Timestamp {
+        seconds: time.as_second().max(0),
+        nanos: 0,
+    }))
+}
+
+fn row(visit: &Visit, event: &Event) -> Row {
+    let attributes = event.attributes.iter();
+    let attributes: Vec<String> = attributes
+        .map(|(name, value)| format!("{name}={value}"))
+        .collect();
+    Row::of([
+        Cell::time(event.accepted),
+        Cell::link(&event.event_type, visit.object("events", &event.event)),
+        Cell::Text(words::body(attributes.join(", ").as_bytes(), 120)),
+        Cell::text(&event.event),
+    ])
+}
