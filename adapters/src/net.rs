@@ -198,6 +198,27 @@ impl Net {
         })
     }
 
+    /// Returns a copy whose HTTP requests accept any certificate. This is only for a developer's own receiver, so nodes
+    /// never use it.
+    #[must_use]
+    pub fn unverified(self) -> Self {
+        let tls = trust::unchecked(self.streams.tls.clone());
+        Self {
+            connector: self.connector.with_tls(self.streams.dialler.clone(), &tls),
+            ..self
+        }
+    }
+
+    /// Returns a copy that uses only HTTP/1.1. An HTTP/2 connection is closed when its pings go unanswered, so it does
+    /// not survive a receiver that is stopped in a debugger.
+    #[must_use]
+    pub fn without_http2(self) -> Self {
+        Self {
+            connector: self.connector.without_http2(),
+            ..self
+        }
+    }
+
     /// Makes drivers use the relay of the parent process.
     pub(crate) fn through(self, parent: RelayClient) -> Self {
         Self {

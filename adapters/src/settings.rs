@@ -12,6 +12,8 @@ use std::fmt;
 
 use serde_json::{Map, Value};
 
+use crate::spec::Spec;
+
 /// A validation error for one field.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{field}: {why}")]
@@ -67,6 +69,14 @@ impl Settings {
     #[must_use]
     pub fn patched(mut self, patch: Self) -> Self {
         self.0.extend(patch.0);
+        self
+    }
+
+    /// Rewrites choices and flags in the letter case that the destination type declares, such as `POST` for `post`.
+    /// Settings are stored this way, because nodes of earlier versions accept no other spelling.
+    #[must_use]
+    pub fn respelled(mut self, spec: &Spec) -> Self {
+        values::respell(spec.settings, &mut self.0);
         self
     }
 

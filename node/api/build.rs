@@ -9,7 +9,7 @@
 use std::path::PathBuf;
 use std::{env, fs};
 
-use prost_types::{DescriptorProto, FileDescriptorProto, FileDescriptorSet};
+use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorProto, FileDescriptorSet};
 
 const FILES: &[&str] = &[
     "google/api/http.proto",
@@ -84,7 +84,7 @@ fn element(file: &FileDescriptorProto, path: &[i32]) -> Option<String> {
     let at = usize::try_from(at).ok()?;
     match (kind, rest) {
         (4, rest) => in_message(file.message_type.get(at)?, rest),
-        (5, []) => Some(file.enum_type.get(at)?.name().to_owned()),
+        (5, rest) => in_enum(file.enum_type.get(at)?, rest),
         (6, &[2, method]) => {
             let service = file.service.get(at)?;
             let method = service.method.get(usize::try_from(method).ok()?)?;
@@ -103,12 +103,19 @@ fn in_message(message: &DescriptorProto, path: &[i32]) -> Option<String> {
             .name()
             .to_owned(),
         [3, nested, rest @ ..] => in_message(message.nested_type.get(usize::try_from(*nested).ok()?)?, rest)?,
-        [4, choice] => message
-            .enum_type
-            .get(usize::try_from(*choice).ok()?)?
-            .name()
-            .to_owned(),
+        [4, choice, rest @ ..] => in_enum(message.enum_type.get(usize::try_from(*choice).ok()?)?, rest)?,
         _ => return None,
     };
     Some(format!("{}.{inside}", message.name()))
+}
+
+fn in_enum(choice: &EnumDescriptorProto, path: &[i32]) -> Option<String> {
+    match path {
+        [] => Some(choice.name().to_owned()),
+        [2, value] => {
+            let value = choice.value.get(usize::try_from(*value).ok()?)?;
+            Some(format!("{}.{}", choice.name(), value.name()))
+        }
+        _ => None,
+    }
 }

@@ -13,9 +13,15 @@ use serde_json::{Value, json};
 
 use crate::world::{SOON, World};
 
-const BOOTSTRAP: &str = "the-first-administrators-key";
+pub(crate) const BOOTSTRAP: &str = "the-first-administrators-key";
 
-async fn call(address: SocketAddr, key: &str, method: &str, path: &str, body: &Value) -> (u16, Value) {
+pub(crate) async fn call(
+    address: SocketAddr,
+    key: &str,
+    method: &str,
+    path: &str,
+    body: &Value,
+) -> (u16, Value) {
     let request = http::request(method.parse().unwrap(), address, path)
         .header("host", "pushrail.example")
         .header("content-type", "application/json")
@@ -24,7 +30,7 @@ async fn call(address: SocketAddr, key: &str, method: &str, path: &str, body: &V
     (status, serde_json::from_str(&text).unwrap_or(Value::String(text)))
 }
 
-async fn guarded() -> (World, tempfile::NamedTempFile) {
+pub(crate) async fn guarded() -> (World, tempfile::NamedTempFile) {
     let file = tempfile::NamedTempFile::new().unwrap();
     std::fs::write(file.path(), format!("{BOOTSTRAP}\n")).unwrap();
     let mut world = World::of(Shape::three()).await;
@@ -51,7 +57,7 @@ async fn guarded() -> (World, tempfile::NamedTempFile) {
     (world, file)
 }
 
-async fn key(cluster: &Cluster, role: &str, tenant: &str) -> String {
+pub(crate) async fn key(cluster: &Cluster, role: &str, tenant: &str) -> String {
     let all_tenants = tenant.is_empty() && matches!(role, "publisher" | "reader");
     let id = if all_tenants {
         format!("{role}-for-all")

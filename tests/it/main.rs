@@ -86,6 +86,7 @@ mod run;
 mod s3;
 mod sandbox;
 mod scripts;
+mod search;
 mod secrecy;
 mod sent_again;
 mod settings;

@@ -68,6 +68,21 @@ impl Connector {
         Self::counting(dialler, tls, self.shared.kept_max, Arc::clone(&self.shared.open))
     }
 
+    /// Returns a connector that never offers HTTP/2.
+    pub(crate) fn without_http2(&self) -> Self {
+        let shared = Shared {
+            any: self.shared.http1.clone(),
+            http1: self.shared.http1.clone(),
+            dialler: self.shared.dialler.clone(),
+            kept_max: self.shared.kept_max,
+            open: Arc::clone(&self.shared.open),
+        };
+        Self {
+            shared: Arc::new(shared),
+            ..self.clone()
+        }
+    }
+
     fn counting(dialler: Dialler, tls: &rustls::ClientConfig, kept_max: usize, open: Arc<()>) -> Self {
         let shared = Shared {
             tls: tls.clone(),

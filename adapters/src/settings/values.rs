@@ -14,6 +14,9 @@ use crate::settings::Invalid;
 use crate::settings::form::Form;
 use crate::spec::{Field, Presence};
 
+/// The values of a flag.
+const FLAGS: &[&str] = &["true", "false"];
+
 /// The validated settings and credentials of a destination.
 #[derive(Clone, Debug, Default)]
 pub struct Given {
@@ -215,10 +218,10 @@ fn value_of(here: &str, form: &Form, given: &Json) -> Result<Option<Value>, Vec<
             Value::Number(number.ok_or_else(must_be)?)
         }
         Form::Choice(choices) => {
-            let text = text.filter(|text| choices.contains(&text.as_str()));
-            Value::Text(text.ok_or_else(must_be)?)
+            let choice = text.and_then(|text| chosen(choices, &text));
+            Value::Text(choice.ok_or_else(must_be)?.to_owned())
         }
-        Form::Flag => Value::Flag(text.and_then(|text| text.parse().ok()).ok_or_else(must_be)?),
+        Form::Flag => Value::Flag(text.and_then(|text| chosen(FLAGS, &text)).ok_or_else(must_be)? == "true"),
         Form::Duration { max } => {
             let length = text.and_then(|text| parse_duration(&text));
             Value::Duration(length.filter(|length| length <= max).ok_or_else(must_be)?)
@@ -230,6 +233,32 @@ fn value_of(here: &str, form: &Form, given: &Json) -> Result<Option<Value>, Vec<
         }
     };
     Ok(Some(value))
+}
+
+/// Returns the choice that `text` names, in any letter case.
+fn chosen(choices: &[&'static str], text: &str) -> Option<&'static str> {
+    choices
+        .iter()
+        .copied()
+        .find(|choice| choice.eq_ignore_ascii_case(text))
+}
+
+/// Rewrites the choices and flags in `given` in the letter case that their fields declare.
+pub(crate) fn respell(declared: &'static [Field], given: &mut Map<String, Json>) {
+    for field in declared {
+        let (choices, text) = match (&field.form, given.get_mut(field.name)) {
+            (Form::Choice(choices), Some(Json::String(text))) => (*choices, text),
+            (Form::Flag, Some(Json::String(text))) => (FLAGS, text),
+            (Form::Group(fields), Some(Json::Object(group))) => {
+                respell(fields, group);
+                continue;
+            }
+            _ => continue,
+        };
+        if let Some(choice) = chosen(choices, text) {
+            choice.clone_into(text);
+        }
+    }
 }
 
 /// Accepts a JSON object, or a string that contains one.

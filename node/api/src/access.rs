@@ -18,15 +18,18 @@ pub struct Method {
     pub input: MessageDescriptor,
     /// Whether the method's request can contain a sample event.
     pub has_sample: bool,
-    /// The field numbers that lead from the request message to its tenant field, or `None` if the request has no tenant
-    /// field.
+    /// Whether the request may omit its tenant. The service then limits the call to the caller's tenants.
+    pub is_tenant_optional: bool,
+    /// The path of field numbers to the request's tenant, or `None` if it has no tenant field.
     tenant: Option<Vec<u32>>,
 }
 
 static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
     let pool = pool();
     let option = pool.get_extension_by_name("pushrail.v1.access");
-    let option = option.expect("the descriptor set includes access.proto");
+    let option = option.expect("access.proto is part of the contract");
+    let tenant_optional = pool.get_extension_by_name("pushrail.v1.tenant_optional");
+    let tenant_optional = tenant_optional.expect("access.proto is part of the contract");
     let method = |method: MethodDescriptor| {
         let options = method.options();
         let access = options.get_extension(&option).as_enum_number();
@@ -46,6 +49,7 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
                 kind.as_message()
                     .is_some_and(|message| message.name() == "SampleEvent")
             }),
+            is_tenant_optional: options.has_extension(&tenant_optional),
             input: method.input(),
             tenant: path_to_tenant(&method.input()),
         };

@@ -65,7 +65,7 @@ pub struct Fault {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Parts<'a> {
-    #[serde(rename = "type", borrow)]
+    #[serde(rename = "type", alias = "event_type", borrow)]
     event_type: Option<&'a RawValue>,
     #[serde(borrow)]
     tenant: Option<&'a RawValue>,
@@ -173,11 +173,11 @@ fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
         _ => return Err("exactly one of data, text and base64 is required".to_owned()),
     };
     fits(payload.len())?;
-    let idempotency_key = string("idempotency_key", parts.idempotency_key)?;
+    let idempotency_key = identifier("idempotency_key", parts.idempotency_key)?;
     if idempotency_key.as_deref() == Some("") {
         return Err("idempotency_key must not be empty; provide a key or omit the field".to_owned());
     }
-    let tenant = string("tenant", parts.tenant)?.or_else(|| defaults.tenant.map(str::to_owned));
+    let tenant = identifier("tenant", parts.tenant)?.or_else(|| defaults.tenant.map(str::to_owned));
     Ok(NewEvent {
         tenant: tenant.ok_or("a tenant is required; set it in the event or with --tenant")?,
         event_type: string("type", parts.event_type)?.ok_or("type is required, such as order.paid")?,
@@ -186,7 +186,7 @@ fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
         payload: payload.into(),
         idempotency_key: idempotency_key.unwrap_or_default(),
         attributes: parts.attributes.map(attributes).transpose()?.unwrap_or_default(),
-        ordering_key: string("ordering_key", parts.ordering_key)?.unwrap_or_default(),
+        ordering_key: identifier("ordering_key", parts.ordering_key)?.unwrap_or_default(),
         time: moment("time", parts.time)?,
         deliver_at: moment("deliver_at", parts.deliver_at)?,
         expires_at: moment("expires_at", parts.expires_at)?,
@@ -201,7 +201,32 @@ fn attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
             limits::TEXTS_MAX
         ));
     }
-    serde_json::from_str(object.get()).map_err(|error| format!("attributes: {}", without_place(&error)))
+    let members: BTreeMap<String, &RawValue> = serde_json::from_str(object.get())
+        .map_err(|_| format!("attributes must be an object, but is {:.40}", object.get()))?;
+    let attribute = |(name, json): (String, &RawValue)| {
+        let value = match json.get() {
+            flag @ ("true" | "false") => Some(flag.to_owned()),
+            _ => identifier("", Some(json)).ok().flatten(),
+        };
+        match value {
+            Some(value) => Ok((name, value)),
+            None => Err(format!(
+                "attributes.{:.64} must be a string, a number or a boolean, but is {:.40}",
+                name.escape_debug().to_string(),
+                json.get()
+            )),
+        }
+    };
+    members.into_iter().map(attribute).collect()
+}
+
+/// Like [`string`], but also accepts a number, exactly as it is written, because many identifiers are numbers.
+fn identifier(key: &str, json: Option<&RawValue>) -> Result<Option<String>, String> {
+    let is_number = |text: &&str| text.starts_with(|first: char| first == '-' || first.is_ascii_digit());
+    match json.map(RawValue::get).filter(is_number) {
+        Some(number) => Ok(Some(number.to_owned())),
+        None => string(key, json),
+    }
 }
 
 /// Parses the value of the field `key` as an RFC 3339 time.
@@ -276,6 +301,10 @@ mod tests {
             ("{},{}", "line 1: expected value"),
             ("\n{\"type\":5,\"data\":1}", "type must be a string, but is 5"),
             ("{\"data\":1}", "type is required"),
+            (
+                r#"{"type":"a","data":1,"attributes":{"order":[17]}}"#,
+                "attributes.order must be a string, a number or a boolean, but is [17]",
+            ),
             (
                 "{\"type\":\"a\",\"data\":1,\"deliver_at\":\"soon\"}",
                 "deliver_at must be an RFC 3339 time",

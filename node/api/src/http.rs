@@ -163,7 +163,7 @@ impl Binding {
         check_query(query)?;
         let mut all = Json::Object(body);
         for (name, text) in query {
-            add(place(&mut all, name)?, text.clone());
+            add(place(&mut all, &self.spelled(name))?, text.clone());
         }
         for (name, text) in fields {
             let place = place(&mut all, name)?;
@@ -185,6 +185,20 @@ impl Binding {
         let mut request = Vec::from(request);
         prost::encoding::bytes::encode(field.number(), body, &mut request);
         request.into()
+    }
+
+    /// Returns a query parameter's name as the request message spells it. The names that publishing uses, `type` and
+    /// `attribute[…]`, work in every list, and so does the singular of any list or map.
+    fn spelled(&self, name: &str) -> String {
+        let (given, rest) = name.split_at(name.find(['[', '.']).unwrap_or(name.len()));
+        let singular = if given == "type" { "event_type" } else { given };
+        let (input, plural) = (self.input(), format!("{singular}s"));
+        let field = input.get_field_by_name(given);
+        let field = field.or_else(|| input.get_field_by_name(singular)).or_else(|| {
+            let field = input.get_field_by_name(&plural);
+            field.filter(|field| field.is_list() || field.is_map())
+        });
+        format!("{}{rest}", field.as_ref().map_or(given, |field| field.name()))
     }
 
     /// Converts an encoded response to JSON.

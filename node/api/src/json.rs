@@ -21,8 +21,10 @@ static CONTRACT: LazyLock<Contract> = LazyLock::new(|| {
     let pool =
         DescriptorPool::decode(crate::FILE_DESCRIPTOR_SET).expect("build.rs writes a valid descriptor set");
     let option = pool.get_extension_by_name("pushrail.v1.json");
+    let object_option = pool.get_extension_by_name("pushrail.v1.json_object");
     Contract {
-        option: option.expect("the descriptor set includes json.proto"),
+        object_option: object_option.expect("json.proto is part of it"),
+        option: option.expect("json.proto is part of it"),
         pool,
     }
 });
@@ -30,6 +32,7 @@ static CONTRACT: LazyLock<Contract> = LazyLock::new(|| {
 struct Contract {
     pool: DescriptorPool,
     option: ExtensionDescriptor,
+    object_option: ExtensionDescriptor,
 }
 
 /// Returns the protobuf descriptors of the whole API.
@@ -105,11 +108,24 @@ pub(crate) fn of_message(message: &DynamicMessage) -> Json {
                 object.insert(field.name().to_owned(), of_field(message, &field));
             }
         }
+        if let Some(name) = object_name(&field) {
+            let value = message.get_field(&field);
+            let text = value.as_str().map(str::as_bytes);
+            let text = text.or_else(|| value.as_bytes().map(|bytes| &bytes[..]));
+            let parsed = pushrail_model::json::parse_object(text.unwrap_or_default());
+            object.insert(name, parsed.map_or(Json::Null, Json::Object));
+        }
     }
     Json::Object(object)
 }
 
-/// Converts the error of one event in a batch to JSON, in the same form as the error of a whole HTTP request.
+/// If a field contains a JSON object as text, returns the name under which responses repeat it as an object.
+pub(crate) fn object_name(field: &FieldDescriptor) -> Option<String> {
+    let is_repeated = field.options().has_extension(&CONTRACT.object_option);
+    is_repeated.then(|| format!("{}_object", field.name()))
+}
+
+/// Converts the error of an event in a batch to the same form as an HTTP error.
 fn of_error(status: &Status) -> Json {
     let code = || format!("{:?}", status.code()).to_uppercase();
     let mut error = json!({

@@ -7,6 +7,7 @@ use prost_reflect::FieldDescriptor;
 use pushrail_model::limits::{IDEMPOTENCY_KEY_BYTES_MAX, REQUEST_ID_BYTES_MAX};
 use serde_json::{Map, Value as Json, json};
 
+use crate::access;
 use crate::http::{Binding, bindings};
 use crate::json::is_choice;
 use crate::openapi::comments::{comment, summary};
@@ -78,10 +79,17 @@ fn last(field: &str) -> &str {
 fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
     let input = binding.input();
     let in_path: Vec<&str> = binding.path_fields().collect();
+    let finds_by_id = access::method(&binding.grpc_path).is_some_and(|method| method.is_tenant_optional);
     let mut parameters: Vec<Json> = in_path
         .iter()
         .map(|field| {
             let schema = match input.get_field_by_name(field) {
+                // Methods that find an event by its ID alone also accept the IDs of its deliveries and attempts.
+                Some(field) if finds_by_id && field.name() == "event" => json!({
+                    "type": "string",
+                    "description": comment(field.full_name()),
+                    "examples": limited("event")["examples"],
+                }),
                 Some(field) => schemas.field(&field, Side::Request),
                 None => limited(last(field)),
             };
@@ -238,6 +246,22 @@ mod tests {
         assert_eq!(destination["labels"]["additionalProperties"]["type"], "string");
         let pause = &document["paths"]["/v1/tenants/{tenant}/destinations/{destination}:pause"]["post"];
         assert_eq!(pause["parameters"][1]["name"], "destination");
+    }
+
+    #[test]
+    fn every_enum_value_is_described() {
+        let document = document();
+        let schemas = document["components"]["schemas"].as_object().unwrap();
+
+        assert!(schemas["DeliveryState"]["enum"].is_array());
+        for (name, schema) in schemas {
+            for value in schema["enum"].as_array().into_iter().flatten() {
+                let start = format!("- `{}`: ", value.as_str().unwrap());
+                let mut lines = schema["description"].as_str().unwrap().lines();
+                let what = lines.find_map(|line| line.strip_prefix(&start));
+                assert!(what.is_some_and(|what| !what.is_empty()), "{name}: {value}");
+            }
+        }
     }
 
     #[test]

@@ -181,7 +181,8 @@ reasons! {
     /// This node is at capacity.
     NODE_BUSY, Unavailable,
         "This node, or the tenant's share of it, is at its limit for requests, events, queries, destination tests, \
-         previews or long polls. The message names the limit. The request had no effect.",
+         previews or long polls, or the node cannot run scripts right now. The message tells you which. The request \
+         had no effect.",
         "Try again shortly, or use another node.";
     /// The tenant has exceeded a quota.
     QUOTA_EXCEEDED, ResourceExhausted,

@@ -143,7 +143,8 @@ fn fields(change: &Change) -> String {
     }
     parts.extend(change.fields.iter().map(field));
     if change.deliveries_touched > 0 {
-        parts.push(format!("{} deliveries", change.deliveries_touched));
+        let touched = usize::try_from(change.deliveries_touched).unwrap_or(usize::MAX);
+        parts.push(format::count(touched, "delivery", "deliveries"));
     }
     parts.join(", ")
 }

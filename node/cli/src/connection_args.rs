@@ -57,6 +57,7 @@ pub struct ConnectionArgs {
     ///
     /// Without this flag, a command fails immediately if no node is reachable. With it, the command keeps trying until
     /// the limit. The limit then also applies to a list as a whole, which prints the rows that it has found by then.
+    /// In `listen`, it also applies to each request to your receiver.
     #[arg(
         long,
         global = true,

@@ -3,14 +3,14 @@
 mod replay;
 
 use clap::{Args, Subcommand};
-use pushrail_api::v1::{Event, ExplainEventRequest, GetEventRequest, ListEventsRequest};
+use pushrail_api::v1::{Event, EventOutcome, ExplainEventRequest, GetEventRequest, ListEventsRequest};
 use serde_json::Value;
 
 use crate::change_args::Confirm;
-use crate::connection_args::{ConnectionArgs, Format, Fresh, Pages, TenantFlag, text};
+use crate::connection_args::{ConnectionArgs, Format, Fresh, Pages, TenantFlag, bare, text};
 use crate::error::CliError;
 use crate::explain::Routes;
-use crate::filter_args::Period;
+use crate::filter_args::{Period, event_outcome};
 use crate::identity::IdentityFlag;
 use crate::input::pair;
 use crate::resource::{Resource, StateInfo};
@@ -35,19 +35,20 @@ pub(crate) enum Verb {
     #[command(after_help = "\
 Examples:
   pushrail events list --tenant acme --type 'order.*' --since 2h
-  pushrail events list --tenant acme --attribute order=4711")]
+  pushrail events list --tenant acme --attribute order=4711
+  pushrail events list --tenant acme ann@example.com --outcome failed")]
     List(List),
     /// Show an event with its payload
     #[command(after_help = "\
 Examples:
-  pushrail events get evt_… --tenant acme
+  pushrail events get evt_…
   pushrail events get evt_… --tenant acme --payload > payload.json")]
     Get {
-        /// The event's ID
+        /// The ID of the event, or of one of its deliveries or attempts
         #[arg(value_parser = text)]
         event: String,
         #[command(flatten)]
-        tenant: TenantFlag,
+        tenant: AnyTenant,
         /// Print only the payload. Pipes and files get the exact bytes; on a terminal, control characters are escaped
         #[arg(long)]
         payload: bool,
@@ -59,14 +60,14 @@ Examples:
     /// Explain what happened to an event: its routes, deliveries and attempts, and what happens next
     #[command(after_help = "\
 Examples:
-  pushrail events explain evt_… --tenant acme
+  pushrail events explain evt_…
   pushrail events explain evt_… --tenant acme --all --consistency linearizable")]
     Explain {
-        /// The event's ID
+        /// The ID of the event, or of one of its deliveries or attempts
         #[arg(value_parser = text)]
         event: String,
         #[command(flatten)]
-        tenant: TenantFlag,
+        tenant: AnyTenant,
         /// Include routes that did not match
         #[arg(long)]
         all: bool,
@@ -94,9 +95,21 @@ Examples:
     },
 }
 
+/// The `--tenant` flag of commands that can find an event by its ID alone.
+#[derive(Debug, Args)]
+pub(crate) struct AnyTenant {
+    /// Look only in this tenant [default: all tenants that your API key may read]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    tenant: Option<String>,
+}
+
 /// The arguments of `events list`.
 #[derive(Debug, Args)]
 pub(crate) struct List {
+    /// What to search for: the value of any attribute (4711, ann@example.com), an idempotency key, an ordering key, an
+    /// event type, NAME=VALUE, or an ID
+    #[arg(value_parser = text)]
+    query: Option<String>,
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only events whose type matches this pattern, such as 'order.*'. Can be repeated
@@ -111,6 +124,9 @@ pub(crate) struct List {
     /// Only events that no route matched
     #[arg(long)]
     unrouted: bool,
+    /// Only events with this outcome. An event is failed or waiting if any of its deliveries is
+    #[arg(long, value_parser = event_outcome())]
+    outcome: Option<EventOutcome>,
     /// Only events accepted after this one
     #[arg(long, value_name = "EVENT", value_parser = text)]
     after: Option<String>,
@@ -139,6 +155,8 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
         attributes: list.attributes.into_iter().collect(),
         idempotency_key: list.idempotency_key.unwrap_or_default(),
         unrouted: list.unrouted,
+        query: list.query.unwrap_or_default(),
+        outcome: list.outcome.unwrap_or_default().into(),
         after: list.after.unwrap_or_default(),
         payloads: list.payloads,
         since,
@@ -148,11 +166,21 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
         ..ListEventsRequest::default()
     };
     let page = |page_size, page_token| {
-        session.client.list_events(ListEventsRequest {
+        let page = session.client.list_events(ListEventsRequest {
             page_size,
             page_token,
             ..request.clone()
-        })
+        });
+        async move {
+            page.await.inspect(|page| {
+                if !page.indexed_queries.is_empty() {
+                    session.warn(&format!(
+                        "this search scans all events; to use the index instead, search for {}",
+                        format::one_line(&page.indexed_queries.join(" or "))
+                    ));
+                }
+            })
+        }
     };
     session.list(&list.pages, || "list events".to_owned(), page).await
 }
@@ -208,7 +236,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             fresh,
         } => {
             let request = GetEventRequest {
-                tenant: tenant.tenant,
+                tenant: tenant.tenant.unwrap_or_default(),
                 event: event.clone(),
                 consistency: Some(fresh.consistency.clone()),
             };
@@ -244,10 +272,11 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             identity,
             fresh,
         } => {
-            let opener = identity.fetch(session, &tenant.tenant, &event).await?;
+            let tenant = tenant.tenant.unwrap_or_default();
+            let opener = identity.fetch(session, &tenant, &event).await?;
             let routes = if all { Routes::All } else { Routes::Matched };
             let request = ExplainEventRequest {
-                tenant: tenant.tenant,
+                tenant,
                 event: event.clone(),
                 consistency: Some(fresh.consistency.clone()),
             };

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
-use pushrail_api::v1::{AttemptOutcome, Cause, DeliveryState, HealthStatus, Order, StatsGroup};
+use pushrail_api::v1::{AttemptOutcome, Cause, DeliveryState, EventOutcome, HealthStatus, Order, StatsGroup};
 
 use crate::connection_args::text;
 use crate::error::CliError;
@@ -84,6 +84,7 @@ macro_rules! choices {
 choices! {
     cause, Cause, "CAUSE_", 32;
     outcome, AttemptOutcome, "ATTEMPT_OUTCOME_", 8;
+    event_outcome, EventOutcome, "EVENT_OUTCOME_", 8;
     state, DeliveryState, "DELIVERY_STATE_", 16;
     health, HealthStatus, "HEALTH_STATUS_", 8;
     group, StatsGroup, "STATS_GROUP_", 8;

@@ -18,7 +18,7 @@ use crate::connection_args::{ConnectionArgs, Format, TenantFlag, text};
 use crate::error::CliError;
 use crate::filter_args::moment;
 use crate::follow::{self, Nodes};
-use crate::listen::forward::Forwarder;
+use crate::listen::forward::{Forwarder, Options};
 use crate::session::{Session, Trying as _};
 use crate::stdout::Reader;
 use crate::times;
@@ -35,6 +35,7 @@ const TRIED: &str = "listen for events";
 #[command(after_help = "\
 Examples:
   pushrail listen --tenant acme --forward-to http://localhost:3000/hook
+  pushrail listen --tenant acme --forward-to 3000 --timeout 10m
   pushrail listen --tenant acme --type 'order.*' --since 10m")]
 pub struct Listen {
     #[command(flatten)]
@@ -48,10 +49,14 @@ pub struct Listen {
 pub(crate) struct What {
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Forward each event to this URL as a signed webhook, such as http://localhost:3000/hook. Events are sent one at a
-    /// time and are not retried [default: only print them]
+    /// Forward each event to this URL as a signed webhook, such as http://localhost:3000/hook, or to a port on
+    /// localhost, such as 3000. Events are sent one at a time and are not retried. The receiver has 20 seconds to
+    /// respond, unless you set --timeout [default: only print them]
     #[arg(long, value_name = "URL", value_parser = text)]
     forward_to: Option<String>,
+    /// Trust any certificate of the receiver, such as a self-signed one. The nodes' certificates are still verified
+    #[arg(long, requires = "forward_to")]
+    skip_verify: bool,
     /// Only events whose type matches this pattern, such as 'order.*'. Can be repeated
     #[arg(long = "type", value_name = "PATTERN", value_parser = text)]
     event_types: Vec<String>,
@@ -72,8 +77,13 @@ pub(crate) struct What {
 }
 
 pub(crate) async fn run(session: &Session, what: What) -> Result<(), CliError> {
+    let options = Options {
+        secret_file: what.secret_file.as_deref(),
+        timeout: session.timeout,
+        skips_verify: what.skip_verify,
+    };
     let forwarder = match &what.forward_to {
-        Some(url) => Some(Forwarder::open(url, what.secret_file.as_deref())?),
+        Some(url) => Some(Forwarder::open(url, options)?),
         None => None,
     };
     let since = what.since.as_deref();
@@ -201,6 +211,9 @@ impl Listener<'_> {
             self.last.clone_from(&event.event);
             if self.print(&event, came.as_ref())? == Reader::Gone {
                 return Ok(Reader::Gone);
+            }
+            if let Some(advice) = came.as_ref().and_then(forward::advice) {
+                self.session.warn(advice);
             }
         }
         self.request.page_token = answer.next_page_token;

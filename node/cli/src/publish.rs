@@ -7,8 +7,8 @@ use std::path::PathBuf;
 use clap::builder::StringValueParser;
 use clap::{ArgGroup, Args};
 use pushrail_api::event_lines::{self, Defaults, Fault, fits};
-use pushrail_api::random_id;
 use pushrail_api::v1::{NewEvent, PublishRequest};
+use pushrail_api::{content, random_id};
 
 use crate::connection_args::{ConnectionArgs, bare, text};
 use crate::error::CliError;
@@ -19,7 +19,6 @@ use crate::table::pairs;
 use crate::{input, json as to_json};
 
 mod batch;
-mod content;
 mod details;
 mod tally;
 
@@ -109,7 +108,7 @@ pub(crate) async fn run(session: &mut Session, what: What) -> Result<(), CliErro
     };
     let event = what.details.of(event, &session.times)?;
     if let Some(fault) = content::fault(&event) {
-        session.warn(&content::warning("the payload", &fault));
+        session.warn(&not_json("the payload", &fault));
     }
     let tried = format!("publish {} for {}", event.event_type, event.tenant);
     let request = PublishRequest { event: Some(event) };
@@ -130,6 +129,14 @@ pub(crate) async fn run(session: &mut Session, what: What) -> Result<(), CliErro
         json: to_json::receipt(&receipt),
         names: vec![receipt.event],
     })
+}
+
+/// Returns the warning for payloads that are not valid JSON. `which` names the affected payloads or lines.
+fn not_json(which: &str, fault: &str) -> String {
+    format!(
+        "warning: {which}: not valid JSON ({fault}); publishing it unchanged. If it is not meant to be JSON, set \
+         --content-type, for example to text/plain"
+    )
 }
 
 fn unreadable(fault: Fault) -> CliError {

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime};
 use jiff::civil::Time;
 use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
-use jiff::{SignedDuration, SpanRelativeTo, Timestamp};
+use jiff::{SignedDuration, Timestamp};
 
 /// The formats that [`Times::read`] accepts, as listed in error messages.
 const MOMENT_FORMS: &str = "a time (2026-11-24 10:00, 2026-11-24T10:00:00Z, or 10:00 for today), a date \
@@ -151,17 +151,8 @@ fn distance(text: &str) -> Option<SignedDuration> {
 
 /// Parses a duration: "1s", "250ms", "2h", "1h 30m". Rejects a number without a unit.
 pub(crate) fn span(text: &str) -> Result<Duration, String> {
-    let wrong = || "expected a duration with a unit, such as 250ms, 5s, 2h or 1d".to_owned();
-    // Reject a time of day such as `08:26:23`, which jiff would parse as a duration in hours, minutes and seconds.
-    if text.contains(':') {
-        return Err(wrong());
-    }
-    let span: jiff::Span = text.parse().map_err(|_| wrong())?;
-    // A day is always 24 hours, because retry delays ignore daylight saving time.
-    let length = span
-        .to_duration(SpanRelativeTo::days_are_24_hours())
-        .map_err(|_| wrong())?;
-    Duration::try_from(length).map_err(|_| wrong())
+    let length = pushrail_api::duration::parse(text);
+    length.ok_or_else(|| "expected a duration with a unit, such as 250ms, 5s, 2h or 1d".to_owned())
 }
 
 /// Like [`span`], but rejects zero.

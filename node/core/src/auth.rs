@@ -281,7 +281,9 @@ impl Caller {
         let tenants = method.tenants(request);
         let tenants =
             tenants.ok_or_else(|| ApiError::invalid("request", "is not a valid message of this method"))?;
-        match tenants.iter().all(|named| named == own.as_str()) {
+        let is_own =
+            |named: &String| named == own.as_str() || (named.is_empty() && method.is_tenant_optional);
+        match tenants.iter().all(is_own) {
             true => Ok(()),
             // The error is the same whether the other tenant exists or not.
             false => Err(ApiError::ForeignTenant { own: own.to_string() }),

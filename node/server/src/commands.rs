@@ -12,7 +12,7 @@ mod restore;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use clap::{Args, Parser, Subcommand};
+use clap::{Args, Command, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 use pushrail_cli::connection_args::ConnectionArgs;
 use pushrail_cli::error::CliError;
 use pushrail_cli::session::Session;
@@ -124,7 +124,9 @@ pub fn main() -> ExitCode {
     if let Err(error) = profile::apply(std::env::args_os().collect()) {
         return error.report();
     }
-    let outcome = match Cli::parse().verb {
+    let matches = in_any_case(Cli::command()).get_matches();
+    let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
+    let outcome = match cli.verb {
         Verb::Serve(flags) => serve::main(&flags, version::build()),
         Verb::Sandbox(flags) => sandbox::main(&flags),
         Verb::Cluster(noun) => run_client(noun.connection, |session| {
@@ -145,6 +147,15 @@ pub fn main() -> ExitCode {
     }
 }
 
+/// Makes every argument with a fixed set of values accept them in any letter case, as the HTTP API does.
+fn in_any_case(command: Command) -> Command {
+    let command = command.mut_args(|arg| {
+        let has_choices = arg.get_action().takes_values() && !arg.get_possible_values().is_empty();
+        arg.ignore_case(has_choices)
+    });
+    command.mut_subcommands(in_any_case)
+}
+
 async fn run_cluster(session: &mut Session, verb: ClusterVerb) -> Result<(), CliError> {
     match verb {
         ClusterVerb::Client(verb) => cluster::run(session, verb).await,
@@ -163,8 +174,6 @@ async fn run_doctor(session: &mut Session, data_dir: Option<PathBuf>) -> Result<
 
 #[cfg(test)]
 mod tests {
-    use clap::CommandFactory as _;
-
     use super::*;
 
     fn parse(line: &str) -> Result<Cli, clap::Error> {
@@ -173,7 +182,7 @@ mod tests {
 
     #[test]
     fn the_command_line_holds_together() {
-        Cli::command().debug_assert();
+        in_any_case(Cli::command()).debug_assert();
     }
 
     #[test]

@@ -52,13 +52,16 @@ fn of_message(descriptor: &MessageDescriptor, json: &Json, path: &str) -> Read<D
                 "a time such as 2026-03-01T09:30:00Z",
             );
         }
-        ("google.protobuf.Duration", Json::String(text)) => {
-            let length = text.parse::<prost_types::Duration>().ok();
+        // A message of this type can also be written as an object with `seconds` and `nanos`.
+        ("google.protobuf.Duration", json) if !json.is_object() => {
+            let text = json.as_str().unwrap_or_default();
+            let with_units = || prost_types::Duration::try_from(crate::duration::parse(text)?).ok();
+            let length = text.parse::<prost_types::Duration>().ok().or_else(with_units);
             return transcoded(
                 descriptor,
                 length.as_ref(),
                 path,
-                "a duration in seconds, such as 1.5s",
+                "a duration with a unit, such as 1.5s, 30m, 2h or 7d",
             );
         }
         _ => {}
@@ -143,7 +146,11 @@ fn reset(message: &mut DynamicMessage, field: &FieldDescriptor) {
 
 /// Sets a `oneof` from a value such as `"settle"` or `{"retry": {…}}`.
 fn set_choice(message: &mut DynamicMessage, fields: &[FieldDescriptor], json: &Json, path: &str) -> Read<()> {
-    let find = |name: &str| fields.iter().find(|field| field.name() == name);
+    let find = |name: &str| {
+        fields
+            .iter()
+            .find(|field| field.name().eq_ignore_ascii_case(name))
+    };
     let (name, json) = match json {
         Json::Null => return Ok(()),
         Json::String(name) => (name.as_str(), &Json::Object(Map::new())),
@@ -225,6 +232,7 @@ fn value(kind: &Kind, json: &Json, path: &str) -> Read<Value> {
         },
         Kind::Bytes => of_bytes(json, path),
         Kind::Bool => {
+            let text = text.map(|text| text.to_ascii_lowercase());
             let flag = parsed(text.as_ref()).map(Value::Bool);
             flag.map_or_else(|| wrong(path, "must be true or false"), Ok)
         }
@@ -334,6 +342,25 @@ mod tests {
             read(&json!({ "consistency": "linearizable", "page_size": "5" })).unwrap();
         let level = list.consistency.unwrap().level;
         assert!(matches!(level, Some(v1::consistency::Level::Linearizable(_))));
+    }
+
+    #[test]
+    fn a_duration_can_have_any_unit_but_needs_one() {
+        let seconds = |wait: Json| {
+            let request = read::<v1::ListEventsRequest>(&json!({ "wait": wait }));
+            request.map(|request| request.wait.unwrap().seconds)
+        };
+
+        for (text, expected) in [("90s", 90), ("1h", 3600), ("1h 30m", 5400), ("2d", 172_800)] {
+            assert_eq!(seconds(json!(text)), Ok(expected), "{text}");
+        }
+        for wrong in [json!(60), json!("60"), json!("1 month"), json!("08:30")] {
+            assert!(
+                seconds(wrong)
+                    .unwrap_err()
+                    .starts_with("wait: must be a duration with a unit")
+            );
+        }
     }
 
     #[test]

@@ -10,7 +10,7 @@ static COMMENTS: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
     lines.filter_map(|line| line.split_once('\t')).collect()
 });
 
-/// Returns the comment of a message, field, method or enum, or an empty string if it has none.
+/// Returns the comment of a message, field, method, enum or enum value, or an empty string if it has none.
 pub(super) fn comment(full_name: &str) -> &'static str {
     COMMENTS.get(full_name).copied().unwrap_or_default()
 }

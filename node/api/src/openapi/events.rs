@@ -27,7 +27,8 @@ pub(super) fn payload(receipt: &Json) -> Json {
             query("expires_at", time(), "The time after which no attempt starts, except in a replay."),
             {
                 "name": "attribute", "in": "query", "style": "deepObject", "explode": true,
-                "description": "Name-value pairs that describe the event, such as `attribute[source]=shop`.",
+                "description": "Name-value pairs that describe the event, such as `attribute[source]=shop`. \
+                                The spelling `attributes[source]` is also accepted.",
                 "schema": { "type": "object", "additionalProperties": { "type": "string" } },
             },
             idempotency_key(IDEMPOTENCY_KEY_BYTES_MAX),
@@ -51,7 +52,8 @@ pub(super) fn lines() -> Json {
     ];
     let results = [
         json!({ "event": "evt_00r001k39zm9jm9x0000000", "duplicate": false, "deliveries": 1,
-                "token": "tok_0000000000000001000000000000p", "line": 1, "index": 0, "idempotency_key": "order-17" }),
+                "token": "tok_0000000000000001000000000000p", "warnings": [], "line": 1, "index": 0,
+                "idempotency_key": "order-17" }),
         json!({ "error": "there is no tenant `acme`", "reason": "TENANT_NOT_FOUND", "accepted": "no", "line": 2,
                 "index": 1, "idempotency_key": null }),
     ];

@@ -6,7 +6,7 @@ use prost_reflect::{EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor};
 use pushrail_model::limits::EVENT_TYPE_BYTES_MAX;
 use serde_json::{Map, Value as Json, json};
 
-use crate::json::{is_choice, is_list, short_name};
+use crate::json::{is_choice, is_list, object_name, short_name};
 use crate::openapi::comments::comment;
 use crate::v1;
 
@@ -101,6 +101,13 @@ impl Schemas {
     pub(super) fn message(&mut self, message: &MessageDescriptor, side: Side) -> Json {
         match message.full_name() {
             "google.protobuf.Timestamp" => return json!({ "type": "string", "format": "date-time" }),
+            "google.protobuf.Duration" if side == Side::Request => {
+                return json!({
+                    "type": "string",
+                    "description": "A duration with units, such as `250ms`, `1.5s`, `1h30m` or `7d`.",
+                    "examples": ["1.5s", "30m"],
+                });
+            }
             "google.protobuf.Duration" => {
                 return json!({ "type": "string", "pattern": r"^-?[0-9]{1,9}(\.[0-9]{1,9})?s$", "examples": ["1.5s"] });
             }
@@ -147,6 +154,13 @@ impl Schemas {
                         schema["description"] = json!(what);
                     }
                     properties.insert(field.name().to_owned(), schema);
+                    if let Some(name) = object_name(&field).filter(|_| side == Side::Answer) {
+                        let what = format!(
+                            "`{}` as an object. Null if it is empty or encrypted.",
+                            field.name()
+                        );
+                        properties.insert(name, json!({ "type": ["object", "null"], "description": what }));
+                    }
                 }
             }
         }
@@ -169,23 +183,25 @@ impl Schemas {
     /// Returns the schema of a `oneof`, whose values look like `"settle"`, `{"retry": {…}}` or null.
     fn choice(&mut self, of: &str, options: impl Iterator<Item = FieldDescriptor>, side: Side) -> Json {
         let mut forms = Vec::new();
-        let mut names = Vec::new();
+        let (mut names, mut meanings) = (Vec::new(), Vec::new());
         for option in options {
             if is_empty(&option.kind()) {
                 names.push(option.name().to_owned());
+                meanings.push(format!("- `{}`: {}", option.name(), comment(option.full_name())));
                 continue;
             }
             let schema = self.field(&option, side);
             let name = format!("{of}_With_{}", option.name());
             let form = json!({
                 "type": "object",
+                "description": comment(option.full_name()),
                 "required": [option.name()],
                 "properties": { option.name(): schema },
             });
             forms.push(self.insert(&name, form));
         }
         if !names.is_empty() {
-            forms.push(json!({ "type": "string", "enum": names }));
+            forms.push(json!({ "type": "string", "enum": names, "description": meanings.join("\n") }));
         }
         forms.push(json!({ "type": "null" }));
         json!({ "anyOf": forms })
@@ -229,7 +245,8 @@ impl Schemas {
         match kind {
             Kind::Message(message) => self.message(message, side),
             Kind::Enum(choice) => {
-                let schema = json!({ "type": "string", "enum": names(choice), "description": comment(choice.full_name()) });
+                let schema =
+                    json!({ "type": "string", "enum": names(choice), "description": described(choice) });
                 self.insert(&short(choice.full_name()), schema)
             }
             Kind::Bool => json!({ "type": "boolean" }),
@@ -273,6 +290,18 @@ fn can_be_reset(message: &MessageDescriptor, field: &FieldDescriptor) -> bool {
 fn names(choice: &EnumDescriptor) -> Vec<String> {
     let values = choice.values().filter(|value| value.number() != 0);
     values.map(|value| short_name(choice, value.name())).collect()
+}
+
+/// Returns an enum's comment, followed by a Markdown list of its values with their comments.
+fn described(choice: &EnumDescriptor) -> String {
+    let values = choice.values().filter(|value| value.number() != 0);
+    let lines: Vec<String> = values
+        .map(|value| {
+            let what = comment(&format!("{}.{}", choice.full_name(), value.name()));
+            format!("- `{}`: {what}", short_name(choice, value.name()))
+        })
+        .collect();
+    format!("{}\n\n{}", comment(choice.full_name()), lines.join("\n"))
 }
 
 /// Whether this is a message without fields.

@@ -92,7 +92,7 @@ fn details(session: &Session, preview: &PreviewResumeResponse) -> String {
         ("deliveries to send", preview.deliveries.to_string()),
         ("deliveries paused", preview.deliveries_paused.to_string()),
         ("dead letters", preview.dead_letters.to_string()),
-        ("jobs that continue", preview.running_jobs.to_string()),
+        ("jobs to continue", preview.running_jobs.to_string()),
         ("API keys valid again", keys),
     ]);
     if preview.destinations.is_empty() {

@@ -103,8 +103,8 @@ impl Help {
             "ROUTE_NOT_FOUND" => "pushrail routes list --tenant <tenant>",
             "EVENT_TYPE_NOT_FOUND" => "pushrail event-types list",
             "EVENT_NOT_FOUND" => {
-                "the same command with --consistency linearizable, or with another --tenant; events are deleted \
-                 after their retention period"
+                "the same command with --consistency linearizable, or without --tenant and PUSHRAIL_TENANT; events \
+                 are deleted after their retention period"
             }
             "DEAD_LETTER_NOT_FOUND" => {
                 return Some(Self::Words(

@@ -11,7 +11,7 @@ use pushrail_adapters::send::{GRACE, send};
 use pushrail_adapters::settings::Invalid;
 use pushrail_adapters::{registry, rules};
 use pushrail_api::convert;
-use pushrail_api::v1::{Event, TestDestinationResponse};
+use pushrail_api::v1::{Cause, Event, TestDestinationResponse};
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::event::Details;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, EventId, EventSeq};
@@ -35,6 +35,17 @@ const OWN_NETWORKS: [&str; 6] = [
     "fc00::/7",
 ];
 
+/// How events are forwarded.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Options<'a> {
+    /// The file with the signing secret. If there is none, a secret is generated.
+    pub(super) secret_file: Option<&'a Path>,
+    /// How long the receiver may take, if not as long as a real destination.
+    pub(super) timeout: Option<Duration>,
+    /// Whether to trust any certificate of the receiver.
+    pub(super) skips_verify: bool,
+}
+
 /// Sends events to one URL.
 pub(super) struct Forwarder {
     /// The URL that receives the events.
@@ -47,24 +58,38 @@ pub(super) struct Forwarder {
 
 impl Forwarder {
     /// Validates the URL and the secret, without connecting.
-    pub(super) fn open(url: &str, secret_file: Option<&Path>) -> Result<Self, CliError> {
+    pub(super) fn open(url: &str, options: Options<'_>) -> Result<Self, CliError> {
         let url = whole(url);
-        let (secret, made_secret) = match secret_file {
+        let (secret, made_secret) = match options.secret_file {
             Some(path) => (input::read_text(path)?.trim().to_owned(), None),
             None => {
                 let made = Secret::generate().to_text();
                 (made.clone(), Some(made))
             }
         };
+        let usual = NetConfig::default();
         let config = NetConfig {
+            // A receiver that is stopped at a breakpoint cannot complete a TLS handshake either.
+            connect_timeout: options.timeout.unwrap_or(usual.connect_timeout),
+            total_timeout: options.timeout.unwrap_or(usual.total_timeout),
             allowed_networks: OWN_NETWORKS
                 .iter()
                 .filter_map(|network| network.parse().ok())
                 .collect(),
-            ..NetConfig::default()
+            ..usual
         };
         let time_limit = config.total_timeout;
         let net = Net::new(config).map_err(|error| CliError::failed("forward events", error.to_string()))?;
+        let net = if options.skips_verify {
+            net.unverified()
+        } else {
+            net
+        };
+        let net = if options.timeout.is_some() {
+            net.without_http2()
+        } else {
+            net
+        };
         let spec = DestinationSpec {
             kind: KIND.to_owned(),
             settings: json!({ "url": url }).to_string().into(),
@@ -135,12 +160,30 @@ fn now() -> Timestamp {
     Timestamp::ZERO.plus(Span::from_duration(since))
 }
 
-/// Adds `http://` to a URL that has no scheme.
+/// Returns the flag that would have prevented a failure, as a sentence.
+pub(super) fn advice(result: &TestDestinationResponse) -> Option<&'static str> {
+    let cause = result.failure.as_ref()?.cause();
+    if result.answer.is_some() {
+        None
+    } else if cause == Cause::Timeout {
+        Some("to give the receiver more time, for example at a breakpoint, pass --timeout 10m")
+    } else if result.detail.contains("certificate") {
+        Some("to trust a self-signed certificate, pass --skip-verify")
+    } else {
+        None
+    }
+}
+
+/// Completes a URL. The scheme defaults to `http`, and a port without a host, such as `3000/hook`, is on localhost.
 fn whole(url: &str) -> String {
     let url = url.trim();
-    match url.contains("://") {
-        true => url.to_owned(),
-        false => format!("http://{url}"),
+    let is_scheme = |(scheme, _): &(&str, &str)| !scheme.contains('/');
+    let (scheme, rest) = url.split_once("://").filter(is_scheme).unwrap_or(("http", url));
+    let bare = rest.strip_prefix(':').unwrap_or(rest);
+    let port = bare.split(['/', '?']).next().unwrap_or_default();
+    match !port.is_empty() && port.bytes().all(|byte| byte.is_ascii_digit()) {
+        true => format!("{scheme}://localhost:{bare}"),
+        false => format!("{scheme}://{rest}"),
     }
 }
 
@@ -161,16 +204,38 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_port_alone_is_on_localhost() {
+        for (typed, url) in [
+            ("3000", "http://localhost:3000"),
+            (":3000", "http://localhost:3000"),
+            ("3000/hook?to=http://a", "http://localhost:3000/hook?to=http://a"),
+            ("https://:8443/hook", "https://localhost:8443/hook"),
+            ("127.0.0.1:3000", "http://127.0.0.1:3000"),
+        ] {
+            assert_eq!(whole(typed), url);
+        }
+    }
+
+    #[test]
     fn a_url_is_taken_as_people_type_it_and_a_wrong_secret_is_not_repeated() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), "whsec_hush\n").unwrap();
 
-        let short = Forwarder::open("localhost:3000/hook", None).unwrap();
-        let wrong = Forwarder::open("ftp://localhost/", None).err().unwrap().text();
-        let secret = Forwarder::open("localhost:3000", Some(file.path()))
+        let short = Forwarder::open("localhost:3000/hook", Options::default()).unwrap();
+        let wrong = Forwarder::open("ftp://localhost/", Options::default())
             .err()
             .unwrap()
             .text();
+        let secret = Forwarder::open(
+            "localhost:3000",
+            Options {
+                secret_file: Some(file.path()),
+                ..Options::default()
+            },
+        )
+        .err()
+        .unwrap()
+        .text();
 
         assert_eq!(short.url, "http://localhost:3000/hook");
         assert!(short.made_secret.unwrap().starts_with("whsec_"));

@@ -9,7 +9,7 @@ use pushrail_api::failure;
 use pushrail_api::v1::{PublishBatchRequest, PublishResult, Receipt, publish_result};
 use tonic::Status;
 
-use super::content;
+use super::not_json;
 use super::tally::{Refused, Tally, ranges};
 use crate::connection_args::Format;
 use crate::error::CliError;
@@ -69,12 +69,12 @@ pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Resul
 /// Prints a single warning that covers every event that has a JSON content type but a payload that is not valid JSON.
 fn warn(session: &Session, batch: &Batch) {
     let faults = batch.events.iter().filter_map(|one| {
-        let fault = content::fault(&one.event)?;
+        let fault = pushrail_api::content::fault(&one.event)?;
         Some((one.number, fault))
     });
     let (numbers, faults): (Vec<usize>, Vec<String>) = faults.unzip();
     if let Some(first) = faults.first() {
-        session.warn(&content::warning(&ranges(batch.unit, &numbers), first));
+        session.warn(&not_json(&ranges(batch.unit, &numbers), first));
     }
 }
 

@@ -9,21 +9,24 @@ use pushrail_api::v1::{
     ExplainEventRequest, ExplainEventResponse, ExpungeEventRequest, ExpungeEventResponse, GetEventRequest,
     GetEventResponse, ListEventsRequest, ListEventsResponse, ReplayEventRequest, ReplayEventResponse,
 };
+use pushrail_machine::query::events::find::{self, Holder};
 use pushrail_machine::query::{self, assignment, config, counts, event};
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::destination::Destination;
 use pushrail_model::ids::{EventId, TenantId};
 use pushrail_model::route::Route;
+use pushrail_model::search;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
+use pushrail_raft::state::view::Freshness;
 use tonic::{Request, Response, Status};
 
 use crate::convert;
 use crate::grpc::deliveries::chosen;
 use crate::grpc::events::explain::{DestinationContext, ExplainInput};
 use crate::grpc::request_heads::RequestHeads;
-use crate::grpc::{caller, deadline, service};
+use crate::grpc::{caller, deadline, filter, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 use crate::operations::status;
@@ -61,7 +64,8 @@ impl events_server::Events for Events {
     }
 
     async fn get(&self, request: Request<GetEventRequest>) -> Result<Response<GetEventResponse>, Status> {
-        self.find(request.into_inner())
+        let own = caller::own_tenant(&request);
+        self.find(request.into_inner(), own)
             .await
             .map(Response::new)
             .map_err(status::read)
@@ -71,7 +75,8 @@ impl events_server::Events for Events {
         &self,
         request: Request<ExplainEventRequest>,
     ) -> Result<Response<ExplainEventResponse>, Status> {
-        self.explain_event(request.into_inner())
+        let own = caller::own_tenant(&request);
+        self.explain_event(request.into_inner(), own)
             .await
             .map(Response::new)
             .map_err(status::read)
@@ -92,10 +97,41 @@ impl events_server::Events for Events {
 }
 
 impl Events {
-    async fn find(&self, request: GetEventRequest) -> Result<GetEventResponse, ApiError> {
-        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
-        let id: EventId = parse::id("event", &request.event)?;
+    /// Returns the tenant and the event that a request names. If the request has no tenant, the event is looked up in
+    /// `own`, the only tenant that the caller may access, or otherwise in all tenants.
+    ///
+    /// Invariant: no other tenant is probed for a caller that is limited to one, so neither the response nor its timing
+    /// reveals whether another tenant has the event.
+    async fn locate(
+        &self,
+        (tenant, event): (&str, &str),
+        own: Option<TenantId>,
+        freshness: Freshness,
+    ) -> Result<(TenantId, EventId), ApiError> {
+        let named: Option<TenantId> = filter::named("tenant", tenant)?;
+        let id: EventId = search::event_in(event).map_or_else(|| parse::id("event", event), Ok)?;
+        if let Some(tenant) = named.or(own) {
+            return Ok((tenant, id));
+        }
+        let probe = move |view: &dyn Read| find::holder(view, id);
+        match self.operations.query(freshness, probe).await?.value {
+            Holder::Tenant(tenant) => Ok((tenant, id)),
+            Holder::Missing => Err(not_found(id)),
+            Holder::TooManyTenants => Err(ApiError::invalid(
+                "tenant",
+                "required, because this cluster has too many tenants to search them all",
+            )),
+        }
+    }
+
+    async fn find(
+        &self,
+        request: GetEventRequest,
+        own: Option<TenantId>,
+    ) -> Result<GetEventResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
+        let named = (request.tenant.as_str(), request.event.as_str());
+        let (tenant, id) = self.locate(named, own, freshness).await?;
         let query = move |view: &dyn Read, tenant: &Tenant| match of_tenant(tenant, id) {
             true => event::event(view, tenant.number, id),
             false => Ok(None),
@@ -110,10 +146,14 @@ impl Events {
         })
     }
 
-    async fn explain_event(&self, request: ExplainEventRequest) -> Result<ExplainEventResponse, ApiError> {
-        let tenant: TenantId = parse::id("tenant", &request.tenant)?;
-        let id: EventId = parse::id("event", &request.event)?;
+    async fn explain_event(
+        &self,
+        request: ExplainEventRequest,
+        own: Option<TenantId>,
+    ) -> Result<ExplainEventResponse, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
+        let named = (request.tenant.as_str(), request.event.as_str());
+        let (tenant, id) = self.locate(named, own, freshness).await?;
         // Take the current time from the lease, because the time stored in the state advances only with writes.
         let state_now = self.operations.replica().lease().state_now();
         let query = move |view: &dyn Read, tenant: &Tenant| input(view, tenant, id, state_now);

@@ -2,12 +2,12 @@
 
 use std::time::Instant;
 
-use pushrail_api::failure;
 use pushrail_api::v1::publisher_server;
 use pushrail_api::v1::{
     NewEvent, PublishBatchRequest, PublishBatchResponse, PublishRequest, PublishResponse, PublishResult,
     Receipt, publish_result,
 };
+use pushrail_api::{content, failure};
 use pushrail_model::limits;
 use tonic::{Request, Response, Status};
 
@@ -33,8 +33,8 @@ impl publisher_server::Publisher for Publisher {
         let mut results = self.publish_events(vec![event], until).await;
         let result = results.pop().unwrap_or(Err(ApiError::RoutingUnsettled));
         match result {
-            Ok(accepted) => Ok(Response::new(PublishResponse {
-                receipt: Some(receipt(accepted)),
+            Ok(receipt) => Ok(Response::new(PublishResponse {
+                receipt: Some(receipt),
             })),
             Err(error) => Err(failed(prefix_fields("event", error))),
         }
@@ -58,7 +58,7 @@ impl publisher_server::Publisher for Publisher {
             .enumerate()
             .map(|(at, (result, failed))| {
                 let result = match result {
-                    Ok(accepted) => publish_result::Result::Accepted(receipt(accepted)),
+                    Ok(receipt) => publish_result::Result::Accepted(receipt),
                     Err(error) => {
                         let status = failed(prefix_fields(&format!("events[{at}]"), error));
                         publish_result::Result::Error(failure::to_message(&status))
@@ -77,8 +77,9 @@ impl Publisher {
         &self,
         events: Vec<NewEvent>,
         until: tokio::time::Instant,
-    ) -> Vec<Result<Accepted, ApiError>> {
+    ) -> Vec<Result<Receipt, ApiError>> {
         let begun = Instant::now();
+        let warnings: Vec<_> = events.iter().map(content::warnings).collect();
         let results = self.operations.publish(events, until).await;
         for result in &results {
             match result {
@@ -97,7 +98,10 @@ impl Publisher {
                 }
             }
         }
+        let results = results.into_iter().zip(warnings);
         results
+            .map(|(result, warnings)| result.map(|accepted| receipt(accepted, warnings)))
+            .collect()
     }
 }
 
@@ -121,12 +125,13 @@ fn check_batch(events: &[NewEvent]) -> Result<(), ApiError> {
     Ok(())
 }
 
-fn receipt(accepted: Accepted) -> Receipt {
+fn receipt(accepted: Accepted, warnings: Vec<String>) -> Receipt {
     Receipt {
         event: accepted.event.to_string(),
         duplicate: accepted.duplicate,
         deliveries: accepted.deliveries,
         token: accepted.token.to_string(),
+        warnings,
     }
 }
 

@@ -8,6 +8,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
 use percent_encoding::percent_decode_str;
+use pushrail_api::content::is_json;
 use pushrail_api::v1::NewEvent;
 use pushrail_model::{json, limits};
 use serde_json::value::RawValue;
@@ -106,14 +107,8 @@ pub(super) fn of_object(mut object: CloudEvent) -> Result<NewEvent, Problem> {
     of_context(context.collect(), content_type, data)
 }
 
-fn is_json(content_type: &str) -> bool {
-    let media = content_type.split(';').next().unwrap_or_default();
-    let media = media.trim().to_ascii_lowercase();
-    media.ends_with("/json") || media.ends_with("+json")
-}
-
-/// Builds a Pushrail event from a CloudEvent's attributes. `source` and `id` form the idempotency key. A CloudEvent
-/// attribute that matches none of the event's fields is stored as one of the event's searchable attributes.
+/// Builds an event from a CloudEvent's attributes. `source` and `id` form the idempotency key. CloudEvent attributes
+/// that have no matching event field become attributes of the event.
 fn of_context(
     mut context: BTreeMap<String, String>,
     content_type: String,

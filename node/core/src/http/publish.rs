@@ -126,15 +126,18 @@ pub(super) fn plain(
     let mut event = NewEvent::default();
     let mut named = BTreeSet::new();
     for (name, value) in form_urlencoded::parse(query) {
-        // An attribute can be written as `attribute[NAME]` or `attribute.NAME`. Normalize the spelling to detect
-        // duplicates.
-        let spelled = attribute(&name).map_or_else(|| name.to_string(), |name| format!("attribute[{name}]"));
+        // Attributes and the type have several spellings. Normalize them to detect duplicates.
+        let spelled = match attribute(&name) {
+            Some(name) => format!("attribute[{name}]"),
+            None if name == "event_type" => "type".to_owned(),
+            None => name.to_string(),
+        };
         if !named.insert(spelled) {
             return Err(Problem::invalid(&name, "must not be given more than once"));
         }
         let value = value.into_owned();
         match name.as_ref() {
-            "type" => event.event_type = value,
+            "type" | "event_type" => event.event_type = value,
             "ordering_key" => event.ordering_key = value,
             "time" => event.time = Some(moment("time", &value)?),
             "deliver_at" => event.deliver_at = Some(moment("deliver_at", &value)?),
@@ -167,9 +170,10 @@ pub(super) fn plain(
     Ok(event)
 }
 
-/// The name in `attribute[NAME]`, or `attribute.NAME`.
+/// Returns the name in `attribute[NAME]` or `attribute.NAME`. The plural, which searches use, is also accepted.
 fn attribute(name: &str) -> Option<&str> {
     let rest = name.strip_prefix("attribute")?;
+    let rest = rest.strip_prefix('s').unwrap_or(rest);
     let in_brackets = rest.strip_prefix('[').and_then(|name| name.strip_suffix(']'));
     in_brackets.or_else(|| rest.strip_prefix('.'))
 }
@@ -193,6 +197,8 @@ mod tests {
         assert!(taken("type=a&attribute[a]=1&attribute[b]=1").is_ok());
         for twice in [
             "type=a&type=b",
+            "type=a&event_type=b",
+            "type=a&attribute[a]=1&attributes[a]=1",
             "type=a&time=2026-03-01T09:30:00Z&type=a",
             "type=a&attribute[a]=1&attribute.a=1",
         ] {

@@ -154,6 +154,8 @@ pub(crate) enum ApiError {
     /// This node is at capacity, or the tenant has used up its share of this node's capacity. `with` names the resource
     /// whose limit was reached, such as "filters to evaluate".
     Busy { with: &'static str },
+    /// This node cannot run filters and transforms at the moment, through no fault of the script.
+    ScriptsUnavailable { why: String },
     /// The tenant publishes more than its quota allows.
     OverQuota {
         what: &'static str,
@@ -195,6 +197,7 @@ impl ApiError {
         | Self::Unknown { why }
         | Self::FencePending { why }
         | Self::NoLeader { why }
+        | Self::ScriptsUnavailable { why }
         | Self::Behind { why } = self
         {
             why
@@ -287,13 +290,22 @@ impl From<&Rejection> for ApiError {
             Rejection::NotEmpty { kind, id, holds } => Self::NotEmpty {
                 object_type: kind.clone(),
                 id: id.clone(),
-                holds: holds.clone(),
+                holds: with_singulars(holds),
             },
             Rejection::TenantDeleting { id } => Self::TenantDeleting { id: id.clone() },
             Rejection::VersionMoved { present } => Self::VersionMoved { present: *present },
             Rejection::AlreadyInitialised => Self::ClusterExists,
         }
     }
+}
+
+/// Turns "1 routes" into "1 route". The state machine's own wording is stored, so it cannot be corrected there.
+fn with_singulars(counts: &str) -> String {
+    let parts = counts.split(" and ").map(|part| match part.starts_with("1 ") {
+        true => part.trim_end_matches('s'),
+        false => part,
+    });
+    parts.collect::<Vec<_>>().join(" and ")
 }
 
 impl From<ProposeError> for ApiError {

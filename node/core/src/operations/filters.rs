@@ -51,7 +51,7 @@ pub(super) async fn evaluate(
         let is_private = !events[place].1.recipients.is_empty();
         let answers = answers.into_iter().map(|answer| match answer {
             Ok(passes) => Ok(Ok(passes)),
-            Err(ScriptError::Unavailable(why)) => Err(ApiError::NotAccepted { why }),
+            Err(ScriptError::Unavailable(why)) => Err(ApiError::ScriptsUnavailable { why }),
             // For a private event, keep only the summary of the error, because the full message may quote the payload.
             Err(ScriptError::Failed { what, .. }) if is_private => Ok(Err(what)),
             Err(error) => Ok(Err(error.to_string())),

@@ -7,8 +7,8 @@ use std::sync::Arc;
 use pushrail_adapters::shares::Share;
 use pushrail_adapters::webhooks::outline::{About, Outline};
 use pushrail_api::v1::{
-    PreviewTransformRequest, PreviewTransformResponse, RecentEvents, RequestHead, TestRouteRequest, TestRouteResponse,
-    TransformResult,
+    PreviewTransformRequest, PreviewTransformResponse, RecentEvents, RequestHead, TestRouteRequest,
+    TestRouteResponse, TransformResult,
 };
 use pushrail_machine::query::config;
 use pushrail_machine::store::Read;
@@ -58,7 +58,7 @@ impl Operations {
         }
         let checked = self.inner.scripts.check(tenant.as_str(), kind, source).await;
         checked.map_err(|error| match error {
-            ScriptError::Unavailable(why) => ApiError::NotAccepted { why },
+            ScriptError::Unavailable(why) => ApiError::ScriptsUnavailable { why },
             ScriptError::Failed { .. } => ApiError::invalid(field, error.to_string()),
         })
     }
@@ -187,7 +187,9 @@ impl Operations {
             answer.event.clone_from(&sample.id);
             match run(vec![sample.clone()]).await.pop().transpose() {
                 Ok(output) => {
-                    answer.request = output.as_ref().and_then(|output| request_head(&spec, &sample, output));
+                    answer.request = output
+                        .as_ref()
+                        .and_then(|output| request_head(&spec, &sample, output));
                     answer.result = output.map(result);
                 }
                 Err(error) => answer.error = error.to_string(),

@@ -97,6 +97,7 @@ fn status(error: &ApiError, call: Call) -> Status {
             | ApiError::NoLeader { .. }
             | ApiError::Behind { .. }
             | ApiError::Busy { .. }
+            | ApiError::ScriptsUnavailable { .. }
             | ApiError::DiskReserve
             | ApiError::OverQuota { .. }
             | ApiError::Restored
@@ -170,7 +171,7 @@ pub(crate) fn reason(error: &ApiError) -> Reason {
         ApiError::RoutingUnsettled => reasons::ROUTING_UNSETTLED,
         ApiError::FencePending { .. } => reasons::FENCE_PENDING,
         ApiError::ReadBackFailed { .. } | ApiError::Behind { .. } => reasons::STATE_BEHIND,
-        ApiError::Busy { .. } => reasons::NODE_BUSY,
+        ApiError::Busy { .. } | ApiError::ScriptsUnavailable { .. } => reasons::NODE_BUSY,
         ApiError::OverQuota { .. } => reasons::QUOTA_EXCEEDED,
         ApiError::KeyRequired => reasons::API_KEY_REQUIRED,
         ApiError::DiskReserve => reasons::DISK_RESERVE,
@@ -308,6 +309,7 @@ fn message(error: &ApiError) -> String {
             )
         }
         ApiError::Behind { why } => why.clone(),
+        ApiError::ScriptsUnavailable { why } => format!("this node cannot run scripts right now: {why}"),
         ApiError::Busy { with } => {
             format!("this node or the tenant's share of it is at capacity: too many {with}")
         }
@@ -415,6 +417,7 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
         | ApiError::NotAccepted { .. }
         | ApiError::Unknown { .. }
         | ApiError::Busy { .. }
+        | ApiError::ScriptsUnavailable { .. }
         | ApiError::NoLeader { .. } => {
             details.set_retry_info(Some(RETRY_ELECTION));
         }

@@ -7,13 +7,14 @@ use bytes::Bytes;
 use prost::Message as _;
 use pushrail_api::v1;
 use pushrail_api::v1::{ListEventsRequest, ListEventsResponse};
-use pushrail_machine::query::events::{self, End};
+use pushrail_machine::query::events::{self, End, Outcome, find};
 use pushrail_machine::query::page::{Budget, Page};
 use pushrail_machine::store::{Direction, Read, StoreError};
 use pushrail_model::event::Event;
 use pushrail_model::ids::{EventId, EventSeq, TenantId};
 use pushrail_model::limits;
 use pushrail_model::route::Pattern;
+use pushrail_model::search::Query;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
@@ -64,6 +65,7 @@ pub(super) async fn list(
             page,
             end: state_end,
             reached,
+            indexed_queries,
         } = answered.value;
         let is_at_end = page.next.is_none();
         // Computes the position after all events in this view of the state. Events that are accepted later sort after
@@ -74,6 +76,7 @@ pub(super) async fn list(
             return Ok(ListEventsResponse {
                 events: page.rows.into_iter().collect::<Result<_, _>>()?,
                 searched_to: reached.and_then(convert::moment),
+                indexed_queries,
                 next_page_token: page_request.next(next.as_deref()),
                 applied: answered.token.to_string(),
                 age: answered.age.and_then(convert::length),
@@ -108,6 +111,9 @@ pub(super) fn wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
     if request.until.is_some() {
         return Err(ApiError::invalid("until", "cannot be combined with `wait`"));
     }
+    if request.outcome() != v1::EventOutcome::Unspecified {
+        return Err(ApiError::invalid("outcome", "cannot be combined with `wait`"));
+    }
     Ok(wait.min(limits::LIST_WAIT_MAX).as_duration())
 }
 
@@ -118,15 +124,40 @@ fn selection(tenant: &TenantId, request: &ListEventsRequest, rows: usize) -> Res
             patterns: patterns(&request.event_types)?,
             attributes: attributes(request)?,
             idempotency_key: idempotency_key(&request.idempotency_key)?,
-            unrouted: request.unrouted,
+            unrouted: request.unrouted || request.outcome() == v1::EventOutcome::Unrouted,
             after: after(tenant, &request.after)?,
             since,
             until,
+            query: query(&request.query)?,
+            outcome: outcome(request.outcome)?,
         },
         direction: filter::direction(request.order)?,
         payloads: request.payloads,
         rows,
     })
+}
+
+fn query(typed: &str) -> Result<Option<Query>, ApiError> {
+    let max = limits::SEARCH_QUERY_BYTES_MAX;
+    if typed.len() > max {
+        let why = format!("must be at most {max} bytes, got {}", typed.len());
+        return Err(ApiError::invalid("query", why));
+    }
+    Ok(Query::parse(typed))
+}
+
+/// Parses the outcome of deliveries. An unrouted event has no deliveries, so that outcome is a filter of its own.
+fn outcome(number: i32) -> Result<Option<Outcome>, ApiError> {
+    match v1::EventOutcome::try_from(number) {
+        Ok(v1::EventOutcome::Unspecified | v1::EventOutcome::Unrouted) => Ok(None),
+        Ok(v1::EventOutcome::Delivered) => Ok(Some(Outcome::Delivered)),
+        Ok(v1::EventOutcome::Waiting) => Ok(Some(Outcome::Waiting)),
+        Ok(v1::EventOutcome::Failed) => Ok(Some(Outcome::Failed)),
+        Err(_) => Err(ApiError::invalid(
+            "outcome",
+            format!("{number} is not a valid outcome"),
+        )),
+    }
 }
 
 fn patterns(given: &[String]) -> Result<Vec<Pattern>, ApiError> {
@@ -197,6 +228,8 @@ struct Found {
     end: End,
     /// The time at which the last event that this read examined was accepted. `None` if the read examined all events.
     reached: Option<Timestamp>,
+    /// The indexed searches that have matches for a bare value, if scanning for that value takes more pages.
+    indexed_queries: Vec<String>,
 }
 
 /// Reads a page of events. The page ends early if it would exceed `PAGE_BYTES_WANTED`.
@@ -224,8 +257,14 @@ fn page(
         Some(next) => events::reached(view, of, next)?,
         None => None,
     };
+    let is_slow = after.is_none() && page.next.is_some() && page.rows.len() < selection.rows;
+    let indexed_queries = match &filter.query {
+        Some(Query::Text { text, .. }) if is_slow => find::indexed_queries(view, of, text)?,
+        Some(_) | None => Vec::new(),
+    };
     Ok(Found {
         page,
+        indexed_queries,
         end: End::of(view, of)?,
         reached,
     })

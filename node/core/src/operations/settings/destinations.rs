@@ -218,7 +218,8 @@ impl Operations {
         let mut spec = DestinationFields::from(request).over(present.spec.clone(), &mut validator);
         if let Some(settings) = &request.settings {
             let patched = Settings::parse(&spec.settings)
-                .and_then(|present| Ok(present.patched(Settings::parse(settings.as_bytes())?)));
+                .and_then(|present| Ok(present.patched(Settings::parse(settings.as_bytes())?)))
+                .map(|patched| respelled(&spec.kind, patched));
             if let Some(patched) = validator.adapter_result(patched.map_err(|invalid| vec![invalid])) {
                 // Validate the settings with their null values still in them, so that an unknown field is rejected even
                 // if the request sets it to null.
@@ -345,6 +346,8 @@ pub(crate) fn given_spec(
         }
         None => as_kept(settings),
     };
+    let settings =
+        Settings::parse(settings.as_bytes()).map_or(settings, |parsed| respelled(kind, parsed).to_json());
     validator.size("settings", &settings, limits::SETTINGS_BYTES_MAX);
     validator.size("credential", credential, limits::CREDENTIAL_BYTES_MAX);
     validator.adapter_result(registry::check_separated(kind, &settings));
@@ -362,4 +365,12 @@ pub(crate) fn given_spec(
 /// Invalid JSON is returned unchanged and rejected later.
 fn as_kept(settings: &str) -> String {
     Settings::parse(settings.as_bytes()).map_or_else(|_| settings.to_owned(), |settings| settings.to_json())
+}
+
+/// Returns the settings with their choices in the letter case that is stored.
+fn respelled(kind: &str, settings: Settings) -> Settings {
+    match registry::adapter(kind) {
+        Some(adapter) => settings.respelled(adapter.spec()),
+        None => settings,
+    }
 }

@@ -48,6 +48,7 @@ fn no_client_is_told_to_repeat_what_could_take_effect_twice() {
         ApiError::RoutingUnsettled,
         ApiError::Stopping,
         ApiError::Busy { with: "events" },
+        ApiError::ScriptsUnavailable { why: why() },
     ];
     let repeats = |status: Status| {
         let stop = status.metadata().get(RETRY_PUSHBACK).is_some();

@@ -1,18 +1,22 @@
 //! Checks that a payload with a JSON content type is valid JSON. Nodes accept any bytes, so without this check, invalid
 //! JSON would be noticed only by the receiver.
 
-use pushrail_api::v1::NewEvent;
 use serde::de::IgnoredAny;
 
+use crate::v1::NewEvent;
+
 /// Returns the parse error if the event has a JSON content type but its payload is not valid JSON.
-pub(super) fn fault(event: &NewEvent) -> Option<String> {
-    if !is_json(&event.content_type) {
-        return None;
-    }
-    if event.payload.starts_with("\u{feff}".as_bytes()) {
+pub fn fault(event: &NewEvent) -> Option<String> {
+    let claims_json = event.content_type.is_empty() || is_json(&event.content_type);
+    claims_json.then(|| syntax_error(&event.payload)).flatten()
+}
+
+/// Returns what is wrong with a JSON document, and where. The message never quotes the document, which may be private.
+fn syntax_error(payload: &[u8]) -> Option<String> {
+    if payload.starts_with("\u{feff}".as_bytes()) {
         return Some("it begins with a byte-order mark".to_owned());
     }
-    match std::str::from_utf8(&event.payload) {
+    match std::str::from_utf8(payload) {
         Ok(text) => {
             let error = serde_json::from_str::<IgnoredAny>(text).err()?;
             Some(error.to_string())
@@ -21,16 +25,27 @@ pub(super) fn fault(event: &NewEvent) -> Option<String> {
     }
 }
 
-/// Returns the warning for payloads that are not valid JSON. `which` names the affected payloads or lines.
-pub(super) fn warning(which: &str, fault: &str) -> String {
-    format!(
-        "warning: {which}: not valid JSON ({fault}); publishing it unchanged. If it is not meant to be JSON, set \
-         --content-type, for example to text/plain"
-    )
+/// Returns the warnings for an event's receipt.
+pub fn warnings(event: &NewEvent) -> Vec<String> {
+    if let Some(fault) = fault(event) {
+        return vec![format!(
+            "the content type is JSON, but the payload is not valid JSON ({fault}); it is delivered unchanged"
+        )];
+    }
+    // `curl -d` labels every body as a form, and the HTTP API corrects that only if the body is valid JSON.
+    let looks_like_json = matches!(event.payload.trim_ascii_start().first(), Some(b'{' | b'['));
+    let is_mislabelled = looks_like_json && event.content_type == "application/x-www-form-urlencoded";
+    let fault = is_mislabelled.then(|| syntax_error(&event.payload)).flatten();
+    let warning = |fault| {
+        format!(
+            "the payload looks like JSON, but is not valid JSON ({fault}); it is delivered unchanged, as a form"
+        )
+    };
+    fault.map(warning).into_iter().collect()
 }
 
 /// Whether a content type is JSON, such as `application/json; charset=utf-8` or `application/cloudevents+json`.
-fn is_json(content_type: &str) -> bool {
+pub fn is_json(content_type: &str) -> bool {
     let media_type = content_type.split(';').next().unwrap_or_default();
     let media_type = media_type.trim().to_ascii_lowercase();
     media_type.ends_with("/json") || media_type.ends_with("+json")
