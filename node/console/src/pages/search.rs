@@ -119,9 +119,12 @@ pub(super) async fn event_page(visit: &Visit) -> Result<Option<String>, Status> 
         ..Default::default()
     };
     match visit.call_for("", request).await {
-        Ok(found) => Ok(found
-            .event
-            .map(|event| format!("{}/events/{id}", base_of(&event.tenant)))),
+        Ok(found) => {
+            // The portal's responses omit the tenant.
+            let event = found.event.unwrap_or_default();
+            let base = base_of(visit.own_tenant().unwrap_or(&event.tenant));
+            Ok(Some(format!("{base}/events/{id}")))
+        }
         Err(error) if matches!(error.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
         Err(error) => Err(error),
     }
