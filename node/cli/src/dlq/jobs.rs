@@ -255,7 +255,7 @@ fn about(job: &DeadLetterJob, times: &Times) -> String {
 }
 
 /// Returns the number of deliveries or events that the job skipped. For a backfill, it includes the reasons.
-fn left_out(job: &DeadLetterJob) -> String {
+fn skipped(job: &DeadLetterJob) -> String {
     let reasons = job.skipped.unwrap_or_default().reasons();
     let reasons: Vec<_> = reasons
         .iter()
@@ -335,7 +335,7 @@ impl Detailed for DeadLetterJob {
                 "outcome",
                 self.outcome.map_or_else(|| "-".to_owned(), outcome::describe),
             ),
-            ("left out", left_out(self)),
+            ("skipped", skipped(self)),
             (
                 "rate limit",
                 match self.rate_limit {
