@@ -51,7 +51,8 @@ pub(super) fn read(document: Vec<u8>) -> Result<Entries, String> {
             .iter()
             .enumerate()
             .filter(|(_, entry)| entry["registered"] != false);
-        return collect(list.len(), registered.map(|(index, entry)| listed(index, entry)));
+        let count = registered.clone().count();
+        return collect(count, registered.map(|(index, entry)| listed(index, entry)));
     }
     let webhooks = openapi::webhooks(&root)?;
     let mut reader = openapi::Reader::new(&root);

@@ -47,12 +47,11 @@ impl<'a> Reader<'a> {
         let Some(operation) = METHODS.iter().find_map(|method| item.get(method)) else {
             return (key.to_owned(), Err("has no operation, such as `post`".to_owned()));
         };
-        let mut names = [
-            Some(key.trim_start_matches('/')),
-            operation["operationId"].as_str(),
-        ]
-        .into_iter()
-        .flatten();
+        let id = operation["operationId"].as_str();
+        if let Err(why) = self.references.spend(id.map_or(0, str::len)) {
+            return (key.to_owned(), Err(why));
+        }
+        let mut names = [Some(key.trim_start_matches('/')), id].into_iter().flatten();
         let name = names
             .find(|name| name.parse::<EventType>().is_ok())
             .unwrap_or(key);
@@ -66,10 +65,16 @@ impl<'a> Reader<'a> {
         operation: &'a Value,
     ) -> Result<Definition, String> {
         let body = self.references.follow(&operation["requestBody"])?;
-        let media = body["content"]
-            .as_object()
-            .and_then(json_media)
-            .unwrap_or(&Value::Null);
+        // Many webhooks can refer to the same objects, so everything that is read from them counts as work.
+        for object in [operation, item, body] {
+            self.references.charge(&object["summary"])?;
+            self.references.charge(&object["description"])?;
+        }
+        let content = body["content"].as_object();
+        for media_type in content.into_iter().flat_map(Map::keys) {
+            self.references.spend(media_type.len())?;
+        }
+        let media = content.and_then(json_media).unwrap_or(&Value::Null);
         let schema = self.references.bundle(&media["schema"])?;
         let example = self.example(name, media)?;
         // A string in place of a structured example is the payload's text.

@@ -50,6 +50,7 @@ impl<'a> References<'a> {
 
     /// Returns `value`, followed by each value that its chain of references leads to.
     pub(super) fn chain(&mut self, mut value: &'a Value) -> Result<Vec<&'a Value>, String> {
+        self.spend(0)?;
         let mut chain = vec![value];
         while let Some(reference) = value["$ref"].as_str() {
             if chain.len() > CHAIN_MAX {
@@ -104,7 +105,8 @@ impl<'a> References<'a> {
             .try_for_each(|item| self.charge(item))
     }
 
-    fn spend(&mut self, bytes: usize) -> Result<(), String> {
+    /// Counts one value with `bytes` of text against the work limit of the import.
+    pub(super) fn spend(&mut self, bytes: usize) -> Result<(), String> {
         self.work_bytes += VALUE_WORK_BYTES + bytes;
         if self.work_bytes > WORK_BYTES_MAX {
             let limit = WORK_BYTES_MAX >> 20;

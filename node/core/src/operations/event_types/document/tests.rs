@@ -103,6 +103,31 @@ fn a_plain_list_skips_invalid_entries_and_ignores_unregistered_ones() {
 }
 
 #[test]
+fn unregistered_entries_do_not_count_towards_the_limit() {
+    let entry = |index: usize| json!({ "event_type": format!("t{index}"), "registered": index > 0 });
+    let list = |last: usize| (0..=last).map(entry).collect::<Value>().to_string();
+
+    let full = entries(&list(EVENT_TYPES_MAX)).unwrap();
+    let error = entries(&list(EVENT_TYPES_MAX + 1)).unwrap_err();
+
+    assert_eq!(full.valid.len(), EVENT_TYPES_MAX);
+    assert!(error.contains("has 2001 event types"), "{error}");
+}
+
+#[test]
+fn a_description_that_many_webhooks_share_counts_as_work() {
+    let webhooks: Map<String, Value> = (0..300)
+        .map(|index| (format!("t{index}"), json!({ "$ref": "#/shared" })))
+        .collect();
+    let shared = json!({ "post": { "description": "x".repeat(1 << 20) } });
+
+    let found = entries(&json!({ "webhooks": webhooks, "shared": shared }).to_string()).unwrap();
+
+    let (_, why) = found.skipped.last().unwrap();
+    assert!(why.contains("references expand to more than"), "{why}");
+}
+
+#[test]
 fn an_unusable_document_is_rejected_with_the_reason() {
     let deep: String = (0..100)
         .map(|level| format!("{}a:\n", " ".repeat(level)))
