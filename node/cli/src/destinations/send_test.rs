@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use clap::Args;
 use pushrail_api::json::of;
-use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestHeader};
+use pushrail_api::v1::{
+    ListEventTypesRequest, TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestHeader,
+};
 
 use crate::connection_args::{TenantFlag, text};
 use crate::destinations::create::Create;
@@ -35,6 +37,18 @@ pub(crate) struct SendTest {
 /// Sends the test event and prints the result. Fails if a real attempt would have failed.
 pub(super) async fn run(session: &Session, trial: SendTest) -> Result<(), CliError> {
     let tried = || format!("test destination {}", trial.destination);
+    if trial.example {
+        // A node without a catalogue would ignore the field `example` and send a placeholder, but it rejects this call.
+        let probe = session.client.list_event_types(ListEventTypesRequest {
+            tenant: trial.tenant.tenant.clone(),
+            brief: true,
+            page_size: 1,
+            ..Default::default()
+        });
+        probe
+            .await
+            .trying(|| "read the catalogue of event types".to_owned())?;
+    }
     let request = TestDestinationRequest {
         tenant: trial.tenant.tenant.clone(),
         destination: trial.destination.clone(),

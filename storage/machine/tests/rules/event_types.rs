@@ -2,8 +2,8 @@
 
 use pushrail_machine::command::{Command, InitCluster, PutEventType, RemoveEventType};
 use pushrail_machine::query::event_types;
-use pushrail_model::format;
 use pushrail_model::response::{Rejection, Response};
+use pushrail_model::{format, limits};
 
 use crate::samples;
 use crate::world::World;
@@ -97,4 +97,23 @@ fn a_repeated_request_does_not_affect_a_new_type_with_the_same_name() {
     ));
     assert_eq!(removed, Response::Done);
     assert_eq!(stored(&world, "a"), Some((2, "{}".to_owned(), "2".to_owned())));
+}
+
+#[test]
+fn a_full_catalogue_rejects_new_types_and_still_accepts_changes() {
+    let mut world = third_world();
+    let all = (0..limits::EVENT_TYPES_MAX).map(|index| put(&format!("t{index}"), "1", None, "r1"));
+    let batch = world.batch(all.collect());
+    world.apply(vec![batch]);
+
+    let added = world.run(put("more", "1", None, "r2"));
+    let changed = world.run(put("t0", "2", None, "r3"));
+    world.run(remove("t1", 0, "r4"));
+    let added_after_removal = world.run(put("more", "1", None, "r5"));
+
+    assert!(matches!(
+        added,
+        Response::Rejected(Rejection::LimitReached { .. })
+    ));
+    assert_eq!((changed, added_after_removal), (Response::Done, Response::Done));
 }
