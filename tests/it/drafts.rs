@@ -1,6 +1,7 @@
 //! Tests the setup steps, and the test of a destination that has not been saved.
 
 use harness::behaviour::{Answer, Behaviour};
+use harness::cluster::Shape;
 use harness::postgres::Postgres;
 use pushrail_api::v1;
 use serde_json::json;
@@ -18,7 +19,10 @@ fn draft(kind: &str, settings: &serde_json::Value) -> v1::TestDraftRequest {
     }
 }
 
-async fn tested(world: &World, request: v1::TestDraftRequest) -> Result<v1::TestDestinationResponse, tonic::Status> {
+async fn tested(
+    world: &World,
+    request: v1::TestDraftRequest,
+) -> Result<v1::TestDestinationResponse, tonic::Status> {
     let response = world.cluster.api(1).destinations().test_draft(request).await?;
     Ok(response.into_inner().result.unwrap())
 }
@@ -71,6 +75,22 @@ async fn a_draft_is_validated_and_sent_without_a_stored_secret_and_is_not_saved(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_draft_is_not_sent_to_an_address_that_is_not_allowed() {
+    let mut world = World::of(Shape::three().nodes(1).set("delivery.allowed_networks=")).await;
+    let hook = world.webhook("acme", "inside", Behaviour::default()).await;
+    let settings = json!({ "url": world.receiver.url(&hook.path) });
+
+    let result = tested(&world, draft("webhook", &settings)).await.unwrap();
+
+    assert!(
+        result.detail.contains("not a public address"),
+        "{}",
+        result.detail
+    );
+    assert!(world.receiver.requests_to(&hook.path).is_empty());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_postgres_draft_fails_until_the_setup_steps_have_been_run() {
     let server = Postgres::start().await;
     let mut world = World::three().await;
@@ -104,8 +124,14 @@ async fn a_postgres_draft_fails_until_the_setup_steps_have_been_run() {
 
     assert_eq!(without_user.failure.unwrap().cause(), v1::Cause::Auth);
     assert_eq!(prepared.failure, None, "{}", prepared.detail);
-    assert_eq!(server.ask(r#"SELECT "Id" FROM "My shop"."order ""log""""#), prepared.event);
-    for (result, why) in [(without_column, "lacks a column"), (without_table, "table does not exist")] {
+    assert_eq!(
+        server.ask(r#"SELECT "Id" FROM "My shop"."order ""log""""#),
+        prepared.event
+    );
+    for (result, why) in [
+        (without_column, "lacks a column"),
+        (without_table, "table does not exist"),
+    ] {
         assert!(result.failure.unwrap().why.contains(why));
         assert!(result.detail.contains("absent"), "{}", result.detail);
     }

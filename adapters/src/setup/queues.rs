@@ -68,8 +68,10 @@ pub(super) fn nats(names: &mut Names<'_>) -> Vec<Step> {
     let (subjects, is_complete) = pattern(names, &template, ">");
     let note = match is_complete {
         true => "",
-        false => " Add the subjects of the other event types that you receive, or use a subject with a prefix, such as \
-                  `events.{type}`.",
+        false => {
+            " Add the subjects of the other event types that you receive, or use a subject with a prefix, such as \
+                  `events.{type}`."
+        }
     };
     vec![
         Step::code(
@@ -109,6 +111,10 @@ pub(super) fn rabbitmq(names: &mut Names<'_>) -> Vec<Step> {
             "amq.default".to_owned(),
         ),
         (exchange, key) => {
+            let enter = match exchange {
+                Some(_) => "",
+                None => " Then enter `events` as the destination's exchange.",
+            };
             let exchange = exchange.unwrap_or_else(|| "events".to_owned());
             let (binding, is_complete) = pattern(names, key.as_deref().unwrap_or("{type}"), "#");
             let note = match is_complete {
@@ -124,7 +130,8 @@ pub(super) fn rabbitmq(names: &mut Names<'_>) -> Vec<Step> {
                 "destination_type": "queue", "destination": "orders", "arguments": {{}}}}]"#
             );
             let text = format!(
-                "Create an exchange, a queue that is bound to it, and a user that can only write to that exchange.{note}"
+                "Create an exchange, a queue that is bound to it, and a user that can only write to that \
+                 exchange.{enter}{note}"
             );
             (text, definitions, exchange)
         }
@@ -156,8 +163,12 @@ fn exactly(name: &str) -> String {
 
 pub(super) fn sqs(names: &mut Names<'_>) -> Vec<Step> {
     let url = names.setting("url").unwrap_or_default();
-    let mut labels = url.split(['/', '.']).skip_while(|label| !matches!(*label, "sqs" | "sqs-fips"));
-    let region = names.setting("region").or_else(|| labels.nth(1).map(str::to_owned));
+    let mut labels = url
+        .split(['/', '.'])
+        .skip_while(|label| !matches!(*label, "sqs" | "sqs-fips"));
+    let region = names
+        .setting("region")
+        .or_else(|| labels.nth(1).map(str::to_owned));
     let command = |name: &str| {
         let fifo = match name.ends_with(".fifo") {
             true => " --attributes FifoQueue=true",

@@ -56,10 +56,14 @@ pub(super) async fn run(visit: &Visit, kind: &Kind, known_types: &[EventType]) -
             "Your endpoint is reachable. If it verifies signatures, this failure is expected, because the signing \
              secret is generated only when you create the destination. You can test again after that."
         }
+        Some(Cause::Auth) => "Check the credential and its permissions. Then test again.",
+        Some(_) if kind.family != "webhooks" && !form.has("event_type") && depends_on_type(kind, form) => {
+            "With these settings, where an event goes depends on its type. If the error is about a missing table, \
+             topic or queue, enter one of your event types above, complete step 1 for it, and test again."
+        }
         Some(Cause::Missing) if kind.family != "webhooks" => {
             "Complete step 1, and check that the names there match your settings. Then test again."
         }
-        Some(Cause::Auth) => "Check the credential and its permissions. Then test again.",
         Some(_) => "",
     };
     let detail = match result.failure {
@@ -73,5 +77,16 @@ pub(super) async fn run(visit: &Visit, kind: &Kind, known_types: &[EventType]) -
         detail,
         advice,
         exchange: is_http.then_some(exchange),
+    })
+}
+
+/// Whether a setting, as entered or by default, contains the event's type.
+fn depends_on_type(kind: &Kind, form: &Params) -> bool {
+    kind.settings.iter().any(|field| {
+        let path = format!("settings.{}", field.name);
+        match form.get(&path) {
+            "" => field.default_value.contains("{type}"),
+            entered => entered.contains("{type}"),
+        }
     })
 }
