@@ -42,6 +42,7 @@ pub(crate) struct Connector {
 /// The state that all links share.
 struct Shared {
     tls: rustls::ClientConfig,
+    offers_http2: bool,
     dialler: Dialler,
     /// The limit for pooling: once this many connections are open, new connections are not pooled.
     kept_max: usize,
@@ -71,8 +72,8 @@ impl Connector {
     /// Returns a connector that never offers HTTP/2.
     pub(crate) fn without_http2(&self) -> Self {
         let shared = Shared {
-            any: self.shared.http1.clone(),
-            http1: self.shared.http1.clone(),
+            tls: self.shared.tls.clone(),
+            offers_http2: false,
             dialler: self.shared.dialler.clone(),
             kept_max: self.shared.kept_max,
             open: Arc::clone(&self.shared.open),
@@ -86,6 +87,7 @@ impl Connector {
     fn counting(dialler: Dialler, tls: &rustls::ClientConfig, kept_max: usize, open: Arc<()>) -> Self {
         let shared = Shared {
             tls: tls.clone(),
+            offers_http2: true,
             dialler,
             kept_max,
             open,
@@ -141,7 +143,7 @@ impl Shared {
     fn tls_for(&self, link: &Known) -> TlsConnector {
         let mut tls = self.tls.clone();
         tls.resumption = Resumption::store(Arc::<LatestSession>::clone(&link.session));
-        tls.alpn_protocols = match link.speaks_http1.load(Ordering::Relaxed) {
+        tls.alpn_protocols = match !self.offers_http2 || link.speaks_http1.load(Ordering::Relaxed) {
             true => vec![b"http/1.1".to_vec()],
             false => vec![b"h2".to_vec(), b"http/1.1".to_vec()],
         };
