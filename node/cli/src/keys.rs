@@ -257,7 +257,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
 
 async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
     let tried = format!("create a portal link for {}", args.tenant);
-    let role = if args.role == "tenant" {
+    let role = if args.role.eq_ignore_ascii_case("tenant") {
         Role::Tenant
     } else {
         Role::Reader

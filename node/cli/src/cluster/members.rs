@@ -233,6 +233,7 @@ fn leaving(member: &Member, waits: bool) -> String {
     match member.shards_owned {
         _ if waits => format!("node {leaves} will leave afterwards"),
         0 => format!("node {leaves} is leaving"),
+        1 => format!("node {leaves} is leaving: 1 shard to move"),
         shards => format!("node {leaves} is leaving: {shards} shards to move"),
     }
 }

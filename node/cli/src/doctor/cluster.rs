@@ -125,10 +125,10 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
         );
     } else if status.shards_unowned > 0 {
         report.warning(
-            format!(
-                "{} shards have no owner, so their deliveries are waiting",
-                status.shards_unowned
-            ),
+            match status.shards_unowned {
+                1 => "1 shard has no owner, so its deliveries are waiting".to_owned(),
+                shards => format!("{shards} shards have no owner, so their deliveries are waiting"),
+            },
             "wait a few seconds for a leader to assign them",
         );
     }
