@@ -165,6 +165,19 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
         consistency: Some(list.fresh.consistency),
         ..ListEventsRequest::default()
     };
+    if !request.query.is_empty() || request.outcome() != EventOutcome::Unspecified {
+        // A node of an earlier version would ignore these filters and list all events.
+        let probe = session.client.list_events(ListEventsRequest {
+            tenant: request.tenant.clone(),
+            consistency: request.consistency.clone(),
+            page_size: 1,
+            ..ListEventsRequest::default()
+        });
+        if !probe.await.trying(|| "list events".to_owned())?.supports_query {
+            let why = "the node is too old for a search text or --outcome; upgrade it, or use --attribute";
+            return Err(CliError::failed("list events", why));
+        }
+    }
     let page = |page_size, page_token| {
         let page = session.client.list_events(ListEventsRequest {
             page_size,

@@ -151,6 +151,16 @@ impl NameArgs {
         labels.retain(|_, text| !text.is_empty());
         (!self.labels.is_empty()).then_some(Labels { labels })
     }
+
+    /// Warns if these flags set a name or a label but the saved tenant has none, as happens on an earlier version.
+    fn warn_if_ignored(&self, session: &Session, saved: Option<&Tenant>) {
+        let sets_name = self.display_name.as_ref().is_some_and(|name| !name.is_empty());
+        let sets_label = self.labels.iter().any(|(_, text)| !text.is_empty());
+        let has_none = saved.is_some_and(|saved| saved.display_name.is_empty() && saved.labels.is_empty());
+        if (sets_name || sets_label) && has_none {
+            session.warn("the tenant has no display name or labels; the node may be too old to store them");
+        }
+    }
 }
 
 pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
@@ -182,6 +192,9 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 })
             };
             let answer = session.change(tried, &request, make).await?;
+            if !answer.existed {
+                names.warn_if_ignored(session, answer.tenant.as_ref());
+            }
             if !if_not_exists {
                 return session.show_change(answer);
             }
@@ -234,7 +247,9 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                 })
             };
-            session.show_change(session.change(tried, &request, update).await?)
+            let answer = session.change(tried, &request, update).await?;
+            names.warn_if_ignored(session, answer.tenant.as_ref());
+            session.show_change(answer)
         }
         Verb::Delete(args) => delete::run(session, args).await,
         Verb::Expunge {
@@ -244,13 +259,22 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         } => expunge::tenant(session, tenant, confirm, &request).await,
         Verb::List { labels, pages, fresh } => {
             let tried = || "list tenants".to_owned();
+            let labels: &BTreeMap<String, String> = &labels.into_iter().collect();
             let page = |page_size, page_token| {
-                client.list_tenants(ListTenantsRequest {
-                    labels: labels.iter().cloned().collect(),
+                let page = client.list_tenants(ListTenantsRequest {
+                    labels: labels.clone(),
                     page_size,
                     page_token,
                     consistency: Some(fresh.consistency.clone()),
-                })
+                });
+                async move {
+                    page.await.map(|mut page| {
+                        // A node of an earlier version ignores the filter, and none of its tenants has labels.
+                        page.tenants
+                            .retain(|tenant| labels.is_empty() || !tenant.labels.is_empty());
+                        page
+                    })
+                }
             };
             session.list(&pages, tried, page).await
         }

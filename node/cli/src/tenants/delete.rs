@@ -46,6 +46,13 @@ pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliEr
         })
     };
     let answer = session.change(|| tried, &args.request, delete).await?;
+    if args.erase_payloads && !answer.erases_payloads {
+        let why = format!(
+            "the tenant was deleted, but the node is too old for --erase-payloads; run `pushrail tenants expunge \
+             {tenant} --yes`"
+        );
+        return Err(CliError::failed(format!("erase the payloads of {tenant}"), why));
+    }
     if answer.running {
         session.note("deleting; if you interrupt this command, the deletion continues in the background");
         while is_deleting(session, tenant).await? {

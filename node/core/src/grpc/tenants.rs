@@ -110,6 +110,7 @@ impl tenants_server::Tenants for Tenants {
     ) -> Result<Response<DeleteTenantResponse>, Status> {
         let deadline = call_deadline(&request);
         let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+        let erases_payloads = request.get_ref().erase_payloads;
         let deleted = self
             .operations
             .delete_tenant(request.into_inner(), actor, deadline)
@@ -117,6 +118,7 @@ impl tenants_server::Tenants for Tenants {
             .map_err(status::write)?;
         Ok(Response::new(DeleteTenantResponse {
             running: deleted.running,
+            erases_payloads,
             token: deleted.token.to_string(),
         }))
     }

@@ -77,6 +77,7 @@ pub(super) async fn list(
                 events: page.rows.into_iter().collect::<Result<_, _>>()?,
                 searched_to: reached.and_then(convert::moment),
                 indexed_queries,
+                supports_query: true,
                 next_page_token: page_request.next(next.as_deref()),
                 applied: answered.token.to_string(),
                 age: answered.age.and_then(convert::length),
