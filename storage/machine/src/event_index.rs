@@ -21,7 +21,7 @@ pub(crate) enum Term<'a> {
     Attribute(&'a str, &'a str),
     /// The event was published with this idempotency key.
     IdempotencyKey(&'a str),
-    /// No route matched the event.
+    /// The event has no destination.
     Unrouted,
 }
 
@@ -65,8 +65,19 @@ pub(crate) fn put(context: &mut Context<'_, '_>, id: EventId, event: &NewEvent) 
     }
 }
 
-/// Identifies a search index row to delete together with its event. The commands that delete events list these rows, so
-/// that `apply` need not read the events to find them.
+/// Deletes the row that lists an event as unrouted, because a backfill has added its first destination.
+pub(crate) fn note_routed(context: &mut Context<'_, '_>, id: EventId, tenant: TenantNo) {
+    let key = EventIndexKey {
+        partition: id.partition,
+        tenant,
+        hash: Term::Unrouted.hash(),
+        seq: id.seq,
+    };
+    tables::delete(context.txn, &key);
+}
+
+/// A row of the search index that is deleted with its event. The command lists these rows, so that `apply` need not
+/// read the events to find them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct EventIndexRow {
     /// The event's index in the command's list of events.

@@ -18,7 +18,7 @@ use crate::keys::{BackfilledKey, JobKey};
 use crate::store::StoreError;
 use crate::tables::retained::Backfilled;
 use crate::tables::{self, events};
-use crate::{job_outcome, jobs, lifecycle, ordering, reject};
+use crate::{event_index, job_outcome, jobs, lifecycle, ordering, reject};
 
 /// Advances a backfill by one bounded step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -144,6 +144,9 @@ fn append(
     selected: &SelectedEvent,
 ) -> Result<(), StoreError> {
     let new = &mut event.new;
+    if new.destinations.is_empty() {
+        event_index::note_routed(context, event.id, new.tenant);
+    }
     let place = u16::try_from(new.destinations.len()).unwrap_or(u16::MAX);
     new.destinations.push(job.destination);
     new.decisions.push(RoutingDecision {

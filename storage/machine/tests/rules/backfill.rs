@@ -3,6 +3,7 @@
 use pushrail_machine::command::{
     AdvanceBackfill, Command, ExpungeTenant, SelectedEvent, StartJob, UpdateTenant,
 };
+use pushrail_machine::invariants;
 use pushrail_machine::query::{self, backfill, upkeep};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::{DeliveryKey, DeliveryState, NEVER};
@@ -159,6 +160,37 @@ fn a_step_appends_the_destination_once_however_often_it_is_applied() {
     assert_eq!(new.destinations, [first.destination, job.destination]);
     assert_eq!(new.filter_error(job.destination), Some("it failed"));
     assert_eq!((job.state, job.taken, job.passed), (JobState::Running, 1, 0));
+}
+
+#[test]
+fn a_backfilled_event_leaves_the_index_of_unrouted_events() {
+    let mut world = world(THIRD);
+    publish_with(&mut world, |event| {
+        event.destinations.clear();
+        event.decisions.clear();
+    });
+    let step = begin(&mut world, 9);
+
+    world.run(Command::AdvanceBackfill(step));
+
+    assert_eq!(job(&world).taken, 1);
+    assert_eq!(invariants::check(&world.store).unwrap(), Vec::<String>::new());
+}
+
+#[test]
+fn backfills_recoveries_and_outcomes_need_the_third_format() {
+    let format = |kind, follow| {
+        let command = StartJob {
+            follow,
+            ..start("acme", kind, "hook")
+        };
+        Command::StartJob(command).format()
+    };
+
+    assert_eq!(format(JobKind::Backfill, false), THIRD);
+    assert_eq!(format(JobKind::Recover, false), THIRD);
+    assert_eq!(format(JobKind::Replay, true), THIRD);
+    assert!(format(JobKind::Replay, false) < THIRD);
 }
 
 #[test]
