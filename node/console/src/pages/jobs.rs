@@ -204,6 +204,7 @@ fn why_empty(job: &DeadLetterJob) -> &'static str {
             "No delivery in this time range could be replayed. A replay skips deliveries that are still waiting."
         }
         DeadLetterJobKind::Replay => "There were no matching dead letters.",
+        DeadLetterJobKind::Retry if job.outcome.is_some() => "No delivery was waiting for a retry.",
         DeadLetterJobKind::Retry => {
             "No delivery was waiting for a later retry. Any that were due are being sent."
         }

@@ -9,6 +9,7 @@ use pushrail_model::limits;
 use pushrail_model::outcome::Cause;
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
+use pushrail_model::time::Span;
 
 use crate::changes;
 use crate::codec::wire::message;
@@ -169,12 +170,16 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
     };
     if job.kind == JobKind::Recover {
         recovery::begin(context, &key, &mut job)?;
+    } else if job.kind == JobKind::Retry && command.follow {
+        let later = context.now.plus(Span(1));
+        recovery::follow_queued(context, &key, &mut job, later)?;
     }
     let (actor, request_id) = (command.actor.as_ref(), command.request_id.as_str());
     jobs::record(context, &key, &job, actor, request_id)?;
     context.tick();
-    // A backfill with nothing to send still runs, so that it reports why it skips each event.
-    if job.total == Some(0) && job.kind != JobKind::Backfill {
+    // A backfill with nothing to send still runs, so that it reports why it skips each event. So does a recovery,
+    // because a delivery may have failed since the proposing node counted.
+    if total == Some(0) && !matches!(job.kind, JobKind::Backfill | JobKind::Recover) {
         jobs::end(&mut job, JobState::Done, context.now, "");
         jobs::record(context, &key, &job, actor, request_id)?;
     }

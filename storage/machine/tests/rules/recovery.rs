@@ -79,6 +79,31 @@ fn a_recovery_sends_what_is_due_waiting_or_dead_and_counts_the_results() {
 }
 
 #[test]
+fn a_recovery_sends_a_delivery_that_failed_after_it_was_counted() {
+    let mut world = world(THIRD);
+    let key = publish(&mut world);
+    fail(&mut world, key, RETRY);
+
+    assert_eq!(recover(&mut world, 0).taken, 1);
+}
+
+#[test]
+fn a_retry_of_all_deliveries_reports_those_that_were_already_due() {
+    let mut world = world(THIRD);
+    let due = publish(&mut world);
+
+    world.run(Command::StartJob(StartJob {
+        total: Some(0),
+        ..start("acme", JobKind::Retry, "hook")
+    }));
+    fail(&mut world, due, RETRY);
+
+    let job = job(&world);
+    assert_eq!((job.state, job.total, job.taken), (JobState::Done, Some(1), 1));
+    assert_eq!(job.outcome.unwrap().retrying, 1);
+}
+
+#[test]
 fn a_later_job_takes_over_the_deliveries_of_an_earlier_one() {
     let mut world = world(THIRD);
     let [failing, _] = [(); 2].map(|()| publish(&mut world));

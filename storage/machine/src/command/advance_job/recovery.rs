@@ -2,12 +2,12 @@
 //! deliveries first, so it does not come across the dead letters that it has replayed.
 
 use pushrail_model::delivery::{DeliveryKey, NEVER};
-use pushrail_model::job::{Job, JobCursor};
+use pushrail_model::job::{Job, JobCursor, JobKind};
 use pushrail_model::limits;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::command::advance_job::step::Step;
-use crate::command::start_replay::forget_transform;
+use crate::command::start_replay::{choose_filtering, forget_transform};
 use crate::context::Context;
 use crate::job_outcome;
 use crate::keys::{DestinationCountsKey, DueKey, JobKey, prefix};
@@ -16,11 +16,32 @@ use crate::store::{KeyRange, StoreError};
 use crate::tables::{self, more};
 
 /// Completes a new recovery. The job follows the first deliveries that need no rescheduling, because they are already
-/// due or wait behind an ordering key. At a failing or disabled destination, most deliveries are in that state.
+/// due or wait behind an ordering key.
 pub(in crate::command) fn begin(
     context: &mut Context<'_, '_>,
     key: &JobKey,
     job: &mut Job,
+) -> Result<(), StoreError> {
+    let later = context.now.plus(limits::RECOVERY_DUE_WITHIN).plus(Span(1));
+    follow_queued(context, key, job, later)?;
+    let counts = DestinationCountsKey {
+        partition: key.partition,
+        tenant: key.tenant,
+        destination: job.destination,
+    };
+    let dead = context.tally.dead(context.txn, &counts, None)?;
+    job.total = job.total.map(|others| others + dead);
+    job.cursor.died = later;
+    Ok(())
+}
+
+/// Adds to a new job the first deliveries that are due before `later`, and for a recovery also those that wait behind
+/// an ordering key. No step reschedules them, but at a failing or disabled destination they are most of the backlog.
+pub(in crate::command) fn follow_queued(
+    context: &mut Context<'_, '_>,
+    key: &JobKey,
+    job: &mut Job,
+    later: Timestamp,
 ) -> Result<(), StoreError> {
     let Some(target) = context.target(key.partition, key.tenant, job.destination)? else {
         return Ok(());
@@ -28,7 +49,6 @@ pub(in crate::command) fn begin(
     let queue = target.queue;
     let at = |due: Timestamp| prefix(&[&queue.shard, &queue.tenant, &queue.destination, &due]);
     let all = KeyRange::prefix(&prefix(&[&queue.shard, &queue.tenant, &queue.destination]));
-    let later = context.now.plus(limits::RECOVERY_DUE_WITHIN).plus(Span(1));
     let due = KeyRange {
         end: Some(at(later)),
         ..all.clone()
@@ -38,7 +58,8 @@ pub(in crate::command) fn begin(
         ..all
     };
     let mut queued = Vec::new();
-    for range in [due, behind] {
+    let behind = (job.kind == JobKind::Recover).then_some(behind);
+    for range in std::iter::once(due).chain(behind) {
         tables::scan_keys(context.txn, range, |row: DueKey| {
             let has_room = queued.len() < limits::UPKEEP_ROWS_MAX;
             queued.extend(has_room.then_some(row.seq));
@@ -56,19 +77,13 @@ pub(in crate::command) fn begin(
             if job.retransform {
                 forget_transform(&mut delivery);
             }
+            choose_filtering(&mut delivery, job.refilter);
             job_outcome::follow(context, &key, &mut delivery, job)?;
             lifecycle::remember(context, &key, &delivery);
             job.taken += 1;
         }
     }
-    let counts = DestinationCountsKey {
-        partition: key.partition,
-        tenant: key.tenant,
-        destination: job.destination,
-    };
-    let dead = context.tally.dead(context.txn, &counts, None)?;
-    job.total = job.total.map(|waiting| job.taken + waiting + dead);
-    job.cursor.died = later;
+    job.total = job.total.map(|waiting| job.taken + waiting);
     Ok(())
 }
 
