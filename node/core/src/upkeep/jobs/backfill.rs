@@ -12,7 +12,7 @@ use pushrail_model::ids::JobId;
 use pushrail_model::limits;
 use pushrail_raft::state::view::Freshness;
 use tokio::task::{AbortHandle, JoinSet};
-use tracing::debug;
+use tracing::{debug, warn};
 
 use crate::operations::Operations;
 use crate::operations::backfill::Search;
@@ -22,6 +22,8 @@ use crate::operations::error::ApiError;
 const SEARCH_WITHIN: Duration = Duration::from_millis(50);
 /// How long to wait for this node to apply a step.
 const APPLIED_WITHIN: Duration = Duration::from_secs(2);
+/// How long a backfill waits after its events could not be selected.
+const REPLAN_AFTER: Duration = Duration::from_secs(5);
 
 /// The steps that are in flight. Dropping this stops them.
 #[derive(Default)]
@@ -60,7 +62,10 @@ impl Backfills {
                     Err(error) => debug!(%job, %error, "job step failed; retrying"),
                 },
                 Ok(None) => {}
-                Err(error) => debug!(%job, ?error, "job step failed; retrying"),
+                Err(error) => {
+                    warn!(%job, ?error, "cannot select the events of a backfill; retrying");
+                    tokio::time::sleep(REPLAN_AFTER).await;
+                }
             }
         });
         self.of_job.insert(place, task);
