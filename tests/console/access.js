@@ -63,7 +63,8 @@ scenario(
     const event = await other.publish("order.paid");
     const pages =
       `live live/rows live/figures waiting events events/${event} events/${event}/curl destinations destinations/hidden
-    destinations/hidden/edit routes/any dead-letters replay replay/counts jobs/any changes ../../cluster ../../tenants`.split(
+    destinations/hidden/edit routes/any dead-letters recover backfill replay replay/counts jobs/any
+    changes ../../cluster ../../tenants`.split(
         /\s+/,
       );
     await signIn(page, own.key, `${nodes[0]}/console`);

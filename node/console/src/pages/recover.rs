@@ -48,9 +48,10 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
         let (destination, _) = destination::load(visit, visit.params.get("destination")).await?;
         return page(visit, &destination).await;
     }
-    let mut behind = destinations::first(visit).await?.destinations;
+    let listed = destinations::first(visit).await?;
+    let (is_complete, mut behind) = (listed.next_page_token.is_empty(), listed.destinations);
     behind.retain(is_behind);
-    if let [only] = behind.as_slice() {
+    if is_complete && let [only] = behind.as_slice() {
         return page(visit, only).await;
     }
     let rows = behind.iter().map(|one| {
@@ -67,6 +68,11 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     );
     ListPage {
         title: "Recover",
+        warning: match is_complete {
+            true => String::new(),
+            false => "Only the first 1,000 destinations were checked. To recover another one, open its page."
+                .to_owned(),
+        },
         table,
         ..Default::default()
     }
