@@ -17,7 +17,9 @@ impl Command {
             Self::DiscardDeadLetters(command) => command.deliveries.len(),
             Self::AdvanceJob(AdvanceJob { taken_max, .. }) => size(*taken_max),
             Self::AdvanceBackfill(command) => command.events.len().max(1),
-            Self::StartJob(command) if command.follow && matches!(command.kind, JobKind::Recover | JobKind::Retry) => {
+            Self::StartJob(command)
+                if command.follow && matches!(command.kind, JobKind::Recover | JobKind::Retry) =>
+            {
                 limits::UPKEEP_ROWS_MAX
             }
             Self::CountCauses(CountCauses { read_max, .. }) => size(*read_max),

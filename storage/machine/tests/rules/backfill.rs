@@ -174,7 +174,7 @@ fn a_backfilled_event_leaves_the_index_of_unrouted_events() {
     world.run(Command::AdvanceBackfill(step));
 
     assert_eq!(job(&world).taken, 1);
-    assert_eq!(invariants::check(&world.store).unwrap(), Vec::<String>::new());
+    assert_eq!(invariants::check(&world.store), Ok(()));
 }
 
 #[test]
