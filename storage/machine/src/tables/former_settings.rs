@@ -9,9 +9,12 @@ use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
 use crate::keys::{DestinationKey, FormerSettingsKey, Key};
-use crate::store::{Direction, KeyRange, Read, StoreError};
+use crate::store::{Direction, KeyRange, Read, StoreError, Table};
 use crate::tables::{self, Row};
 use crate::txn::Txn;
+
+/// The maximum number of rows that the removal of a tenant deletes one by one.
+const SINGLE_DELETIONS_MAX: usize = 1024;
 
 /// The settings that an update replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,17 +66,22 @@ pub(crate) fn delete(txn: &mut Txn<'_>, partition: Partition, tenant: TenantNo) 
         destination: DestinationNo(destination),
         version,
     };
+    let (start, end) = (bound(0, 0).encode(), bound(u32::MAX, u64::MAX).encode());
     let range = KeyRange {
-        start: bound(0, 0).encode(),
-        end: Some(bound(u32::MAX, u64::MAX).encode()),
+        start: start.clone(),
+        end: Some(end.clone()),
         direction: Direction::Ascending,
     };
-    // Delete row by row, because a range deletion in `Meta` would slow down every later read of that table.
+    // Delete row by row if there are few, because each range deletion in `Meta` slows down later reads of that table.
     let mut keys = Vec::new();
     tables::scan_keys(txn, range, |key: FormerSettingsKey| {
         keys.push(key);
-        Ok(tables::more(true))
+        Ok(tables::more(keys.len() <= SINGLE_DELETIONS_MAX))
     })?;
+    if keys.len() > SINGLE_DELETIONS_MAX {
+        txn.delete_range(Table::Meta, start, end);
+        return Ok(());
+    }
     for key in &keys {
         tables::delete(txn, key);
     }
