@@ -13,6 +13,7 @@ use pushrail_machine::store::Direction;
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{DeliveryId, DestinationNo, EventId, JobId, TenantId, TenantNo};
 use pushrail_model::route::Pattern;
+use pushrail_model::search::Query;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 use pushrail_model::token::Token;
@@ -174,5 +175,27 @@ fn any_id_that_is_accepted_is_the_same_after_printing() {
             check::<Pattern>(text);
             check::<Token>(text);
             assert!(parse_duration(text).is_none() || parse_size(text).is_none());
+        });
+}
+
+#[test]
+fn no_search_text_yields_an_empty_attribute_or_an_empty_text() {
+    let seeds = ["order = 17", "key:a", "\"#17\"", "evt_00r001k3abf8knze0000000"];
+    let tokens = ["=", " ", "\"", "“", "\u{200b}", "dlv_", "att_"];
+
+    Fuzzer::new(seeds)
+        .tokens(tokens)
+        .cases(500)
+        .run_text(|text| match Query::parse(text) {
+            Some(Query::Attributes(pairs)) => {
+                assert!(!pairs.is_empty());
+                assert!(
+                    pairs
+                        .iter()
+                        .all(|(name, value)| !name.is_empty() && !value.is_empty())
+                );
+            }
+            Some(Query::Text { text, .. }) => assert!(!text.is_empty()),
+            Some(Query::Event(_) | Query::IdempotencyKey(_)) | None => {}
         });
 }
