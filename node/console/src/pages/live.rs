@@ -10,6 +10,7 @@ use pushrail_api::v1::{
     Attempt, AttemptOutcome, Destination, GetEventRequest, GetStatsRequest, HealthStatus,
     ListAttemptsRequest, ListAttemptsResponse, ListDestinationsResponse, ListEventsRequest,
 };
+use pushrail_model::event::EventType;
 use tonic::{Code, Status};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -155,7 +156,11 @@ async fn attempts(visit: &Visit) -> Result<ListAttemptsResponse, Status> {
         Ok(status @ 100..600) => request.status = status,
         Ok(_) | Err(_) => request.event_type = params.text("q"),
     }
-    search::explained(visit.call(request).await).map(|(found, _)| found)
+    // A search that is not an event type matches no attempt. Other errors must not look like an empty list.
+    if !request.event_type.is_empty() && request.event_type.parse::<EventType>().is_err() {
+        return Ok(ListAttemptsResponse::default());
+    }
+    visit.call(request).await
 }
 
 fn version(found: &ListAttemptsResponse) -> String {
