@@ -14,12 +14,22 @@ use tonic_types::StatusExt as _;
 use crate::visit::Visit;
 
 /// Phrases of the API's messages that only an operator understands, each with its replacement.
-const PHRASES: [(&str, &str); 5] = [
+const PHRASES: [(&str, &str); 6] = [
     (" and is not in allowed_networks", ""),
     ("this node's", "the service's"),
     ("this node", "the service"),
     ("of a tenant", "of an account"),
     ("the tenant", "your account"),
+    ("its tenant", "your account's ID"),
+];
+/// The phrases that are replaced in the detail of a failure. A detail often quotes the receiver's own error, so each
+/// phrase is long enough to occur only in Pushrail's text.
+const DETAIL_PHRASES: [(&str, &str); 5] = [
+    (" and is not in allowed_networks", ""),
+    ("the tenant has used up its share of this node's", "your account has used up its share of"),
+    ("the driver could not reach this node's relay", "an internal connection failed"),
+    ("this node could not start its driver process", "an internal process could not start"),
+    ("; this is a bug in Pushrail", ""),
 ];
 
 /// Adapts a response. `request` is the encoded request, which contains the names that the customer entered.
@@ -51,7 +61,7 @@ pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
     } else if let Some(list) = response.downcast_mut::<v1::ListDestinationsResponse>() {
         list.destinations.iter_mut().for_each(|one| words.destination(one));
     } else if let Some(list) = response.downcast_mut::<v1::ListDeadLettersResponse>() {
-        list.dead_letters.iter_mut().for_each(|one| words.prose(&mut one.detail));
+        list.dead_letters.iter_mut().for_each(|one| detail(&mut one.detail));
     } else if let Some(test) = response.downcast_mut::<v1::TestDestinationResponse>() {
         words.test(test);
     } else if let Some(draft) = response.downcast_mut::<v1::TestDraftResponse>() {
@@ -70,20 +80,27 @@ pub(crate) fn error(visit: &Visit, error: &Status) -> Status {
     let words = Wording(visit);
     let reason = failure::reason(error).unwrap_or_default();
     let is_any = |all: &[reasons::Reason]| all.iter().any(|one| one.name == reason);
-    let is_outage = matches!(error.code(), Code::Unavailable | Code::Internal | Code::DataLoss)
-        || is_any(&[
-            reasons::CREDENTIAL_LOCKED,
-            reasons::CLUSTER_RESTORED,
-            reasons::DISK_RESERVE,
-        ]);
-    let mut message = match error.code() {
-        _ if is_outage => "the service is temporarily unavailable. Reload the page in a moment",
-        _ if is_any(&[reasons::FORMAT_NEEDED]) => "this feature is not available yet",
-        _ if is_any(&[reasons::TENANT_NOT_FOUND]) => "this account no longer exists",
-        _ if is_any(&[reasons::NODE_BUSY]) => "too many requests are in progress. Try again in a moment",
-        code if code == Code::PermissionDenied => "you do not have access to this page",
-        code if code == Code::Unauthenticated => "reload the page to continue",
-        _ => error.message(),
+    let code = error.code();
+    let mut message = if is_any(&[reasons::NODE_BUSY]) {
+        "too many requests are in progress. Try again in a moment"
+    } else if matches!(code, Code::Unavailable | Code::Internal | Code::DataLoss)
+        || is_any(&[reasons::CLUSTER_RESTORED, reasons::DISK_RESERVE])
+    {
+        // A change can take effect although its request fails, and repeating a replay would send events twice.
+        match visit.is_post() {
+            true => "the service is temporarily unavailable. Before you try again, check whether your request took effect",
+            false => "the service is temporarily unavailable. Reload the page in a moment",
+        }
+    } else if is_any(&[reasons::FORMAT_NEEDED]) {
+        "this feature is not available yet"
+    } else if is_any(&[reasons::TENANT_NOT_FOUND, reasons::TENANT_DELETING]) {
+        "this account no longer exists"
+    } else if code == Code::PermissionDenied {
+        "you do not have access to this page"
+    } else if code == Code::Unauthenticated {
+        "reload the page to continue"
+    } else {
+        error.message()
     }
     .to_owned();
     words.prose(&mut message);
@@ -102,6 +119,32 @@ fn anonymize(event: &mut v1::Event) {
     event.tenant.clear();
 }
 
+/// Adapts the detail of a failure, and keeps what the receiver said.
+fn detail(text: &mut String) {
+    for (phrase, replacement) in DETAIL_PHRASES {
+        *text = text.replace(phrase, replacement);
+    }
+}
+
+/// Replaces the operator's phrases and Pushrail's name. Text in backticks or double quotes is a name or a value that the
+/// customer may have entered, and is kept.
+fn reword(text: &str, product: &str) -> String {
+    let mut reworded = String::new();
+    let mut open_quote = None;
+    for part in text.split_inclusive(['`', '"']) {
+        let last = part.chars().next_back();
+        if open_quote.is_some() {
+            reworded.push_str(part);
+            open_quote = open_quote.filter(|quote| Some(*quote) != last);
+            continue;
+        }
+        let phrases = PHRASES.into_iter().chain([("Pushrail", product)]);
+        reworded.push_str(&phrases.fold(part.to_owned(), |part, (old, new)| part.replace(old, new)));
+        open_quote = last;
+    }
+    reworded
+}
+
 struct Wording<'a>(&'a Visit);
 
 impl Wording<'_> {
@@ -111,10 +154,7 @@ impl Wording<'_> {
             let end = advice.rfind([';', '.', ':']).unwrap_or(advice.len());
             text.truncate(end);
         }
-        for (phrase, replacement) in PHRASES {
-            *text = text.replace(phrase, replacement);
-        }
-        *text = text.replace("Pushrail", self.0.product());
+        *text = reword(text, self.0.product());
     }
 
     /// Replaces Pushrail's name in an example of a user name or a path with the product's, reduced to a form that
@@ -173,7 +213,7 @@ impl Wording<'_> {
 
     fn attempt(&self, attempt: &mut v1::Attempt) {
         attempt.node = 0;
-        self.prose(&mut attempt.detail);
+        detail(&mut attempt.detail);
         if let Some(failure) = &mut attempt.failure {
             self.prose(&mut failure.why);
         }
@@ -198,7 +238,7 @@ impl Wording<'_> {
 
     fn test(&self, test: &mut v1::TestDestinationResponse) {
         test.node = 0;
-        self.prose(&mut test.detail);
+        detail(&mut test.detail);
         if let Some(failure) = &mut test.failure {
             self.prose(&mut failure.why);
         }
@@ -229,5 +269,30 @@ impl Wording<'_> {
             }
             self.actor(&mut actor.name);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quoted_values_are_not_reworded() {
+        let message = r#"Pushrail rejects `Pushrail` and "the tenant's `a`" for the tenant"#;
+
+        assert_eq!(
+            reword(message, "Acme"),
+            r#"Acme rejects `Pushrail` and "the tenant's `a`" for your account"#
+        );
+    }
+
+    #[test]
+    fn a_receivers_own_error_is_not_reworded() {
+        let said = "the tenant_id column is missing on this node; user Pushrail cannot add it";
+        let mut text = said.to_owned();
+
+        detail(&mut text);
+
+        assert_eq!(text, said);
     }
 }
