@@ -6,11 +6,11 @@ export function startPortal() {
   const allowed = root.dataset.hosts?.split(" ").filter(Boolean) ?? [];
   // A message to another origin than the parent's is dropped, but browsers also log it as an error.
   const host = location.ancestorOrigins?.[0];
-  const origins = allowed.filter((origin) => origin !== "*" && (!host || host === "null" || host === origin));
+  // Only the page of an ended session allows "*". It shows no data, so any host may get its messages.
+  const origins = allowed.filter((origin) => origin === "*" || !host || host === "null" || host === origin);
 
   if (document.getElementById("ended")) {
-    // The origins of a revoked link are unknown. The message has no content, so any host may get it.
-    for (const origin of allowed.includes("*") ? ["*"] : origins) parent.postMessage({ type: "portal:ended" }, origin);
+    for (const origin of origins) parent.postMessage({ type: "portal:ended" }, origin);
   }
   function report() {
     // Unlike `scrollHeight`, the height of the root element can be less than that of the frame.
