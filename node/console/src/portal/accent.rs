@@ -16,7 +16,7 @@ const WHITE: Color = Color([255; 3]);
 const LIGHT_BACKGROUND: Color = Color([0xf3, 0xf5, 0xf7]);
 const DARK_BACKGROUND: Color = Color([0x1a, 0x23, 0x2c]);
 /// The contrast that links get. It exceeds 4.5, because some backgrounds are tinted with the accent.
-const LINK_CONTRAST: f64 = 5.2;
+const LINK_CONTRAST: f64 = 5.3;
 const CONTRAST_MIN: f64 = 4.5;
 
 /// Returns the URL of the style sheet for an accent from the portal's settings. `None` means the default colors.
