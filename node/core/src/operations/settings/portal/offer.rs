@@ -111,3 +111,40 @@ impl<'a> Offer<'a> {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use prost_types::{FieldDescriptorProto, FileDescriptorSet};
+
+    use super::*;
+
+    /// Returns whether a message, or a message within it, has a text field for a destination type or a script.
+    fn has_choice(files: &FileDescriptorSet, name: &str) -> bool {
+        let is_choice = |field: &FieldDescriptorProto| match field.type_name() {
+            "" => ["kind", "filter", "transform"].contains(&field.name()),
+            inner => has_choice(files, inner),
+        };
+        let mut messages = files.file.iter().flat_map(|file| &file.message_type);
+        let message = messages.find(|one| name.strip_prefix(".pushrail.v1.") == Some(one.name()));
+        message.is_some_and(|message| message.field.iter().any(is_choice))
+    }
+
+    #[test]
+    fn every_method_that_takes_a_destination_type_or_a_script_is_checked() {
+        let files = FileDescriptorSet::decode(pushrail_api::FILE_DESCRIPTOR_SET).unwrap();
+        let reads = ["Destinations/List", "Kinds/Get", "Kinds/Setup", "Stats/Get"];
+        let mut checked = 0;
+
+        for service in files.file.iter().flat_map(|file| &file.service) {
+            for method in &service.method {
+                let path = format!("{}/{}", service.name(), method.name());
+                if has_choice(&files, method.input_type()) && !reads.contains(&path.as_str()) {
+                    assert!(include_str!("offer.rs").contains(&format!("{path:?} =>")), "{path}");
+                    checked += 1;
+                }
+            }
+        }
+
+        assert_eq!(checked, 7);
+    }
+}
