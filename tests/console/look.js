@@ -143,6 +143,27 @@ branded(
   /status of 40[0-4]/,
 );
 
+scenario(
+  "a link from a tenant's own key returns only after a click",
+  async (page) => {
+    const shop = await tenant("look-4");
+    const fields = { role: "reader", base_url: nodes[0], ttl: "0.001s", return_url: `${HOST}/settings` };
+    const created = await fetch(`${nodes[0]}/v1/tenants/look-4/portal-links`, {
+      method: "POST",
+      headers: { authorization: `Bearer ${shop.key}`, "content-type": "application/json" },
+      body: JSON.stringify(fields),
+    });
+    const { url } = await created.json();
+    await eventually(async () => assert.equal((await fetch(url, { redirect: "manual" })).status, 401));
+
+    const response = await page.goto(url);
+
+    assert.equal(response.headers().refresh, undefined);
+    await sees(page, "Return to localhost");
+  },
+  /status of 401/,
+);
+
 /** Runs in the frame. Follows every link below `base`, and returns the text of each page by its URL. */
 async function crawl(base) {
   const pages = {};

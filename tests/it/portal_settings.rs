@@ -1,12 +1,14 @@
 //! The portal's settings and the options of its links, through the command line, HTTP and the portal's forms.
 
-use harness::cluster::Shape;
+use harness::cluster::{Cluster, Shape};
 use harness::http::{self, Method};
+use harness::process::pushrail;
+use harness::released::program;
 use serde_json::json;
 
 use crate::browser::Browser;
 use crate::terminal::{Terminal, has};
-use crate::world::World;
+use crate::world::{SOON, World};
 
 const LOGO: &str = r#"<svg xmlns="http://www.w3.org/2000/svg"><rect width="9" height="9"/></svg>"#;
 
@@ -133,9 +135,35 @@ async fn an_expired_portal_link_returns_only_to_the_address_that_was_signed() {
         ("start_page", "//other.example"),
         ("start_page", "events/../../other/live"),
         ("start_page", "destination"),
+        ("start_page", "jobs"),
     ] {
         let (status, problem) = create(json!({ field: wrong })).await;
         assert_eq!(status, 400, "{wrong}");
         has(&problem.to_string(), field);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn portal_settings_wait_for_format_3_and_link_options_for_an_upgraded_node() {
+    let aside = tempfile::tempdir().unwrap();
+    let Some(old) = program("9aaaee1", aside.path()) else {
+        return;
+    };
+    let mut cluster = Cluster::start(Shape::three().nodes(1).program(&old)).await;
+    cluster.api(1).create_tenant("acme").await.unwrap();
+    let terminal = Terminal::at(&mut cluster, 1);
+    let link = "pushrail keys link --tenant acme --role reader";
+    let (dark_link, rename) = (format!("{link} --theme dark"), "pushrail portal update --name Acme");
+    terminal.runs(link);
+    has(&terminal.fails(&dark_link), "upgrade");
+
+    cluster.node(1).terminate(SOON).await;
+    cluster.node(1).run_with(&pushrail());
+    cluster.restart(1);
+    cluster.ready().await;
+
+    terminal.runs(&dark_link);
+    has(&terminal.exits(5, rename), "needs data format 3");
+    assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
+    terminal.runs(rename);
 }

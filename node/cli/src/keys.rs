@@ -262,6 +262,8 @@ async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
     } else {
         Role::Reader
     };
+    let has_options =
+        args.theme.is_some() || args.start_page.is_some() || args.hide_navigation || args.return_url.is_some();
     let request = CreatePortalLinkRequest {
         tenant: args.tenant,
         role: role.into(),
@@ -277,7 +279,12 @@ async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
         .client
         .create_portal_link(request)
         .await
-        .trying(|| tried)?;
+        .trying(|| tried.clone())?;
+    if has_options && link.start_page.is_empty() {
+        let why = "the node's version does not support --theme, --start-page, --hide-navigation or --return-url; \
+                   upgrade the node, or omit these flags";
+        return Err(CliError::failed(tried, why));
+    }
     session.show(&Output {
         text: format!("{}\n", link.url),
         json: of(&link),

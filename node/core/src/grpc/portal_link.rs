@@ -69,6 +69,10 @@ pub(super) async fn create(
         return_url: return_url(&request.return_url).map_err(|why| ApiError::invalid("return_url", why))?,
         is_from_product: caller.is_none_or(|caller| caller.tenant.is_none()),
     };
+    let start_page = match options.start_page.as_str() {
+        "" => "live".to_owned(),
+        page => page.to_owned(),
+    };
     let created = operations.query_tenant(parse::freshness(None)?, &tenant, |_, tenant| {
         Ok((!tenant.deleting).then_some(tenant.created))
     });
@@ -91,6 +95,7 @@ pub(super) async fn create(
     Ok(CreatePortalLinkResponse {
         url: format!("{base}/console/enter?link={token}"),
         expires: convert::moment(expires),
+        start_page,
     })
 }
 
@@ -109,6 +114,11 @@ fn start_page(text: &str) -> Result<String, String> {
     let is_valid = pushrail_console::start_pages().any(|known| Some(known) == first)
         && path.split('/').all(is_segment)
         && query.bytes().all(|byte| byte.is_ascii_graphic());
+    if let Some(list @ ("routes" | "jobs")) = first
+        && path.trim_end_matches('/') == list
+    {
+        return Err(format!("must include an ID, as in `{list}/ID`; got {text:?}"));
+    }
     if page.is_empty() || is_valid {
         return Ok(page.to_owned());
     }
