@@ -14,7 +14,7 @@ mod settings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
+use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, Filtering};
 use pushrail_model::health::Latest;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, EventId, TenantNo};
@@ -127,6 +127,10 @@ impl Check {
                 destination: key.destination,
             });
             let counts = counts.or_default();
+            let is_cancelled = matches!(delivery.state, DeliveryState::Cancelled { .. });
+            self.expect(is_cancelled || delivery.filtering != Filtering::Excluded, || {
+                format!("the delivery {key:?} is excluded, but not cancelled")
+            });
             match delivery.state {
                 DeliveryState::Scheduled { due: at } => {
                     due.insert(DueKey::of(queue, at, key.seq));

@@ -20,6 +20,7 @@ use crate::tables::names::DestinationPlace;
 pub(super) fn targets(check: &mut Check, read: &dyn Read) -> Result<Targets, StoreError> {
     tenants(check, read)?;
     tenant_removals(check, read)?;
+    former_settings(check, read)?;
     let mut targets = Targets::new();
     let mut wanted = BTreeMap::new();
     let restored = crate::query::restored(read)?.is_some();
@@ -226,8 +227,29 @@ fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Checks that `spent_version` is at least as high as the version of every removed object. A new object's version
-/// starts above `spent_version`, so it never repeats a version of an earlier object with the same id.
+/// Checks that replaced settings belong to an earlier version of a destination, and to a tenant that still exists.
+fn former_settings(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+    for key in crate::tables::former_settings::keys(read)? {
+        let place = DestinationKey {
+            partition: key.partition,
+            tenant: key.tenant,
+            destination: key.destination,
+        };
+        let is_earlier = crate::tables::get(read, &place)?.is_some_and(|now| key.version < now.version);
+        let owner = TenantKey {
+            partition: key.partition,
+            tenant: key.tenant,
+        };
+        let has_tenant = crate::tables::get(read, &owner)?.is_some_and(|tenant| tenant.removed.is_none());
+        check.expect(is_earlier && has_tenant, || {
+            format!("{key:?} belongs to a removed tenant, or to no earlier version of a destination")
+        });
+    }
+    Ok(())
+}
+
+/// Checks that `spent_version` covers the versions of all removed objects. A new object starts above `spent_version`,
+/// so it never repeats a version of an earlier object with the same id.
 fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let mut spent = BTreeMap::new();
     for (key, tenant) in all::<TenantKey>(read)? {

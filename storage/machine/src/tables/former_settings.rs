@@ -87,3 +87,13 @@ pub(crate) fn delete(txn: &mut Txn<'_>, partition: Partition, tenant: TenantNo) 
     }
     Ok(())
 }
+
+/// Returns the keys of all rows.
+pub(crate) fn keys(read: &dyn Read) -> Result<Vec<FormerSettingsKey>, StoreError> {
+    let mut keys = Vec::new();
+    tables::scan_keys(read, KeyRange::prefix(&[137]), |key: FormerSettingsKey| {
+        keys.push(key);
+        Ok(tables::more(true))
+    })?;
+    Ok(keys)
+}

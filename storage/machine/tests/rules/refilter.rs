@@ -1,7 +1,7 @@
 //! Tests replays that run the filters again, and the settings that are kept for recorded attempts.
 
-use pushrail_machine::command::{Command, StartReplay, UpdateDestination};
-use pushrail_machine::query;
+use pushrail_machine::command::{Command, RemoveDestination, RemoveTenant, StartReplay, UpdateDestination};
+use pushrail_machine::{invariants, query};
 use pushrail_model::attempt::Sent;
 use pushrail_model::delivery::{DeliveryKey, Filtering};
 use pushrail_model::destination::DestinationSpec;
@@ -131,4 +131,55 @@ fn the_settings_of_each_version_are_kept_from_format_3_on() {
         let found = versions.map(|version| query::delivery::settings_at(&world.store, &key, version));
         assert_eq!(found.map(|found| found.unwrap().unwrap().1), expected);
     }
+}
+
+#[test]
+fn former_settings_are_deleted_with_their_tenant() {
+    let mut world = world(THIRD);
+    for settings in ["a", "b"] {
+        update(&mut world, settings);
+    }
+    let id = tenant(&world).id;
+    world.run(Command::RemoveDestination(RemoveDestination {
+        tenant: id.clone(),
+        id: "hook".parse().unwrap(),
+        version: 0,
+        request_id: "r4".to_owned(),
+        actor: None,
+    }));
+
+    world.run(Command::RemoveTenant(RemoveTenant {
+        id: id.clone(),
+        version: 0,
+        request_id: "r5".to_owned(),
+        actor: None,
+    }));
+
+    assert!(query::config::tenant(&world.store, &id).unwrap().is_none());
+    assert_eq!(invariants::check(&world.store), Ok(()));
+}
+
+/// Returns a state with replaced settings, an attempt that records its destination's version, an excluded delivery,
+/// and a delivery whose filters are pending.
+pub(crate) fn refiltered_world() -> World {
+    let mut world = world(THIRD);
+    let [excluded, pending] = [publish(&mut world), publish(&mut world)];
+    let destination_version = update(&mut world, "a");
+    let outcome = samples::failed(FailureClass::Permanent, Cause::Auth);
+    let mut sent = samples::attempt(&world.store, pending, world.time, outcome, DEAD);
+    sent.sent = Some(Sent {
+        destination_version,
+        url_changed: true,
+        method_changed: false,
+        headers_changed: true,
+    });
+    world.run(samples::record(vec![sent]));
+    fail(&mut world, excluded, DEAD);
+    for key in [excluded, pending] {
+        replay(&mut world, key, ReplayOf::DeadLetters, true);
+    }
+    fail(&mut world, excluded, Verdict::Exclude);
+    assert_eq!(filtering(&world, excluded), Filtering::Excluded);
+    assert_eq!(filtering(&world, pending), Filtering::Pending);
+    world
 }
