@@ -9,6 +9,7 @@ mod full_world;
 mod kept_world;
 mod reading;
 mod recorded;
+mod routing;
 mod searched;
 mod second;
 mod sent_again;

@@ -283,6 +283,16 @@ fn the_record_of_a_disabled_route_with_several_patterns_never_changes() {
 }
 
 #[test]
+fn the_record_of_a_refiltered_replay_never_changes() {
+    let text = record(ChangeDetails {
+        refilter: true,
+        ..details(Action::TenantUpdated)
+    });
+
+    assert!(text.ends_with(r#","refilter":"true"}"#), "{text}");
+}
+
+#[test]
 fn the_fields_of_a_change_record_never_change() {
     let route = ObjectState::Route {
         patterns: "order.*".parse().unwrap(),

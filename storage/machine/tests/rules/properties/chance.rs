@@ -15,7 +15,7 @@ use pushrail_machine::{Applied, query};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::Destination;
-use pushrail_model::format::SECOND;
+use pushrail_model::format::{SECOND, THIRD};
 use pushrail_model::ids::{
     AttemptNumber, BatchNumber, BootId, Epoch, EventSeq, JobNo, LogIndex, NodeId, Run,
 };
@@ -258,6 +258,9 @@ impl Game {
         let permanent = || samples::failed(FailureClass::Permanent, Cause::Auth);
         let (outcome, verdict) = match op.c % 8 {
             0 | 1 => (Outcome::Delivered, Verdict::Settle),
+            3 | 5 if op.d > 160 && query::format(&self.world.store).unwrap() >= THIRD => {
+                (permanent(), Verdict::Exclude)
+            }
             2 | 3 => (transient(), retry(Span::from_secs(5), Span::DAY)),
             4 => (transient(), retry(Span::from_secs(3600), Span::from_secs(3000))),
             5 => (transient(), Verdict::DeadLetter(DeathReason::AttemptsExhausted)),

@@ -1,0 +1,55 @@
+//! Golden files for what data format 3 adds to routes, replays and attempts.
+
+use pushrail_machine::codec::{decode_batch, encode_batch};
+use pushrail_machine::command::{Batch, Command, PutDestination, PutRoute, Subscription};
+use pushrail_machine::digest::digest;
+use pushrail_model::format::THIRD;
+
+use crate::golden::{batch_of, golden};
+use crate::health::publish;
+use crate::refilter::refiltered_world;
+use crate::samples;
+
+#[test]
+fn pattern_lists_subscriptions_and_refiltered_replays_keep_their_encoding() {
+    let mut world = refiltered_world();
+    let (Command::PutRoute(route), Command::PutDestination(destination)) = (
+        samples::route("acme", "off", "order.*", "hook", "r4"),
+        samples::destination("acme", "shop", "r5"),
+    ) else {
+        panic!("the samples are other commands")
+    };
+    let subscription = Subscription {
+        route: "billing".parse().unwrap(),
+        patterns: "invoice.sent,invoice.voided".parse().unwrap(),
+        filter: "data.total > 1".to_owned(),
+    };
+    let list = samples::route("acme", "list", "user.made,user.gone", "hook", "r6");
+    let disabled = Command::PutRoute(PutRoute {
+        disabled: true,
+        ..route
+    });
+    let subscribed = Command::PutDestination(PutDestination {
+        subscription: Some(subscription),
+        ..destination
+    });
+    for command in [list.clone(), disabled, subscribed] {
+        assert_eq!(command.format(), THIRD, "{command:?}");
+        world.run(command);
+    }
+    // The event stores the decision of the disabled route.
+    publish(&mut world);
+    let batches = world.entries.iter().flat_map(|entry| &entry.batches);
+    let batch = Batch {
+        commands: batches.flat_map(|batch| batch.commands.clone()).collect(),
+        ..batch_of(list)
+    };
+
+    let kept = golden("routing-commands.bin", &encode_batch(&batch));
+
+    assert_eq!(decode_batch(kept).unwrap(), batch);
+    golden(
+        "routing-digest.bin",
+        &digest(&world.store).unwrap().0.to_be_bytes(),
+    );
+}
