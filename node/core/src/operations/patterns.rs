@@ -76,6 +76,10 @@ pub(super) fn requested(
         return single;
     }
     let list = parse(validator, "patterns", patterns)?;
+    // Such a client may also write back the whole route that it has read, with only `pattern` changed.
+    if single.is_some() && Some(&list) == current {
+        return single;
+    }
     if single.is_some_and(|single| single != list && !is_first_of(&single, &list) && Some(&single) != current)
     {
         validator.reject(
@@ -196,6 +200,8 @@ mod tests {
             (Some("a"), &["a"], Some("a")),
             (Some("a"), &["c", "d,e"], Some("c,d,e")),
             (Some(""), &["c"], Some("c")),
+            (Some("x"), &["a", "b"], Some("x")),
+            (Some("a"), &["a", "b"], Some("a,b")),
             (Some("x"), &["c"], None),
             (Some(""), &[], None),
             (None, &["c", "d e"], None),
