@@ -43,7 +43,7 @@ impl Withheld {
         let ((class, cause), why, detail) = match self {
             Self::FilterFailed(detail) => (
                 script,
-                "a route's filter failed; fix it, and replay the event with the current filters",
+                "a route's filter failed; a replay sends the event unchecked, unless you apply the current filters",
                 detail.as_str(),
             ),
             Self::Excluded => (script, "the current filters exclude the event", ""),
