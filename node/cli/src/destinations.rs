@@ -210,6 +210,9 @@ async fn make(session: &Session, create: &create::Create) -> Result<(), CliError
         }
     };
     let is_subscribed = request.subscription.is_some();
+    if is_subscribed {
+        crate::node_release::require_third(session, &create.tenant.tenant, "--pattern").await?;
+    }
     let make = |request_id| {
         session.client.create_destination(CreateDestinationRequest {
             request_id,

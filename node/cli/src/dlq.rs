@@ -180,9 +180,11 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             count::dead_letters(session, request, which.rate_limit.unwrap_or_default()).await
         }
         Verb::Replay { which, rerun, .. } if which.all => {
+            rerun.check(session, &which.tenant.tenant).await?;
             begin(session, which, DeadLetterJobKind::Replay, rerun).await
         }
         Verb::Replay { which, rerun, .. } => {
+            rerun.check(session, &which.tenant.tenant).await?;
             chosen::replay(
                 session,
                 &which.tenant.tenant,

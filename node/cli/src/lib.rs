@@ -37,6 +37,7 @@ mod keys;
 mod kinds;
 mod listen;
 mod node;
+mod node_release;
 mod pending;
 mod portal;
 mod preview;

@@ -2,6 +2,10 @@
 
 use clap::Args;
 
+use crate::error::CliError;
+use crate::node_release::require_third;
+use crate::session::Session;
+
 /// Which of a destination's scripts a replay runs again.
 #[derive(Clone, Copy, Debug, Default, Args)]
 pub(crate) struct Rerun {
@@ -12,4 +16,14 @@ pub(crate) struct Rerun {
     /// these events are sent without a check
     #[arg(long)]
     pub(crate) refilter: bool,
+}
+
+impl Rerun {
+    /// Fails if the node would ignore `--refilter`, and so send events that the filters exclude.
+    pub(crate) async fn check(self, session: &Session, tenant: &str) -> Result<(), CliError> {
+        match self.refilter {
+            true => require_third(session, tenant, "--refilter").await,
+            false => Ok(()),
+        }
+    }
 }

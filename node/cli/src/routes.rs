@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::change_args::{Confirm, Version, linearizable, removed};
 use crate::connection_args::{ConnectionArgs, Fresh, Pages, RequestId, TenantFlag, text};
 use crate::error::CliError;
+use crate::node_release::require_third;
 use crate::format;
 use crate::preview::{self, FilterFlags};
 use crate::resource::{Detailed, Resource};
@@ -151,6 +152,9 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             destination,
             request,
         } => {
+            if disabled {
+                require_third(session, &tenant.tenant, "--disabled").await?;
+            }
             let pattern = pattern.join(",");
             let tried = || format!("create route {pattern} → {destination}");
             let make = |request_id| {
@@ -231,6 +235,9 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             pages,
             fresh,
         } => {
+            if destination.is_some() {
+                require_third(session, &tenant.tenant, "--destination").await?;
+            }
             let tried = || format!("list routes of {}", tenant.tenant);
             let page = |page_size, page_token| {
                 client.list_routes(ListRoutesRequest {

@@ -54,6 +54,7 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
     let since = Some(moment(session, "--since", &replay.since)?);
     let until = replay.until.as_deref();
     let until = until.map(|until| moment(session, "--until", until)).transpose()?;
+    replay.rerun.check(session, &replay.tenant.tenant).await?;
     let tenant = replay.tenant.tenant;
     let destination = replay.destination.unwrap_or_default();
     if replay.dry_run {

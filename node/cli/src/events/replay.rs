@@ -40,6 +40,7 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
         .identity
         .fetch(session, &replay.tenant.tenant, &replay.event)
         .await?;
+    replay.rerun.check(session, &replay.tenant.tenant).await?;
     let ask = |request_id| {
         session.client.replay_event(ReplayEventRequest {
             tenant: replay.tenant.tenant.clone(),

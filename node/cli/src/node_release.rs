@@ -1,0 +1,28 @@
+//! Keeps options away from nodes of earlier releases. Such a node ignores the request fields that it does not know, so
+//! it would carry out the command without the option.
+
+use pushrail_api::ClientError;
+use pushrail_api::v1::ListEventTypesRequest;
+use tonic::Code;
+
+use crate::error::CliError;
+use crate::session::Session;
+
+/// Fails unless a node knows the options that were added with data format 3. `flag` names the option for the error.
+///
+/// The check calls a method of the same release. The client skips nodes that lack the method, and sends its next call
+/// to the node that responded.
+pub(crate) async fn require_third(session: &Session, tenant: &str, flag: &str) -> Result<(), CliError> {
+    let request = ListEventTypesRequest {
+        tenant: tenant.to_owned(),
+        brief: true,
+        page_size: 1,
+        ..ListEventTypesRequest::default()
+    };
+    match session.client.list_event_types(request).await {
+        Ok(_) => Ok(()),
+        // The command itself reports an unknown tenant.
+        Err(ClientError::Refused { status, .. }) if status.code() == Code::NotFound => Ok(()),
+        Err(error) => Err(CliError::of(format!("use {flag}"), &error)),
+    }
+}
