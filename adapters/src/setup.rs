@@ -19,7 +19,8 @@ use crate::spec::{Field, Spec};
 /// with a publicly known password by accident.
 const PASSWORD: &str = "<password in quotes>";
 /// The instruction that follows the text of a step with [`PASSWORD`].
-const CHOOSE_PASSWORD: &str = "Replace the placeholder with a new password, which is also the destination's password.";
+const CHOOSE_PASSWORD: &str =
+    "Replace the placeholder with a new password, which is also the destination's password.";
 /// The name of the new user, unless the credential names one.
 const USER: &str = "event_writer";
 
@@ -224,7 +225,11 @@ fn checked(
 
 /// Returns the partition in the ARNs of an AWS region.
 fn aws_partition(region: &str) -> &'static str {
-    let partitions = [("cn-", "aws-cn"), ("us-gov-", "aws-us-gov"), ("eusc-", "aws-eusc")];
+    let partitions = [
+        ("cn-", "aws-cn"),
+        ("us-gov-", "aws-us-gov"),
+        ("eusc-", "aws-eusc"),
+    ];
     let found = partitions.iter().find(|(prefix, _)| region.starts_with(prefix));
     found.map_or("aws", |(_, partition)| partition)
 }

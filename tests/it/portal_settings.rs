@@ -22,7 +22,9 @@ async fn one_node() -> (World, Browser) {
 /// Splits a form that is written like a query string, but without escaping.
 fn form(fields: &str) -> Vec<(String, String)> {
     let pairs = fields.split('&').map(|field| field.split_once('=').unwrap());
-    pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
+    pairs
+        .map(|(name, value)| (name.to_owned(), value.to_owned()))
+        .collect()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -30,8 +32,12 @@ async fn portal_settings_are_validated_recorded_and_served() {
     let (mut world, console) = one_node().await;
     let terminal = Terminal::of(&mut world);
 
-    terminal.runs("pushrail portal update --name Acme --accent 0A7 --theme dark --kinds webhook,s3 --filters off");
-    console.ok("PATCH portal-settings", json!({ "logo": LOGO, "version": 2 })).await;
+    terminal.runs(
+        "pushrail portal update --name Acme --accent 0A7 --theme dark --kinds webhook,s3 --filters off",
+    );
+    console
+        .ok("PATCH portal-settings", json!({ "logo": LOGO, "version": 2 }))
+        .await;
 
     let settings = &terminal.json("pushrail portal get")["settings"];
     assert_eq!(
@@ -58,7 +64,10 @@ async fn portal_settings_are_validated_recorded_and_served() {
         (json!({ "logo": "x".repeat(65_537) }), "at most 65536 bytes"),
         (json!({ "name": "Late", "version": 2 }), "VERSION_MOVED"),
     ] {
-        has(&console.api("PATCH portal-settings", wrong).await.1.to_string(), words);
+        has(
+            &console.api("PATCH portal-settings", wrong).await.1.to_string(),
+            words,
+        );
     }
 }
 
@@ -76,14 +85,33 @@ async fn a_portal_session_cannot_use_what_is_not_offered_and_keeps_what_exists()
     let made = console.ok("POST tenants/acme/destinations", hook).await;
 
     let add = "destination=new&settings.url=http://127.0.0.1:9/&subscription.patterns=**";
-    let edit = format!("version={}&settings.url=http://127.0.0.1:9/", made["destination"]["version"]);
+    let edit = format!(
+        "version={}&settings.url=http://127.0.0.1:9/",
+        made["destination"]["version"]
+    );
     let route = format!("version={}&patterns=order.*", made["route"]["version"]);
     for (page, fields, words) in [
         ("catalogue/webhook", add.to_owned(), "type is not available"),
-        ("catalogue/cloudevents", format!("{add}&subscription.filter=data.a"), "ilters cannot be"),
-        ("destinations/hook/edit", format!("{edit}&transform=data"), "ransforms cannot be"),
-        ("destinations/hook/edit", format!("{edit}&transform="), "ransforms cannot be"),
-        ("destinations/hook/route", format!("{route}&filter=data.a"), "ilters cannot be"),
+        (
+            "catalogue/cloudevents",
+            format!("{add}&subscription.filter=data.a"),
+            "ilters cannot be",
+        ),
+        (
+            "destinations/hook/edit",
+            format!("{edit}&transform=data"),
+            "ransforms cannot be",
+        ),
+        (
+            "destinations/hook/edit",
+            format!("{edit}&transform="),
+            "ransforms cannot be",
+        ),
+        (
+            "destinations/hook/route",
+            format!("{route}&filter=data.a"),
+            "ilters cannot be",
+        ),
         ("routes/big", format!("{route}&filter=data.a"), "ilters cannot be"),
     ] {
         for button in ["save=true", "try=true"] {
@@ -103,8 +131,14 @@ async fn a_portal_session_cannot_use_what_is_not_offered_and_keeps_what_exists()
     assert_eq!(portal.get("catalogue/webhook").await.0, 404);
     let hook = &console.ok("GET tenants/acme/destinations/hook", "").await["destination"];
     let route = &console.ok("GET tenants/acme/routes/big", "").await["route"];
-    assert_eq!([&hook["description"], &hook["transform"]], ["edited", "({id: data.id})"]);
-    assert_eq!([&route["pattern"], &route["filter"]], ["order.*", "data.total > 1"]);
+    assert_eq!(
+        [&hook["description"], &hook["transform"]],
+        ["edited", "({id: data.id})"]
+    );
+    assert_eq!(
+        [&route["pattern"], &route["filter"]],
+        ["order.*", "data.total > 1"]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -153,7 +187,10 @@ async fn portal_settings_wait_for_format_3_and_link_options_for_an_upgraded_node
     cluster.api(1).create_tenant("acme").await.unwrap();
     let terminal = Terminal::at(&mut cluster, 1);
     let link = "pushrail keys link --tenant acme --role reader";
-    let (dark_link, rename) = (format!("{link} --theme dark"), "pushrail portal update --name Acme");
+    let (dark_link, rename) = (
+        format!("{link} --theme dark"),
+        "pushrail portal update --name Acme",
+    );
     terminal.runs(link);
     has(&terminal.fails(&dark_link), "upgrade");
 

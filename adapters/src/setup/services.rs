@@ -3,12 +3,14 @@
 use crate::quote::{json, shell};
 use crate::setup::{CHOOSE_PASSWORD, Names, PASSWORD, Step, aws_partition, aws_policy, google_account};
 
-const ENDPOINT: &str = "Respond with a 2xx status as soon as you have stored the event, and process it afterwards.";
+const ENDPOINT: &str =
+    "Respond with a 2xx status as soon as you have stored the event, and process it afterwards.";
 
 pub(super) fn webhook(names: &mut Names<'_>) -> Vec<Step> {
     let method = names.setting_or("method", "POST");
     let prefix = names.setting_or("header_prefix", "webhook-").to_lowercase();
-    let [id, timestamp, signature] = ["id", "timestamp", "signature"].map(|name| json(&format!("{prefix}{name}")));
+    let [id, timestamp, signature] =
+        ["id", "timestamp", "signature"].map(|name| json(&format!("{prefix}{name}")));
     vec![
         Step::text(format!(
             "Add an endpoint to your server that accepts `{method}` requests. {ENDPOINT}"
@@ -139,7 +141,9 @@ pub(super) fn mixpanel() -> Vec<Step> {
             "In the settings of your Mixpanel project, create a service account with the role admin or owner. Copy its \
              user name and secret.",
         ),
-        Step::text("Copy the project's ID from the same settings, and note the region in which its data is stored."),
+        Step::text(
+            "Copy the project's ID from the same settings, and note the region in which its data is stored.",
+        ),
     ]
 }
 

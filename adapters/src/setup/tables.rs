@@ -47,7 +47,10 @@ pub(super) fn postgres(names: &mut Names<'_>) -> Vec<Step> {
         optional: "text",
     };
     let ((name, note), columns) = (names.table(), names.columns());
-    let (table, user) = (quote::path(&name, quote::postgres), quote::postgres(&names.user()));
+    let (table, user) = (
+        quote::path(&name, quote::postgres),
+        quote::postgres(&names.user()),
+    );
     let schema = name.rsplit('.').nth(1).filter(|schema| *schema != "public");
     let schema = schema.map(quote::postgres);
     let definitions = definitions(&columns, quote::postgres, &types);

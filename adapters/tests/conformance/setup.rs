@@ -32,7 +32,8 @@ fn markdown(setup: &Setup) -> String {
 
 #[test]
 fn every_page_shows_the_steps_that_the_api_returns() {
-    let credential = json!({"user": "pushrail", "client_email": "pushrail@acme-prod.iam.gserviceaccount.com"});
+    let credential =
+        json!({"user": "pushrail", "client_email": "pushrail@acme-prod.iam.gserviceaccount.com"});
     for adapter in registry::all() {
         let kind = adapter.spec().kind;
         let settings = match kind {
@@ -44,7 +45,10 @@ fn every_page_shows_the_steps_that_the_api_returns() {
         let setup = setup(kind, &settings, &credential);
 
         assert!(!setup.steps.is_empty() && setup.warnings.is_empty(), "{kind}");
-        let markers = ("<!-- setup steps, made from the code: -->\n", "<!-- end of setup steps -->\n");
+        let markers = (
+            "<!-- setup steps, made from the code: -->\n",
+            "<!-- end of setup steps -->\n",
+        );
         check_between(&format!("pages/{kind}.md"), markers, &markdown(&setup));
     }
 }
@@ -53,25 +57,81 @@ fn every_page_shows_the_steps_that_the_api_returns() {
 fn names_are_filled_in_and_quoted() {
     let columns = json!({"order": "attribute.order", "Key": "id"});
     for (kind, settings, expected) in [
-        ("postgres", json!({"table": "a b.c\"d"}), r#"CREATE TABLE "a b"."c""d" ("#),
-        ("postgres", json!({"table": "x.t"}), r#"GRANT USAGE ON SCHEMA "x" TO "o'neil""#),
-        ("postgres", json!({"columns": columns}), "\"Key\"   text PRIMARY KEY,\n  \"order\" text\n"),
-        ("postgres", json!({"table": "{tenant}_{type}"}), r#""acme_order_paid""#),
-        ("mysql", json!({"url": "mysql://h/my%20db", "table": "a`b"}), "`my db`.`a``b`"),
-        ("clickhouse", json!({"database": "d", "table": "a`b\\"}), r"`d`.`a\`b\\`"),
-        ("snowflake", json!({"database": "d", "table": "\"Mixed\""}), r#""D"."PUBLIC"."Mixed""#),
-        ("bigquery", json!({"project": "p-1", "dataset": "d", "table": "t"}), "`p-1.d.t`"),
-        ("mongodb", json!({"url": "mongodb://h/d?authSource=admin"}), r#"("admin").runCommand({"createUser"#),
+        (
+            "postgres",
+            json!({"table": "a b.c\"d"}),
+            r#"CREATE TABLE "a b"."c""d" ("#,
+        ),
+        (
+            "postgres",
+            json!({"table": "x.t"}),
+            r#"GRANT USAGE ON SCHEMA "x" TO "o'neil""#,
+        ),
+        (
+            "postgres",
+            json!({"columns": columns}),
+            "\"Key\"   text PRIMARY KEY,\n  \"order\" text\n",
+        ),
+        (
+            "postgres",
+            json!({"table": "{tenant}_{type}"}),
+            r#""acme_order_paid""#,
+        ),
+        (
+            "mysql",
+            json!({"url": "mysql://h/my%20db", "table": "a`b"}),
+            "`my db`.`a``b`",
+        ),
+        (
+            "clickhouse",
+            json!({"database": "d", "table": "a`b\\"}),
+            r"`d`.`a\`b\\`",
+        ),
+        (
+            "snowflake",
+            json!({"database": "d", "table": "\"Mixed\""}),
+            r#""D"."PUBLIC"."Mixed""#,
+        ),
+        (
+            "bigquery",
+            json!({"project": "p-1", "dataset": "d", "table": "t"}),
+            "`p-1.d.t`",
+        ),
+        (
+            "mongodb",
+            json!({"url": "mongodb://h/d?authSource=admin"}),
+            r#"("admin").runCommand({"createUser"#,
+        ),
         ("kafka", json!({"topic": "t.{type}"}), "--topic t.order.paid"),
         ("kafka", json!({}), r"'User:o'\''neil'"),
-        ("nats", json!({"subject": "{tenant}.in.{type}"}), "--subjects 'acme.in.>'"),
-        ("rabbitmq", json!({"url": "amqp://h/v%201", "exchange": "a.b"}), r"-p 'v 1' 'o'\''neil' '^$' '^a\.b$'"),
+        (
+            "nats",
+            json!({"subject": "{tenant}.in.{type}"}),
+            "--subjects 'acme.in.>'",
+        ),
+        (
+            "rabbitmq",
+            json!({"url": "amqp://h/v%201", "exchange": "a.b"}),
+            r"-p 'v 1' 'o'\''neil' '^$' '^a\.b$'",
+        ),
         ("rabbitmq", json!({"routing_key": "jobs"}), r#""name": "jobs""#),
-        ("sqs", json!({"url": "https://sqs.eu-west-1.amazonaws.com/42/q.fifo"}), "arn:aws:sqs:eu-west-1:42:q.fifo"),
-        ("s3", json!({"bucket": "mine", "region": "cn-north-1"}), "arn:aws-cn:s3:::mine/*"),
+        (
+            "sqs",
+            json!({"url": "https://sqs.eu-west-1.amazonaws.com/42/q.fifo"}),
+            "arn:aws:sqs:eu-west-1:42:q.fifo",
+        ),
+        (
+            "s3",
+            json!({"bucket": "mine", "region": "cn-north-1"}),
+            "arn:aws-cn:s3:::mine/*",
+        ),
         ("gcs", json!({"bucket": "mine"}), "create gs://mine"),
         ("azure_blob", json!({"container": "mine"}), "--name mine"),
-        ("webhook", json!({"header_prefix": "X-Shop-"}), r#"headers["x-shop-id"]"#),
+        (
+            "webhook",
+            json!({"header_prefix": "X-Shop-"}),
+            r#"headers["x-shop-id"]"#,
+        ),
     ] {
         let steps = markdown(&setup(kind, &settings, &json!({"user": "o'neil"})));
 
@@ -91,14 +151,21 @@ fn an_invalid_name_is_reported_and_replaced_by_an_example() {
 fn steps_contain_neither_a_secret_nor_the_name_of_this_product() {
     for adapter in registry::all() {
         let spec = adapter.spec();
-        let scheme = if spec.kind == "rabbitmq" { "amqp" } else { spec.kind };
+        let scheme = if spec.kind == "rabbitmq" {
+            "amqp"
+        } else {
+            spec.kind
+        };
         for place in ["ann:hunter2@h/d", "ann:1/hunter2@h/d", "h/d?password=hunter2"] {
             let settings = json!({ "url": format!("{scheme}://{place}") });
             let credential = json!({"password": "hunter2", "secret": "hunter2", "private_key": "hunter2"});
 
             let shown = format!("{:?}", setup(spec.kind, &settings, &credential).steps).to_lowercase();
 
-            assert!(!shown.contains("hunter2") && !shown.contains("pushrail"), "{shown}");
+            assert!(
+                !shown.contains("hunter2") && !shown.contains("pushrail"),
+                "{shown}"
+            );
         }
     }
 }

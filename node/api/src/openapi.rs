@@ -126,7 +126,8 @@ fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
                 "application/yaml": { "schema": { "type": "string" } },
             });
             let description = comment(field.full_name());
-            operation["requestBody"] = json!({ "description": description, "required": true, "content": content });
+            operation["requestBody"] =
+                json!({ "description": description, "required": true, "content": content });
         }
     }
     operation["parameters"] = json!(parameters);

@@ -118,7 +118,10 @@ impl Resource for Change {
             some(&actor.address),
             some(&self.tenant),
             some(&match self.node {
-                0 => format!("{}{}{}{}", self.destination, self.route, self.event, self.event_type),
+                0 => format!(
+                    "{}{}{}{}",
+                    self.destination, self.route, self.event, self.event_type
+                ),
                 node => format!("node {node}"),
             }),
             format::plain(&format::change(self.fact)),

@@ -179,11 +179,11 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
         }
     }
     let page = |page_size, page_token| {
-        let page = session.client.list_events(ListEventsRequest {
+        let page = Box::pin(session.client.list_events(ListEventsRequest {
             page_size,
             page_token,
             ..request.clone()
-        });
+        }));
         async move {
             page.await.inspect(|page| {
                 if !page.indexed_queries.is_empty() {

@@ -262,8 +262,10 @@ async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
     } else {
         Role::Reader
     };
-    let has_options =
-        args.theme.is_some() || args.start_page.is_some() || args.hide_navigation || args.return_url.is_some();
+    let has_options = args.theme.is_some()
+        || args.start_page.is_some()
+        || args.hide_navigation
+        || args.return_url.is_some();
     let request = CreatePortalLinkRequest {
         tenant: args.tenant,
         role: role.into(),

@@ -2,7 +2,9 @@
 
 use clap::{Args, Subcommand};
 use pushrail_api::json::of;
-use pushrail_api::v1::{GetKindRequest, Kind, KindField, ListKindsRequest, Presence, RuleClass, SetupKindRequest, SetupStep};
+use pushrail_api::v1::{
+    GetKindRequest, Kind, KindField, ListKindsRequest, Presence, RuleClass, SetupKindRequest, SetupStep,
+};
 use serde_json::json;
 
 use crate::connection_args::{ConnectionArgs, bare, text};

@@ -204,7 +204,10 @@ pub(crate) async fn transform(session: &Session, preview: Preview) -> Result<(),
         None if answer.error.is_empty() => NO_EVENT.to_owned(),
         None => format!("{event} would be a dead letter\n"),
         Some(result) if result.cancel => format!("{event} would be cancelled\n"),
-        Some(result) => format!("{event} would be sent as\n{}\n", sent(result, answer.request.as_ref())),
+        Some(result) => format!(
+            "{event} would be sent as\n{}\n",
+            sent(result, answer.request.as_ref())
+        ),
     };
     text.extend(answer.recent.as_ref().map(|events| recent(events, "be sent")));
     session.show(&Output {
@@ -224,7 +227,11 @@ fn sent(result: &TransformResult, request: Option<&RequestHead>) -> String {
         Some(request) => (&request.method, &request.url, &request.headers),
         None => (&result.method, &result.url, &result.headers),
     };
-    let own = [("method", method), ("url", url), ("content-type", &result.content_type)];
+    let own = [
+        ("method", method),
+        ("url", url),
+        ("content-type", &result.content_type),
+    ];
     let headers = headers.iter().map(|(name, value)| (name.as_str(), value));
     let headers = headers.filter(|(name, _)| *name != "content-type");
     let head = own

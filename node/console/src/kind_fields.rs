@@ -45,7 +45,8 @@ pub(super) fn text(value: &Value) -> String {
 /// Builds a type's form fields in two groups: the main ones, with the required ones first, and the advanced ones.
 pub(super) fn by_importance(kind: &Kind, prefix: &str, fields: &[KindField]) -> (Vec<Field>, Vec<Field>) {
     let (mut main, advanced): (Vec<KindField>, Vec<KindField>) = fields.iter().cloned().partition(|field| {
-        let is_common = kind.family != "webhooks" && COMMON.contains(&format!("{prefix}.{}", field.name).as_str());
+        let is_common =
+            kind.family != "webhooks" && COMMON.contains(&format!("{prefix}.{}", field.name).as_str());
         is_common || field.presence() == Presence::Required
     });
     main.sort_by_key(|field| field.presence() != Presence::Required);
@@ -56,7 +57,10 @@ pub(super) fn by_importance(kind: &Kind, prefix: &str, fields: &[KindField]) -> 
 pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
     let mut drawn = Vec::new();
     // Some fields exist only so that the API accepts a whole key file.
-    for field in fields.iter().filter(|field| !field.description.starts_with("Not used")) {
+    for field in fields
+        .iter()
+        .filter(|field| !field.description.starts_with("Not used"))
+    {
         let path = format!("{prefix}.{}", field.name);
         let control = match field.r#type() {
             FieldType::Group => {

@@ -54,7 +54,8 @@ pub(super) fn without_secrets(kind: &Kind, typed: &Params, stored: &Params) -> (
             }
         }
     }
-    let notice = "Fields that may contain a secret were reset. Re-enter their values before you submit the form.";
+    let notice =
+        "Fields that may contain a secret were reset. Re-enter their values before you submit the form.";
     (values, if is_reset { notice } else { "" })
 }
 

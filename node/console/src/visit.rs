@@ -102,7 +102,10 @@ impl Visit {
         request.complete(tenant, at_least);
         let (backend, request) = (&self.console.backend, Bytes::from(request.encode_to_vec()));
         let session = self.session.as_ref();
-        let answer = match backend.call(C::PATH, request.clone(), credential, session, &self.parts).await {
+        let answer = match backend
+            .call(C::PATH, request.clone(), credential, session, &self.parts)
+            .await
+        {
             Err(error) if self.is_portal() => return Err(wording::error(self, &error)),
             answer => C::Answer::decode(answer?),
         };

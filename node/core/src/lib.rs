@@ -2,6 +2,8 @@
 //! only the state machine decides how they change the state. `tests/it/tidy.rs` checks the order of this crate's
 //! modules.
 
+// The futures of the gRPC methods nest more deeply than the default limit of 128 allows.
+#![recursion_limit = "256"]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
 mod admission;

@@ -86,7 +86,11 @@ pub(super) async fn page(visit: &Visit, kind: &str) -> Outcome {
         test,
         repeats: kind.repeats.clone(),
         rules: Table::new(
-            &[("Response", ""), ("Result", "tight"), ("Explanation", "soft below")],
+            &[
+                ("Response", ""),
+                ("Result", "tight"),
+                ("Explanation", "soft below"),
+            ],
             kind.rules.iter().map(rule),
         ),
     };
@@ -113,7 +117,10 @@ fn form(visit: &Visit, kind: &Kind, known_types: Vec<EventType>) -> Form {
         .folded("Credential options", optional)
         .folded("Advanced settings", advanced)
         .section("", vec![type_picker::field(PATTERNS, known_types)])
-        .folded("Filter by content", Vec::from_iter(visit.offers_filters().then_some(filter)));
+        .folded(
+            "Filter by content",
+            Vec::from_iter(visit.offers_filters().then_some(filter)),
+        );
     form.lead = kind.description.replace('`', "");
     form.back = visit.list("catalogue", &[]);
     form

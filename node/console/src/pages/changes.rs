@@ -31,10 +31,8 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
         ..Default::default()
     };
     let (found, warning) = search::explained(visit.call(request).await)?;
-    let filters = Some(
-        Filters::new(params, search)
-            .destinations(&destinations::first(visit).await?.destinations),
-    );
+    let filters =
+        Some(Filters::new(params, search).destinations(&destinations::first(visit).await?.destinations));
     let table = Table::new(COLUMNS, found.changes.iter().map(row))
         .empty("No changes match. Clear the filters to see all changes.")
         .paged(params, &found.next_page_token);

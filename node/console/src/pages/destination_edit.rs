@@ -131,7 +131,9 @@ async fn save(visit: &Visit, present: &Destination, kind: &Kind, stored: &Params
         version,
         settings: (!settings.is_empty()).then(|| Value::Object(settings).to_string()),
         description: changed("description", &present.description),
-        transform: form.given("transform").and(changed("transform", &present.transform)),
+        transform: form
+            .given("transform")
+            .and(changed("transform", &present.transform)),
         rate_limit: Some(form.number("rate_limit")?),
         concurrency: Some(form.number("concurrency")?),
         retry: Some(RetryPolicy {

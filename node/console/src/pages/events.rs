@@ -4,8 +4,8 @@ use pushrail_api::v1::{DeliveryState, ListDeliveriesRequest};
 
 use crate::curl;
 use crate::frame::{self, Outcome};
-use crate::view::backlog::Backlog;
 use crate::pages::{destinations, search};
+use crate::view::backlog::Backlog;
 use crate::view::marks::Shape;
 use crate::view::table::{Cell, Filters, ListPage, Row, Table};
 use crate::visit::Visit;

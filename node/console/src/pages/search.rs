@@ -50,16 +50,15 @@ const RANGES: [(&str, &str); 5] = [
     ("30d", "Last 30 days"),
 ];
 
+/// An option of a drop-down list: its value, its label, and whether it is selected.
+type SelectOption = (&'static str, &'static str, bool);
+
 #[derive(Template)]
 #[template(path = "console/events.html")]
 struct EventsPage<'a> {
     params: &'a Params,
-    /// The name, label and options of each drop-down list. An option has a value, a label, and whether it is selected.
-    selects: [(
-        &'static str,
-        &'static str,
-        [(&'static str, &'static str, bool); 5],
-    ); 2],
+    /// The name, label and options of each drop-down list.
+    selects: [(&'static str, &'static str, [SelectOption; 5]); 2],
     /// Why the search was rejected. Empty if it ran.
     problem: String,
     /// How far back the search has come, if it ended before the page was full.

@@ -28,7 +28,10 @@ impl<'a> Sent<'a> {
             None => Err("The output of the transform is not available on this page.".to_owned()),
         };
         let has_url = || {
-            let settings = delivery.destination.as_ref().map_or("", |one| one.settings.as_str());
+            let settings = delivery
+                .destination
+                .as_ref()
+                .map_or("", |one| one.settings.as_str());
             pushrail_model::json::parse(settings).is_ok_and(|settings| settings["url"].is_string())
         };
         let line = match &attempt.request {
@@ -82,7 +85,9 @@ pub(super) fn request_line(head: &RequestHead) -> String {
 
 /// Returns one line for each of a request's headers.
 pub(super) fn header_lines(head: &RequestHead) -> impl Iterator<Item = String> {
-    head.headers.iter().map(|(name, value)| format!("{name}: {value}"))
+    head.headers
+        .iter()
+        .map(|(name, value)| format!("{name}: {value}"))
 }
 
 /// Returns the event's payload, or why it cannot be shown.

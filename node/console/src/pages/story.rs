@@ -83,7 +83,10 @@ pub(super) fn stops(
         Shape::Waiting.says("Accepted"),
         match event.door_node {
             0 => format!("Payload: {size}, {}.", event.content_type),
-            node => format!("Received by node {node}. Payload: {size}, {}.", event.content_type),
+            node => format!(
+                "Received by node {node}. Payload: {size}, {}.",
+                event.content_type
+            ),
         },
     );
     [accepted, routing(event, story)]

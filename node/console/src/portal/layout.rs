@@ -15,7 +15,11 @@ const TABS: [Tab; 5] = [
     ("Destinations", "destinations", &["catalogue", "routes"]),
     ("Events", "events", &[]),
     ("Event types", "event-types", &[]),
-    ("Recover", "recover", &["dead-letters", "replay", "jobs", "backfill"]),
+    (
+        "Recover",
+        "recover",
+        &["dead-letters", "replay", "jobs", "backfill"],
+    ),
 ];
 /// The groups of related pages. A group is shown below the main navigation while one of its pages is open.
 const GROUPS: [[Tab; 3]; 2] = [
@@ -70,7 +74,13 @@ pub(crate) async fn account(visit: &Visit) -> String {
 }
 
 /// Wraps a page's HTML in the layout. `note` confirms the last action.
-pub(crate) fn render(visit: &Visit, settings: &PortalSettings, title: &str, note: &str, html: &str) -> String {
+pub(crate) fn render(
+    visit: &Visit,
+    settings: &PortalSettings,
+    title: &str,
+    note: &str,
+    html: &str,
+) -> String {
     let base = base_of(visit.own_tenant().unwrap_or_default());
     let current = visit.parts.uri.path().split('/').nth(4).unwrap_or_default();
     let is_current = |(_, page, others): &Tab| *page == current || others.contains(&current);

@@ -12,7 +12,8 @@ use crate::Console;
 
 /// The policy of an SVG image that is opened as a document. `sandbox` disables script and gives the document an origin
 /// of its own, and the image can load nothing from elsewhere.
-const POLICY: &str = "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'";
+const POLICY: &str =
+    "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'";
 
 /// Returns the logo's URL, which changes with the image. `None` means that there is no logo.
 pub(crate) fn href(settings: &PortalSettings) -> Option<String> {

@@ -26,9 +26,18 @@ const PHRASES: [(&str, &str); 6] = [
 /// phrase is long enough to occur only in Pushrail's text.
 const DETAIL_PHRASES: [(&str, &str); 5] = [
     (" and is not in allowed_networks", ""),
-    ("the tenant has used up its share of this node's", "your account has used up its share of"),
-    ("the driver could not reach this node's relay", "an internal connection failed"),
-    ("this node could not start its driver process", "an internal process could not start"),
+    (
+        "the tenant has used up its share of this node's",
+        "your account has used up its share of",
+    ),
+    (
+        "the driver could not reach this node's relay",
+        "an internal connection failed",
+    ),
+    (
+        "this node could not start its driver process",
+        "an internal process could not start",
+    ),
     ("; this is a bug in Pushrail", ""),
 ];
 
@@ -42,7 +51,9 @@ pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
         found.kind.iter_mut().for_each(|kind| words.kind(kind));
     } else if let Some(setup) = response.downcast_mut::<v1::SetupKindResponse>() {
         // The steps must keep a name that the customer entered, even if it contains Pushrail's.
-        let is_entered = String::from_utf8_lossy(request).to_lowercase().contains("pushrail");
+        let is_entered = String::from_utf8_lossy(request)
+            .to_lowercase()
+            .contains("pushrail");
         for step in &mut setup.steps {
             words.prose(&mut step.text);
             if !is_entered {
@@ -57,11 +68,18 @@ pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
     } else if let Some(list) = response.downcast_mut::<v1::ListAttemptsResponse>() {
         list.attempts.iter_mut().for_each(|one| words.attempt(one));
     } else if let Some(found) = response.downcast_mut::<v1::GetDestinationResponse>() {
-        found.destination.iter_mut().for_each(|one| words.destination(one));
+        found
+            .destination
+            .iter_mut()
+            .for_each(|one| words.destination(one));
     } else if let Some(list) = response.downcast_mut::<v1::ListDestinationsResponse>() {
-        list.destinations.iter_mut().for_each(|one| words.destination(one));
+        list.destinations
+            .iter_mut()
+            .for_each(|one| words.destination(one));
     } else if let Some(list) = response.downcast_mut::<v1::ListDeadLettersResponse>() {
-        list.dead_letters.iter_mut().for_each(|one| detail(&mut one.detail));
+        list.dead_letters
+            .iter_mut()
+            .for_each(|one| detail(&mut one.detail));
     } else if let Some(test) = response.downcast_mut::<v1::TestDestinationResponse>() {
         words.test(test);
     } else if let Some(draft) = response.downcast_mut::<v1::TestDraftResponse>() {
@@ -107,7 +125,9 @@ pub(crate) fn error(visit: &Visit, error: &Status) -> Status {
     let mut details = error.get_error_details();
     if let Some(bad) = details.bad_request() {
         let mut violations = bad.field_violations.clone();
-        violations.iter_mut().for_each(|one| words.prose(&mut one.description));
+        violations
+            .iter_mut()
+            .for_each(|one| words.prose(&mut one.description));
         details.set_bad_request(violations);
     }
     Status::with_error_details(error.code(), message, details)
@@ -173,7 +193,11 @@ impl Wording<'_> {
 
     /// Replaces the name of whoever made a change: the customer's own team, the receiver, the system, or the product.
     fn actor(&self, name: &mut String) {
-        let has_name = self.0.portal.as_ref().is_some_and(|portal| !portal.name.is_empty());
+        let has_name = self
+            .0
+            .portal
+            .as_ref()
+            .is_some_and(|portal| !portal.name.is_empty());
         *name = match name.as_str() {
             "" => "",
             own if own.ends_with("/portal") => "your team",

@@ -1,7 +1,10 @@
 //! The methods `Test` and `TestDraft` of `pushrail.v1.Destinations`, which send a test event to a destination.
 
 use pushrail_adapters::http::shown::ShownRequest;
-use pushrail_api::v1::{TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestDraftResponse, TestHeader, TestRequest};
+use pushrail_api::v1::{
+    TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestDraftResponse, TestHeader,
+    TestRequest,
+};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::state::view::Freshness;
 use tonic::Request;
@@ -34,7 +37,14 @@ pub(super) async fn test(
         false => None,
     };
     let result = operations
-        .test(freshness, tenant, destination, event_type.as_ref(), example, sender)
+        .test(
+            freshness,
+            tenant,
+            destination,
+            event_type.as_ref(),
+            example,
+            sender,
+        )
         .await?;
     Ok(message(operations.replica().node(), result))
 }

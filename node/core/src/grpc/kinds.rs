@@ -49,7 +49,9 @@ impl kinds_server::Kinds for Kinds {
     }
 
     async fn setup(&self, request: Request<SetupKindRequest>) -> Result<Response<SetupKindResponse>, Status> {
-        setup_steps(request.get_ref()).map(Response::new).map_err(status::read)
+        setup_steps(request.get_ref())
+            .map(Response::new)
+            .map_err(status::read)
     }
 }
 

@@ -49,7 +49,9 @@ impl portal_server::Portal for Portal {
         let deadline = call_deadline(&request);
         let failed = status::keyed_write(&request.get_ref().request_id);
         let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let updated = self.operations.update_portal(request.into_inner(), actor, deadline);
+        let updated = self
+            .operations
+            .update_portal(request.into_inner(), actor, deadline);
         let (settings, token) = updated.await.map_err(failed)?;
         Ok(Response::new(UpdatePortalSettingsResponse {
             settings: Some(message(settings)),

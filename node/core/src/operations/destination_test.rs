@@ -113,7 +113,11 @@ impl Operations {
         example: Option<Bytes>,
         sender: TestSender,
     ) -> Result<TestResult, ApiError> {
-        let _slot = self.tester().places.take(tenant.as_str(), 1).ok_or_else(too_many)?;
+        let _slot = self
+            .tester()
+            .places
+            .take(tenant.as_str(), 1)
+            .ok_or_else(too_many)?;
         let wanted = id.clone();
         let query = move |view: &dyn Read, tenant: &Tenant| {
             let Some(destination) = config::destination(view, tenant, &wanted)? else {

@@ -503,7 +503,8 @@ fn the_snapshot_of_the_portal_never_changes() {
 
         let text = snapshot(ObjectState::Portal(Box::new(settings)));
 
-        let start = r#"{"name":"n","logo":{"content_type":"image/png","size":5,"digest":"ab01"},"accent":"a""#;
+        let start =
+            r#"{"name":"n","logo":{"content_type":"image/png","size":5,"digest":"ab01"},"accent":"a""#;
         let end = r#""kinds":["k"],"filters":"true","transforms":"false"}"#;
         assert_eq!(text, format!(r#"{start},"theme":"{name}",{end}"#));
     }

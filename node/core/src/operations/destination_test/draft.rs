@@ -2,8 +2,8 @@
 //!
 //! Invariant: the test uses only the settings and the credential of its request, and never reads a stored destination.
 
-use pushrail_api::v1::TestDraftRequest;
 use pushrail_adapters::registry;
+use pushrail_api::v1::TestDraftRequest;
 use pushrail_machine::store::Read;
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{DestinationId, TenantId};
@@ -11,7 +11,9 @@ use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
 
 use crate::operations::Operations;
-use crate::operations::destination_test::{ID_PREFIX, TestEvent, TestResult, TestSender, body, classified, too_many};
+use crate::operations::destination_test::{
+    ID_PREFIX, TestEvent, TestResult, TestSender, body, classified, too_many,
+};
 use crate::operations::error::ApiError;
 use crate::operations::settings::destinations::given_spec;
 use crate::operations::settings::validator::Validator;
@@ -21,23 +23,40 @@ const UNNAMED: &str = "unsaved";
 
 impl Operations {
     /// Sends a test event with the settings and the credential of the request.
-    pub(crate) async fn test_draft(&self, mut request: TestDraftRequest, sender: TestSender) -> Result<TestResult, ApiError> {
+    pub(crate) async fn test_draft(
+        &self,
+        mut request: TestDraftRequest,
+        sender: TestSender,
+    ) -> Result<TestResult, ApiError> {
         let mut validator = Validator::default();
         let or = |given: &str, default: &str| if given.is_empty() { default } else { given }.to_owned();
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
         let id: Option<DestinationId> = validator.id("destination", &or(&request.destination, UNNAMED));
-        let event_type: Option<EventType> = validator.id("event_type", &or(&request.event_type, sender.event_type()));
-        let spec = given_spec(&request.kind, &request.settings, &mut request.credential, &mut validator);
+        let event_type: Option<EventType> =
+            validator.id("event_type", &or(&request.event_type, sender.event_type()));
+        let spec = given_spec(
+            &request.kind,
+            &request.settings,
+            &mut request.credential,
+            &mut validator,
+        );
         if registry::adapter(&spec.kind).is_some() {
             validator.adapter_result(registry::open(&spec, self.net()).map(|_| ()));
         }
         let ((tenant, id), event_type) = validator.finish(tenant.zip(id).zip(event_type))?;
         self.check_fields_format(&spec)?;
 
-        let _slot = self.tester().places.take(tenant.as_str(), 1).ok_or_else(too_many)?;
+        let _slot = self
+            .tester()
+            .places
+            .take(tenant.as_str(), 1)
+            .ok_or_else(too_many)?;
         // The read only checks that the tenant exists. It is linearizable because the tenant may be new.
         let exists = |_: &dyn Read, _: &Tenant| Ok(());
-        let token = self.query_tenant(Freshness::Linearizable, &tenant, exists).await?.token;
+        let token = self
+            .query_tenant(Freshness::Linearizable, &tenant, exists)
+            .await?
+            .token;
         if self.replica().awaits_resume() {
             return Err(ApiError::Restored);
         }

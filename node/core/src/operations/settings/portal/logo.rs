@@ -53,7 +53,9 @@ fn check_svg(text: &str) -> Result<(), String> {
     }
     match text.contains("http://www.w3.org/2000/svg") {
         true => Ok(()),
-        false => Err("must declare xmlns=\"http://www.w3.org/2000/svg\", or browsers do not show it".to_owned()),
+        false => {
+            Err("must declare xmlns=\"http://www.w3.org/2000/svg\", or browsers do not show it".to_owned())
+        }
     }
 }
 

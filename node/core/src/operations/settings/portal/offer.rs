@@ -75,7 +75,10 @@ impl<'a> Offer<'a> {
         let offered = &self.settings.kinds;
         match offered.is_empty() || offered.iter().any(|one| one == kind) {
             true => Ok(()),
-            false => Err(ApiError::invalid("kind", "this destination type is not available")),
+            false => Err(ApiError::invalid(
+                "kind",
+                "this destination type is not available",
+            )),
         }
     }
 
@@ -84,12 +87,18 @@ impl<'a> Offer<'a> {
         let Some(filter) = filter.filter(|_| !self.settings.filters) else {
             return Ok(());
         };
-        let routes = self.tenant.as_ref().map(|tenant| config::routes(self.view, tenant));
+        let routes = self
+            .tenant
+            .as_ref()
+            .map(|tenant| config::routes(self.view, tenant));
         let routes = routes.transpose()?.unwrap_or_default();
         let stored = routes.iter().find(|one| one.id.as_str() == route);
         match filter == stored.map_or("", |route| route.filter.as_str()) {
             true => Ok(()),
-            false => Err(ApiError::invalid(field, "filters cannot be added or changed here")),
+            false => Err(ApiError::invalid(
+                field,
+                "filters cannot be added or changed here",
+            )),
         }
     }
 
@@ -139,7 +148,10 @@ mod tests {
             for method in &service.method {
                 let path = format!("{}/{}", service.name(), method.name());
                 if has_choice(&files, method.input_type()) && !reads.contains(&path.as_str()) {
-                    assert!(include_str!("offer.rs").contains(&format!("{path:?} =>")), "{path}");
+                    assert!(
+                        include_str!("offer.rs").contains(&format!("{path:?} =>")),
+                        "{path}"
+                    );
                     checked += 1;
                 }
             }
