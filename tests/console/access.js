@@ -64,9 +64,7 @@ scenario(
     const pages =
       `live live/rows live/figures waiting events events/${event} events/${event}/curl destinations destinations/hidden
     destinations/hidden/edit routes/any dead-letters recover backfill replay replay/counts jobs/any
-    changes ../../cluster ../../tenants`.split(
-        /\s+/,
-      );
+    changes ../../cluster ../../tenants`.split(/\s+/);
     await signIn(page, own.key, `${nodes[0]}/console`);
     assert.equal(page.url(), `${own.base}/live`);
     await page.goto(await link(ADMIN, "--tenant=own", "--role=tenant"));

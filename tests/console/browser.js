@@ -74,18 +74,15 @@ export async function inspect(page, name) {
 
 /** Returns the faults of a page or frame. The slow accessibility rules run only if `thorough` is true. */
 export function audit(page, thorough = true) {
-  return page.evaluate(
-    async (runOnly) => {
-      await document.fonts.ready;
-      const options = { runOnly, preload: false, iframes: false, resultTypes: ["violations"] };
-      const { violations } = runOnly ? await window.axe.run(options) : { violations: [] };
-      const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
-      if (document.documentElement.scrollWidth > innerWidth) found.push("wider than the window");
-      if (document.getElementById("injected")) found.push("text became an element");
-      return found;
-    },
-    thorough && RULES,
-  );
+  return page.evaluate(async (runOnly) => {
+    await document.fonts.ready;
+    const options = { runOnly, preload: false, iframes: false, resultTypes: ["violations"] };
+    const { violations } = runOnly ? await window.axe.run(options) : { violations: [] };
+    const found = violations.map(({ id, nodes }) => `${id}: ${nodes[0].html} ${nodes[0].failureSummary}`);
+    if (document.documentElement.scrollWidth > innerWidth) found.push("wider than the window");
+    if (document.getElementById("injected")) found.push("text became an element");
+    return found;
+  }, thorough && RULES);
 }
 
 export const field = (page, label) => page.getByLabel(label, { exact: true });

@@ -6,7 +6,9 @@ import { api, MARKUP, tenant } from "./cluster.js";
 import { inspectPortal, openPortal } from "./portal.js";
 
 const example = { lines: [{ price: 1200, sku: "TEA-1" }], note: MARKUP, refund: 17 };
-const line = { properties: { price: { type: "integer", description: "The price in cents." }, sku: { type: "string" } } };
+const line = {
+  properties: { price: { type: "integer", description: "The price in cents." }, sku: { type: "string" } },
+};
 const TYPES = [
   {
     event_type: "refund.issued",

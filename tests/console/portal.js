@@ -46,7 +46,8 @@ export const HOST = `http://localhost:${port}`;
 
 /** Creates a link that the product may embed. `fields` are further fields of the request, such as `start_page`. */
 export async function portalLink(shop, fields = {}) {
-  return (await shop.call("portal-links", { role: "tenant", base_url: nodes[0], embed_origins: [HOST], ...fields })).url;
+  return (await shop.call("portal-links", { role: "tenant", base_url: nodes[0], embed_origins: [HOST], ...fields }))
+    .url;
 }
 
 /** Opens the product's page with a link in its frame, and returns that frame. */
@@ -86,7 +87,10 @@ export async function inspectPortal(portal, name) {
       // The browser paints only the visible part of a frame from another site, so the window must fit all of it.
       await page.setViewportSize({ width, height: await fitted(portal) });
       await portal.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
-      await page.screenshot({ path: `${process.env.SCREENSHOTS}/${name}-${size}-${colorScheme}.png`, caret: "initial" });
+      await page.screenshot({
+        path: `${process.env.SCREENSHOTS}/${name}-${size}-${colorScheme}.png`,
+        caret: "initial",
+      });
     }
     const findings = await audit(portal, thorough);
     assert.equal(findings.join("\n"), "", `${name}, ${size}, ${colorScheme}: ${findings}`);

@@ -52,7 +52,8 @@ scenario("each delivery has its own replay button, and an attempt shows the URL 
   const portal = await openPortal(page, shop);
   await portal.goto(`${shop.base}/events/${event}`);
 
-  for (const text of [`POST ${broken.url}`, "webhook-event-type: order.paid", "Replay to fine"]) await sees(portal, text);
+  for (const text of [`POST ${broken.url}`, "webhook-event-type: order.paid", "Replay to fine"])
+    await sees(portal, text);
   await inspectPortal(portal, "event-buttons");
   await portal.getByLabel(TRANSFORM).check();
   await press(portal, "Replay to broken");

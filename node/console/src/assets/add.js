@@ -134,7 +134,8 @@ function offerKeyFile(form) {
       if (!key.client_email || !key.private_key) throw new Error("not a key file");
       for (const [name, value] of Object.entries(key)) {
         const control = form.elements.namedItem(`credential.${name}`);
-        if (control instanceof HTMLInputElement || control instanceof HTMLTextAreaElement) control.value = String(value);
+        if (control instanceof HTMLInputElement || control instanceof HTMLTextAreaElement)
+          control.value = String(value);
       }
       hint.textContent = "The next fields were filled in from the key file.";
       form.dispatchEvent(new Event("input"));
