@@ -20,15 +20,15 @@ const USER: Field = Field {
     name: "user",
     form: Form::Text(PLACE),
     presence: Presence::Default("attribute.user_id"),
-    docs: "The attribute or payload field with the user's id.",
+    docs: "The attribute or payload field that contains the user's id.",
     example: "payload.customer.id",
 };
 const DEVICE: Field = Field {
     name: "device",
     form: Form::Text(PLACE),
     presence: Presence::Default("attribute.device_id"),
-    docs: "The attribute or payload field with the id that the service's own library gave to a device or browser. It links \
-           these events to the activity on that device.",
+    docs: "The attribute or payload field that contains the device id, which the service's own client library assigns \
+         to a device or browser. The id links these events to other activity on that device.",
     example: "payload.visitor",
 };
 

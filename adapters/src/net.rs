@@ -198,8 +198,8 @@ impl Net {
         })
     }
 
-    /// Returns a copy whose HTTP requests accept any certificate. This is only for a developer's own receiver, so nodes
-    /// never use it.
+    /// Returns a copy whose HTTP requests accept any certificate. This is only for connecting to a developer's own
+    /// receiver. Nodes never use it.
     #[must_use]
     pub fn unverified(self) -> Self {
         let tls = trust::unchecked(self.streams.tls.clone());

@@ -11,7 +11,7 @@ pub(crate) fn mysql(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
-/// Quotes an identifier of ClickHouse or BigQuery, which both escape with a backslash.
+/// Quotes an identifier for ClickHouse or BigQuery. Both use a backslash as the escape character.
 pub(crate) fn backticks(name: &str) -> String {
     format!("`{}`", name.replace('\\', "\\\\").replace('`', "\\`"))
 }
@@ -45,7 +45,7 @@ pub(crate) fn json(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
-/// Quotes an argument for a POSIX shell, unless it contains only characters without a special meaning.
+/// Quotes an argument for a POSIX shell. An argument without special characters is returned unchanged.
 pub(crate) fn shell(argument: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:@,".contains(&byte);
     match !argument.is_empty() && argument.bytes().all(is_plain) {

@@ -229,7 +229,7 @@ pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
         .split_once("://")
         .is_some_and(|(_, rest)| rest.contains('/'));
     let why = if options.any(|(name, value)| is_password(&name) && !value.is_empty()) {
-        "must not have a password among its options; give the password once, in the credential"
+        "must not have a password among its options; put the password only in the credential"
     } else if !has_path && query.contains('@') {
         "has an `@` after the host; in a password, encode `/`, `?`, `#` and `@` as %2F, %3F, %23 and %40"
     } else {

@@ -153,7 +153,7 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Status(425, 425),
         Class::Transient(Cause::Server),
-        "the receiver will accept the request later (Too Early)",
+        "the receiver asked Pushrail to send the request again later (Too Early)",
     ),
     Rule {
         on: On::Status(429, 429),
@@ -182,7 +182,7 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Status(300, 399),
         Class::Permanent(Cause::Rejected),
-        "the receiver sent a redirect, which is never followed; change the destination's URL",
+        "the receiver sent a redirect, which Pushrail never follows; change the destination's URL",
     ),
     rule(
         On::Dns,
@@ -238,7 +238,7 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Unopened,
         Class::Transient(Cause::Unknown),
-        "this node's version does not accept the destination's settings",
+        "this node's version of Pushrail does not accept the destination's settings",
     ),
     rule(
         On::Panicked,
@@ -387,7 +387,7 @@ impl Effects {
         match self {
             Self::None => "",
             Self::Disables => "disables the destination",
-            Self::Floors => "waits at least the minimum delay, unless the response specifies a delay",
+            Self::Floors => "delays the retry by at least the minimum delay, unless the response specifies a delay",
         }
     }
 }

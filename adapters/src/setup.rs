@@ -1,7 +1,9 @@
-//! The steps that prepare a receiving system, with the customer's names filled in. The API and the portal show these
-//! steps. The types' pages are generated from them, and `tests/destinations` runs the pages' blocks on real servers.
+//! Generates the steps that prepare a receiving system, with the customer's names filled in. The API and the portal
+//! show these steps. The manual's page for each destination type is generated from them, and `tests/destinations` runs
+//! the code blocks of those pages on real servers.
 //!
-//! Invariant: a step never contains a secret. It has a placeholder instead, which fails unless it is replaced.
+//! Invariant: a step never contains a secret. It has a placeholder instead, and the step fails unless the user replaces
+//! the placeholder.
 
 mod queues;
 mod services;
@@ -18,9 +20,9 @@ use crate::spec::{Field, Spec};
 /// The placeholder for a new user's password. It is a syntax error in every language, so that nobody creates a user
 /// with a publicly known password by accident.
 const PASSWORD: &str = "<password in quotes>";
-/// The instruction that follows the text of a step with [`PASSWORD`].
+/// The instruction that is appended to the text of each step whose code contains [`PASSWORD`].
 const CHOOSE_PASSWORD: &str =
-    "Replace the placeholder with a new password, which is also the destination's password.";
+    "Replace the placeholder with a new password, and enter the same password as the destination's password.";
 /// The name of the new user, unless the credential names one.
 const USER: &str = "event_writer";
 
@@ -44,7 +46,7 @@ pub struct Draft<'a> {
 pub struct Setup {
     /// The steps, in order.
     pub steps: Vec<Step>,
-    /// The invalid fields, for which the steps use an example.
+    /// The fields that are invalid. The steps use example values in their place.
     pub warnings: Vec<Invalid>,
 }
 
@@ -154,12 +156,13 @@ impl Names<'_> {
         value.ok().flatten()
     }
 
-    /// Returns the path of the setting `url` without its first slash, and the query. Both are still percent-encoded.
+    /// Returns the path and the query of the `url` setting, both still percent-encoded. The path has no leading slash.
     fn url_parts(&mut self) -> (String, String) {
         let url = self.setting("url").unwrap_or_default();
         let rest = url.split_once("://").map_or("", |(_, rest)| rest);
         let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
-        // If the URL has an `@` after its host, the path may be part of a password with an unescaped `/`.
+        // Ignore the path if the URL contains an `@`. What looks like the path may then be part of a password with an
+        // unescaped `/`.
         let path = place.split_once('/').filter(|_| !place.contains('@'));
         (path.map_or("", |(_, path)| path).to_owned(), query.to_owned())
     }
@@ -188,7 +191,7 @@ impl Names<'_> {
             .replace("{tenant}", self.tenant)
     }
 
-    /// Returns the table's columns. The column of the event's id comes first.
+    /// Returns the table's columns, starting with the column that stores the event's id.
     fn columns(&mut self) -> Vec<(String, Part)> {
         let given = checked("settings", self.spec.settings, self.settings.object(), "columns");
         let members = match self.accept(given) {
@@ -234,7 +237,8 @@ fn aws_partition(region: &str) -> &'static str {
     found.map_or("aws", |(_, partition)| partition)
 }
 
-/// Returns the steps that allow these actions, each on one resource, to an IAM user or to the role that it assumes.
+/// Returns the steps that grant permissions to an IAM user, or to the role that the user assumes. Each entry of
+/// `allowed` is an action and the resource that it applies to.
 fn aws_policy(names: &mut Names<'_>, allowed: &[(&str, String)]) -> Vec<Step> {
     let policy = |allowed: &[(&str, String)]| {
         let statements = allowed.iter().map(|(action, resource)| {

@@ -99,7 +99,7 @@ pub(crate) fn report(figures: &Figures, audit: &Audit) -> String {
         ("delivered", audit.delivered.to_string()),
         (
             "retried",
-            format!("{} needed more than one attempt", audit.retried),
+            format!("{} deliveries needed more than one attempt", audit.retried),
         ),
         ("dead letters", audit.dead_letters().to_string()),
     ];

@@ -23,12 +23,12 @@ const PRINTED: usize = 3;
 const INVALID: u8 = 1;
 const CANNOT_TELL: u8 = 2;
 
-/// Runs Pushrail under faults, and checks whether it kept its promises
+/// Runs Pushrail while injecting faults, and checks that its guarantees hold
 #[derive(Debug, Parser)]
 #[command(
     name = "pushrail-jepsen",
     version,
-    after_help = "Exit codes: 0 every promise was kept, 1 a promise was broken, 2 the run was inconclusive"
+    after_help = "Exit codes: 0 if every promise was kept, 1 if a promise was broken, 2 if the run was inconclusive"
 )]
 pub struct Cli {
     #[command(subcommand)]
@@ -68,7 +68,8 @@ struct RunArgs {
     /// Seed for all random choices (default: a new one each time)
     #[arg(long)]
     seed: Option<u64>,
-    /// New or empty directory for the history, report and logs (default: in the temporary directory)
+    /// New or empty directory for the history, report and logs (default: a new directory in the system's temporary
+    /// directory)
     #[arg(long, value_name = "DIR")]
     out: Option<PathBuf>,
     /// The binary that the nodes run (default: `pushrail` next to this program)
@@ -132,7 +133,7 @@ fn make(args: RunArgs) -> Result<Judgement, String> {
     ran.map_err(|why| format!("{why}\nthe nodes' logs are in {kept}/nodes"))?;
     let judgement = check(&options.out)?;
     if judgement.verdict == Verdict::Valid {
-        tidy(&options.out).map_err(|error| format!("remove the nodes' data in {kept}: {error}"))?;
+        tidy(&options.out).map_err(|error| format!("failed to remove the nodes' data in {kept}: {error}"))?;
     }
     Ok(judgement)
 }
@@ -308,7 +309,7 @@ fn duration(text: &str) -> Result<Duration, String> {
     length
         .filter(|seconds| (1..=86_400).contains(seconds))
         .map(Duration::from_secs)
-        .ok_or_else(|| "expected a whole number with s, m or h, from 1s to 24h, such as 120s".to_owned())
+        .ok_or_else(|| "expected a whole number followed by s, m or h, such as 120s; the duration must be from 1s to 24h".to_owned())
 }
 
 #[cfg(test)]

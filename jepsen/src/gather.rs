@@ -55,7 +55,7 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
         }
         rest.done = Some(world.recorder.now());
         rest.nodes = world.cluster.ids();
-        world.begins("the cluster is idle: reading all deliveries and attempts from every node");
+        world.begins("the cluster is idle; reading all deliveries and attempts from every node");
         let came = world.receiver.came();
         let (records, replicas) = read(world).await.map_err(Unmet::Unknown)?;
         let is_still = world.receiver.came() == came;
@@ -67,7 +67,8 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
                 world.recorder.write(&record);
             }
             if waited.is_ok() && !is_still {
-                let why = "the receivers still got requests while the nodes were being read".to_owned();
+                let why = "the receivers still got requests while the nodes were being read, so the data that was read \
+                     may be incomplete".to_owned();
                 return Err(Unmet::Unknown(why));
             }
             return waited;
@@ -96,7 +97,7 @@ async fn wait(world: &World, time: Duration) -> Result<(), Unmet> {
             format!("waiting for deliveries to finish: {owed} pending, {taken} events accepted by receivers");
         if still > SAID_AFTER {
             let (still, most) = (still.as_secs(), patience.still.as_secs());
-            line.push_str(&format!("; no progress for {still} s, giving up at {most} s"));
+            line.push_str(&format!("; no progress for {still} s, giving up after {most} s without progress"));
         }
         world.now_does(line);
         let missing = waiting

@@ -50,7 +50,7 @@ impl Port {
                 };
             }
         }
-        panic!("no free port between {FIRST} and {LAST}");
+        panic!("there is no free port between {FIRST} and {LAST}");
     }
 
     /// Reserves the port `number`, which must be one of the fixed ports that [`Port::reserve`] never returns.
@@ -58,9 +58,10 @@ impl Port {
     /// # Panics
     /// Panics if the port is not a fixed one or is already reserved.
     pub fn exactly(number: u16) -> Self {
-        assert!(is_fixed(number), "port {number} is not a fixed port");
+        assert!(is_fixed(number), "port {number} is not a fixed port; only the ports in the test data saved from released versions can be \
+             reserved by number");
         let held =
-            hold(number).unwrap_or_else(|error| panic!("port {number} is held by another harness: {error}"));
+            hold(number).unwrap_or_else(|error| panic!("port {number} is held by another test harness: {error}"));
         Self {
             number,
             _held: Some(held),

@@ -82,19 +82,19 @@ impl Process {
     }
 
     fn child(&mut self) -> &mut Child {
-        self.child.as_mut().expect("the process is not detached")
+        self.child.as_mut().expect("the process should not be used after it has been detached")
     }
 
     /// Returns the process ID.
     pub fn pid(&self) -> u32 {
-        self.child.as_ref().expect("the process is not detached").id()
+        self.child.as_ref().expect("the process should not be used after it has been detached").id()
     }
 
     /// Sends SIGKILL and waits for the process to exit.
     pub fn kill(&mut self) {
         // The process may have exited already, which is fine.
         drop(self.child().kill());
-        self.child().wait().expect("wait for a killed process");
+        self.child().wait().expect("failed to wait for a killed process");
     }
 
     /// Detaches the process, so that it keeps running.
@@ -124,7 +124,7 @@ impl Process {
     pub fn ended(&mut self) -> Option<ExitStatus> {
         self.child()
             .try_wait()
-            .expect("check whether a process has exited")
+            .expect("failed to check whether a process has exited")
     }
 
     /// Waits for the process to exit on its own.
@@ -173,7 +173,7 @@ fn spawner(command: Command) -> io::Result<Child> {
         .unwrap_or_else(PoisonError::into_inner)
         .send((command, reply))
         .expect("the spawner thread is running");
-    answer.recv().expect("the spawner thread replies")
+    answer.recv().expect("the thread that spawns processes should reply")
 }
 
 /// Returns the path of the `pushrail` binary. It is in the same directory as the running executable, or in the parent
@@ -182,7 +182,7 @@ fn spawner(command: Command) -> io::Result<Child> {
 /// # Panics
 /// Panics if the binary is missing. `tests/run` builds it.
 pub fn pushrail() -> PathBuf {
-    beside("pushrail").expect("the `pushrail` binary is next to this program; `tests/run` builds it")
+    beside("pushrail").expect("the `pushrail` binary should be in the same directory as this program; `tests/run` builds it")
 }
 
 /// Looks for the binary `name` in the directory of the running executable. Also looks in the parent directory, which is

@@ -84,7 +84,7 @@ impl Network {
         let proxies = self.proxies();
         let proxy = proxies.iter().find(|proxy| proxy.node == node);
         proxy
-            .expect("every node of the network has a proxy")
+            .expect("every node of the network should have a proxy")
             .port
             .address()
     }

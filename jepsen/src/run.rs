@@ -123,7 +123,7 @@ pub async fn run(options: &Options) -> Result<(), String> {
     };
     if timeout(answered, workloads.join_all()).await.is_err() && !world.has_failed() {
         return Err(format!(
-            "some calls had no response {answered:?} after the last fault"
+            "some calls still had no response {answered:?} after the last fault"
         ));
     }
     gather::gather(&world, options.time, &mut rest).await;
@@ -141,7 +141,7 @@ async fn begin(options: &Options, recorder: &Recorder) -> Result<World, String> 
     say(
         recorder,
         &format!(
-            "starting {} nodes; seed {}, history in {}",
+            "starting {} nodes with seed {}; the history is written to {}",
             options.nodes,
             options.seed,
             options.out.display()
@@ -169,7 +169,7 @@ async fn begin(options: &Options, recorder: &Recorder) -> Result<World, String> 
     );
     let client = world.cluster.everyone()?;
     let made = tenants::make(&world, &client).await;
-    made.map_err(|error| format!("create tenants and destinations: {error}"))?;
+    made.map_err(|error| format!("failed to create tenants and destinations: {error}"))?;
     Ok(world)
 }
 

@@ -182,8 +182,8 @@ fn is_misplaced(error: &io::Error) -> bool {
 pub(crate) fn fitting(found: u8, known: u8) -> String {
     let version = if found > known { "a later" } else { "an earlier" };
     format!(
-        "was written by {version} version of Pushrail, which is required to open it: it has format {found}, but this \
-         version reads format {known}"
+        "was written by {version} version of Pushrail, and you need that version to open it: it has format \
+         {found}, but this version reads format {known}"
     )
 }
 

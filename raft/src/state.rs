@@ -288,7 +288,7 @@ impl State {
             drop::<Arc<Generation>>(old);
             if let Err(error) = fs::remove_dir_all(&path) {
                 // Only log the error. The files merely waste space, and the next start removes them.
-                tracing::warn!(path = %path.display(), %error, "a replaced state could not be removed");
+                tracing::warn!(path = %path.display(), %error, "the files of a replaced state could not be removed; the next start removes them");
             }
         }
     }

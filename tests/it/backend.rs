@@ -1,4 +1,5 @@
-//! Tests what a product's backend needs: keys for all tenants, the role `backend`, and creating and deleting tenants.
+//! Tests the features that a product's backend needs: API keys for all tenants, the `backend` role, and creating and
+//! deleting tenants.
 
 use futures::future::join_all;
 use harness::behaviour::Behaviour;

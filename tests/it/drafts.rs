@@ -1,4 +1,4 @@
-//! Tests the setup steps, and the test of a destination that has not been saved.
+//! Tests the setup steps, and sending a test event to a destination that has not been saved.
 
 use harness::behaviour::{Answer, Behaviour};
 use harness::cluster::Shape;

@@ -1,4 +1,5 @@
-//! The catalogue of event types is imported once, is listed with a tenant's recent types, and supplies test events.
+//! Tests the catalogue of event types: importing it, listing it together with a tenant's recent types, and using its
+//! examples as test events.
 
 use std::process::Command;
 

@@ -1,4 +1,5 @@
-//! The portal's settings and the options of its links, through the command line, HTTP and the portal's forms.
+//! Tests the portal's settings and the options of its links, through the command line, the HTTP API and the portal's
+//! forms.
 
 use harness::cluster::{Cluster, Shape};
 use harness::http::{self, Method};
@@ -115,7 +116,7 @@ async fn a_portal_session_cannot_use_what_is_not_offered_and_keeps_what_exists()
         ("routes/big", format!("{route}&filter=data.a"), "ilters cannot be"),
     ] {
         for button in ["save=true", "try=true"] {
-            // The test of an unsaved destination does not include its filter.
+            // Testing an unsaved destination does not use its filter, so skip this case.
             if page == "catalogue/cloudevents" && button == "try=true" {
                 continue;
             }

@@ -1,5 +1,5 @@
-//! A destination catches up after an outage, jobs report what arrived, and a backfill sends what a destination never
-//! had.
+//! Tests that a destination catches up after an outage, that jobs report which deliveries succeeded, and that a
+//! backfill sends events that were never routed to a destination.
 
 use harness::behaviour::Behaviour;
 use harness::cluster::Shape;
@@ -12,7 +12,7 @@ use crate::world::World;
 const RECOVER: &str = "pushrail deliveries recover --destination shop";
 const BACKFILL: &str = "pushrail deliveries backfill --destination shop --since 1h";
 
-/// Starts a cluster with the routed webhook `hook`, and the webhook `shop`, which has no route and retries after hours.
+/// Starts a cluster with two webhooks. `hook` has a route. `shop` has no route, and its retry delay is hours long.
 async fn with_shop() -> (World, Terminal) {
     let mut world = World::of(Shape::three().set(&format!("credentials.keys={OLD_KEY}"))).await;
     world.webhook("acme", "hook", Behaviour::default()).await;
@@ -54,7 +54,7 @@ async fn a_recovery_sends_what_waits_and_what_is_dead_and_reports_what_arrived()
         (&json!(3), &json!(3))
     );
 
-    // A pause is ended only on request, and never by a repeated request.
+    // A recovery resumes a paused destination only with `--resume`, and never if the request is a repeat.
     terminal.runs("pushrail destinations pause shop");
     terminal.publish("{}");
     has(&terminal.exits(2, RECOVER), "--resume");

@@ -1,5 +1,5 @@
-//! A replay with `--refilter` sends only what the current routes and filters select, and each attempt shows the request
-//! that it really sent.
+//! Tests that a replay with `--refilter` sends only the events that the current routes and filters select, and that
+//! each attempt shows the request that it actually sent.
 
 use harness::behaviour::Behaviour;
 use harness::cluster::Shape;
@@ -62,7 +62,7 @@ async fn a_replay_with_refilter_sends_what_the_current_routes_select() {
     terminal.runs("pushrail routes disable second; pushrail routes disable main");
     terminal.runs(&format!("pushrail events replay {odd} --refilter"));
     terminal.story_says(&odd, "⇒ excluded").await;
-    // One route that selects the event is enough, although another filter still fails.
+    // The event is sent if one route selects it, even though another route's filter still fails.
     terminal.runs("pushrail routes enable second; pushrail routes enable main");
     terminal.runs(&format!("pushrail events replay {odd} --refilter"));
     terminal.story_says(&odd, "⇒ delivered").await;

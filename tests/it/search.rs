@@ -1,4 +1,5 @@
-//! Tests finding events by an id alone and by typed text, and the spellings that HTTP and the command line accept.
+//! Tests finding events by id alone and by free text, and the alternative spellings that the HTTP API and the command
+//! line accept.
 
 use std::net::SocketAddr;
 use std::process::Command;

@@ -77,8 +77,8 @@ static SPEC: Spec = Spec {
             name: "use_batch",
             form: Form::Flag,
             presence: Presence::Default("false"),
-            docs: "Uses Amplitude's Batch Event Upload API. It accepts 1,000 events a second for one user or device instead of \
-                   30, but they can appear in reports a few minutes later.",
+            docs: "Uses Amplitude's Batch Event Upload API, which accepts 1,000 events per second for one user or \
+                 device instead of 30. The events can take a few minutes longer to appear in reports.",
             example: "true",
         },
         USER,
@@ -86,7 +86,8 @@ static SPEC: Spec = Spec {
         Field {
             name: "groups",
             form: Form::Map(Members {
-                words: "an object that maps up to 5 group types to the attribute or payload field with the group's name",
+                words: "an object that maps each of up to 5 group types to the attribute or payload field that \
+                     contains the group's name",
                 check: |members| groups(members).map(drop),
             }),
             presence: Presence::Default("{}"),
@@ -105,7 +106,7 @@ static SPEC: Spec = Spec {
     }],
     batch: BATCH,
     rate: 1_000,
-    repeat: "`insert_id` is the event's id, and Amplitude drops a repeat within seven days",
+    repeat: "`insert_id` is the event's id, and Amplitude drops duplicates that arrive within seven days",
     own_rules: &[RULES],
 };
 
@@ -172,7 +173,7 @@ impl Adapter for Amplitude {
         };
         let url = endpoint::below(base, path);
         let key = HeaderValue::from_str(given.credential.text("api_key"));
-        let mut key = key.map_err(|_| vec![Invalid::new("credential.api_key", "must be visible ASCII")])?;
+        let mut key = key.map_err(|_| vec![Invalid::new("credential.api_key", "must be visible ASCII characters only")])?;
         key.set_sensitive(true);
         Ok(Arc::new(HttpLink {
             kind: Configured {

@@ -89,8 +89,8 @@ static SPEC: Spec = Spec {
             name: "username",
             form: Form::Secret(Form::WORD),
             presence: Presence::Required,
-            docs: "The user name of a service account with the admin or owner role, or the project's token if \
-                   `secret` is not set.",
+            docs: "The user name of a service account that has the admin or owner role. To use the project's token \
+                 instead, put the token here and do not set `secret`.",
             example: "pushrail.3f0a.mp-service-account",
         },
         Field {
@@ -103,7 +103,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 500,
-    repeat: "`$insert_id` is the event's id, and Mixpanel counts events with the same id, name, user and time once",
+    repeat: "`$insert_id` is the event's id, and Mixpanel counts events that have the same id, name, user and time as \
+         one event",
     own_rules: &[RULES],
 };
 
@@ -155,7 +156,7 @@ impl Adapter for Mixpanel {
         let key = format!("{}:{}", credential.text("username"), credential.text("secret"));
         let authorization = HeaderValue::from_str(&format!("Basic {}", STANDARD.encode(key)));
         let mut authorization =
-            authorization.map_err(|_| vec![Invalid::new("credential.secret", "must be visible ASCII")])?;
+            authorization.map_err(|_| vec![Invalid::new("credential.secret", "must be visible ASCII characters only")])?;
         authorization.set_sensitive(true);
         Ok(Arc::new(HttpLink {
             kind: Configured {

@@ -66,7 +66,7 @@ static SPEC: Spec = Spec {
             name: "group",
             form: Form::Text(PLACE),
             presence: Presence::Default("attribute.group_id"),
-            docs: "The attribute or payload field with the id of the user's group, such as an account.",
+            docs: "The attribute or payload field that contains the id of the user's group, such as an account.",
             example: "payload.company.id",
         },
         batch::field(r#"{"events":"100","bytes":"400KiB","wait":"1s"}"#),
@@ -81,7 +81,7 @@ static SPEC: Spec = Spec {
     }],
     batch: BATCH,
     rate: 1_000,
-    repeat: "`messageId` is the event's id, and Segment drops a repeat within 24 hours",
+    repeat: "`messageId` is the event's id, and Segment drops duplicates that arrive within 24 hours",
     own_rules: &[RULES],
 };
 
@@ -110,7 +110,7 @@ impl Adapter for Segment {
         let key = STANDARD.encode(format!("{}:", given.credential.text("write_key")));
         let authorization = HeaderValue::from_str(&format!("Basic {key}"));
         let mut authorization =
-            authorization.map_err(|_| vec![Invalid::new("credential.write_key", "must be visible ASCII")])?;
+            authorization.map_err(|_| vec![Invalid::new("credential.write_key", "must be visible ASCII characters only")])?;
         authorization.set_sensitive(true);
         Ok(Arc::new(HttpLink {
             kind: Configured {

@@ -41,7 +41,7 @@ pub(crate) const REGION: Text = Text {
     check: |text| {
         let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
         let fits = text.len() <= 256 && text.bytes().all(known);
-        let wrong = || "must be up to 256 letters, digits, -, _, . and :, such as eu-central-1".to_owned();
+        let wrong = || "must be up to 256 letters, digits, `-`, `_`, `.` and `:`, such as eu-central-1".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };
@@ -92,7 +92,8 @@ pub(crate) const SESSION_TOKEN: Field = Field {
         },
     }),
     presence: Presence::Default(""),
-    docs: "The token of a temporary access key. Rotate the credential before it expires. The keys of a `role` are renewed automatically.",
+    docs: "The session token of a temporary access key. Rotate the credential before the token expires. If you set \
+         `role`, Pushrail renews the role's temporary keys automatically.",
     example: "IQoJb3JpZ2luX2VjEXAMPLE",
 };
 

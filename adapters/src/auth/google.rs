@@ -40,7 +40,7 @@ pub(crate) const KEY_FILE: &[Field] = &[
     Field {
         name: "private_key",
         form: Form::Secret(Text {
-            words: "a private RSA key in PEM",
+            words: "a private RSA key in PEM format",
             check: |text| Key::parse(text).map(drop),
         }),
         presence: Presence::Required,

@@ -34,8 +34,8 @@ pub(crate) const TOKEN_URL: Field = Field {
     name: "token_url",
     form: Form::Url,
     presence: Presence::Default(""),
-    docs: "The token endpoint for the OAuth 2.0 client credentials grant. If set, each request has a bearer token in \
-           `authorization`.",
+    docs: "The token endpoint for the OAuth 2.0 client credentials grant. If set, Pushrail sends a bearer token in \
+         the `authorization` header of each request.",
     example: "https://login.example.com/oauth2/token",
 };
 pub(crate) const SCOPE: Field = Field {
@@ -166,7 +166,7 @@ impl Client {
         let missing = [CLIENT_ID.name, CLIENT_SECRET.name].into_iter();
         let missing = missing.filter(|name| credential.text(name).is_empty());
         let missing = missing.map(|name| {
-            let why = "required with settings.token_url; set it with `destinations rotate`";
+            let why = "required with `settings.token_url`; set it with `destinations rotate`";
             Invalid::new(format!("credential.{name}"), why)
         });
         let missing: Vec<_> = missing.collect();

@@ -68,7 +68,7 @@ static SPEC: Spec = Spec {
             name: "table",
             form: Form::Text(template::TABLE),
             presence: Presence::Required,
-            docs: "The table, which must exist.",
+            docs: "The table to write to. It must already exist.",
             example: "events",
         },
         columns::FIELD,
@@ -81,7 +81,7 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Required,
-            docs: "The user. It needs `INSERT`, `SELECT` and `UPDATE` on the table.",
+            docs: "The database user, who needs the `INSERT`, `SELECT` and `UPDATE` privileges on the table.",
             example: "pushrail",
         },
         Field {

@@ -64,7 +64,8 @@ static SPEC: Spec = Spec {
             name: "table",
             form: Form::Text(template::TABLE),
             presence: Presence::Required,
-            docs: "The table, which must exist. Include its schema if that is not on the user's search path.",
+            docs: "The table to write to. It must already exist. Include the schema name if the schema is not on the \
+                 user's search path.",
             example: "events",
         },
         columns::FIELD,
@@ -77,7 +78,8 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Required,
-            docs: "The user. It needs `INSERT` on the table, and `SELECT` on the column that stores the event's id.",
+            docs: "The database user, who needs the `INSERT` privilege on the table and the `SELECT` privilege on the \
+                 column that stores the event's id.",
             example: "pushrail",
         },
         Field {

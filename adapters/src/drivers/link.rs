@@ -117,7 +117,7 @@ impl DriverLink {
             Err(Exit::Crashed(reason)) => {
                 self.drivers.mark([key], Standing::Isolated);
                 let detail =
-                    format!("the driver crashed while it was connected to this destination only: {reason}");
+                    format!("the driver crashed while it was connected to only this destination: {reason}");
                 Reply::failed(Fault::Crashed, &detail)
             }
             Err(Exit::NotStarted(reason)) => not_started(&reason),

@@ -152,7 +152,7 @@ impl Drivers {
             self.memory_bytes_max / SPARE_MEMORY_DIVISOR,
             move |exit, _| {
                 if let Exit::Crashed(reason) = exit {
-                    warn!(%tenant, %reason, "a destination crashed its driver process and stays isolated");
+                    warn!(%tenant, %reason, "a destination crashed its driver process and remains isolated in a process of its own");
                 }
             },
         )?;

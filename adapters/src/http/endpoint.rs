@@ -48,7 +48,7 @@ pub(crate) fn parse(text: &str) -> Result<Url, String> {
 /// Appends a path to a base URL. A base with a query is rejected, because the path would become part of the query.
 pub(crate) fn below(base: &str, path: &str) -> Result<Url, String> {
     if base.contains('?') {
-        return Err("must not have a query (?…), because a path is appended to it".to_owned());
+        return Err("must not have a query (?…), because Pushrail appends a path to this URL".to_owned());
     }
     parse(&format!("{}/{path}", base.trim_end_matches('/')))
 }

@@ -24,8 +24,8 @@ pub(crate) const CA_CERTIFICATE: Field = Field {
         check: |text| certificates(text).map(drop),
     }),
     presence: Presence::Default(""),
-    docs: "The certificate of a private certificate authority, or the server's own, to trust in addition to the \
-           public authorities. Give the content of the PEM file, not its path.",
+    docs: "A certificate to trust in addition to the public certificate authorities: either a private authority's \
+         certificate or the server's own. Provide the contents of the PEM file, not its path.",
     example: "-----BEGIN CERTIFICATE-----",
 };
 

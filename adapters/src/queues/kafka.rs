@@ -82,15 +82,16 @@ static SPEC: Spec = Spec {
             name: "topic",
             form: template::NAME,
             presence: Presence::Required,
-            docs: "The topic to append to. It must exist.",
+            docs: "The topic to write to. It must already exist.",
             example: "shop.{type}",
         },
         Field {
             name: "key",
             form: Form::Text(KEY),
             presence: Presence::Default(""),
-            docs: "The field that holds the record's key, which selects the partition. By default, and for an event without that \
-                   field, the key is the ordering key, or else the event's id.",
+            docs: "The attribute or payload field that contains the record's key. The key selects the partition. If \
+                 this is not set, or an event lacks the field, Pushrail uses the event's ordering key, or the \
+                 event's id if it has no ordering key.",
             example: "payload.customer.id",
         },
         Field {
@@ -104,7 +105,7 @@ static SPEC: Spec = Spec {
             name: "sasl",
             form: Form::Choice(&["plain", "scram-sha-256", "scram-sha-512"]),
             presence: Presence::Default("plain"),
-            docs: "The SASL mechanism, if the credential has a user.",
+            docs: "The SASL mechanism for the login. It applies only if the credential sets `user`.",
             example: "scram-sha-512",
         },
         CONTENT,
@@ -117,20 +118,21 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The user, or the API key of a managed service. It needs the permissions Write and Describe on the topic.",
+            docs: "The user name, or the API key of a managed service. It needs the `Write` and `Describe` \
+                 permissions on the topic.",
             example: "pushrail",
         },
         Field {
             name: "password",
             form: Form::Secret(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The user's password, or the key's secret.",
+            docs: "The user's password, or the API key's secret.",
             example: "correct horse",
         },
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the header `event-id` is the event's id, the same in all attempts and replays",
+    repeat: "the header `event-id` is the event's id, which is the same in all attempts and replays",
     own_rules: &[rules::RULES, OTHER_CODE],
 };
 
@@ -138,7 +140,7 @@ static SPEC: Spec = Spec {
 fn brokers(text: &str) -> Result<Vec<Broker>, String> {
     // Reject text that might contain a user name or password first, because the errors below quote the input.
     if text.contains(['@', '=']) {
-        return Err("must be hosts and ports only; give user and password in the credential".to_owned());
+        return Err("must be hosts and ports only; put the user name and password in the credential".to_owned());
     }
     let brokers = text.split(',').map(str::trim).filter(|broker| !broker.is_empty());
     let brokers = brokers.map(|broker| {

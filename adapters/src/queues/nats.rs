@@ -77,8 +77,8 @@ static SPEC: Spec = Spec {
                 },
             }),
             presence: Presence::Default(""),
-            docs: "The content of the user's `.creds` file. Without it, the login uses `seed`, `token` or \
-                   `user`.",
+            docs: "The contents of the user's `.creds` file. If this is not set, Pushrail logs in with `seed`, \
+                 `token` or `user`.",
             example: "-----BEGIN NATS USER JWT-----",
         },
         Field {
@@ -105,8 +105,9 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The user's name. The user must be allowed to subscribe to `_INBOX.>` and to publish to the subject. With \
-                   `$JS.API.STREAM.NAMES` too, a missing stream can be told from an unavailable one.",
+            docs: "The user name. The user must be allowed to subscribe to `_INBOX.>` and to publish to the subject. \
+                 If the user may also publish to `$JS.API.STREAM.NAMES`, Pushrail can distinguish a missing stream \
+                 from an unavailable one.",
             example: "pushrail",
         },
         Field {
@@ -120,7 +121,7 @@ static SPEC: Spec = Spec {
     batch: BATCH,
     rate: 0,
     repeat: "the header `Nats-Msg-Id` is the event's id; if the event is sent again within the stream's \
-             `duplicate_window`, a dot and a digest follow the id, so compare only the part before the dot",
+         `duplicate_window`, Pushrail appends a dot and a digest to the id, so compare only the part before the dot",
     own_rules: &[rules::RULES, crate::rules::OTHER_CODE],
 };
 

@@ -72,7 +72,8 @@ static SPEC: Spec = Spec {
             name: "exchange",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The exchange, which must exist. If this is empty, messages go to the queue that `routing_key` names.",
+            docs: "The exchange to publish to. It must already exist. If this is empty, messages go to the queue \
+                 whose name is in `routing_key`.",
             example: "events",
         },
         Field {
@@ -86,7 +87,8 @@ static SPEC: Spec = Spec {
             name: "mandatory",
             form: Form::Flag,
             presence: Presence::Default("true"),
-            docs: "Whether a message must match a queue to count as delivered. Turn it off for a delayed exchange.",
+            docs: "Whether a message must be routed to a queue to count as delivered. Set this to `false` for an \
+                 exchange that delays messages.",
             example: "false",
         },
         CONTENT,
@@ -350,7 +352,8 @@ impl Link for Exchange {
                 .unwrap_or_else(|Failed { fault, detail }| Reply::failed(fault, &detail)),
             Err(fault) => Reply::failed(
                 fault,
-                "the routing key, event type or content type exceeds 255 bytes, or the time is out of range",
+                "the routing key, event type or content type exceeds 255 bytes, or the event's time is out of \
+                 range",
             ),
         };
         Reply {

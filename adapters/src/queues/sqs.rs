@@ -59,14 +59,14 @@ static SPEC: Spec = Spec {
             name: "url",
             form: Form::Url,
             presence: Presence::Required,
-            docs: "The queue's URL. A name that ends with `.fifo` marks a FIFO queue.",
+            docs: "The queue's URL. If the queue's name ends with `.fifo`, Pushrail treats it as a FIFO queue.",
             example: "https://sqs.eu-central-1.amazonaws.com/123456789012/events",
         },
         Field {
             name: "region",
             form: Form::Text(aws::REGION),
             presence: Presence::Default(""),
-            docs: "The queue's region. By default it is taken from the URL, or is `us-east-1`.",
+            docs: "The queue's region. The default is the region in the URL, or `us-east-1` if the URL contains none.",
             example: "eu-central-1",
         },
         aws::ROLE,
@@ -76,14 +76,14 @@ static SPEC: Spec = Spec {
     ],
     neutral: &["content", "batch"],
     credential: &[
-        aws::access_key_id("The access key of an IAM user. It needs only `sqs:SendMessage` on the queue."),
+        aws::access_key_id("The access key of an IAM user. The user needs only the `sqs:SendMessage` permission on the queue."),
         aws::SECRET_ACCESS_KEY,
         aws::SESSION_TOKEN,
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the attribute `event_id` is the same in every copy; a FIFO queue discards a message whose id it has \
-             received in the last five minutes, even if the content differs",
+    repeat: "the attribute `event_id` is the same in all attempts and replays; a FIFO queue discards a message whose id \
+         it has received in the last five minutes, even if the content differs",
     own_rules: &[rules::RULES, tokens::RULES],
 };
 

@@ -36,14 +36,15 @@ const MEMBERS: &[Field] = &[
         name: "bytes",
         form: Form::Size { max: BYTES_MAX },
         presence: Presence::Default(""),
-        docs: "The maximum total size of the payloads in a request. A larger event is sent alone.",
+        docs: "The maximum total size of the payloads in a request. An event that exceeds this size is sent in a \
+             request of its own.",
         example: "1MiB",
     },
     Field {
         name: "wait",
         form: Form::Duration { max: WAIT_MAX },
         presence: Presence::Default(""),
-        docs: "How long an event waits for its batch to fill.",
+        docs: "The maximum time that an event waits for its batch to fill.",
         example: "2s",
     },
 ];
@@ -54,8 +55,8 @@ pub(crate) const fn field(default: &'static str) -> Field {
         name: "batch",
         form: Form::Group(MEMBERS),
         presence: Presence::Default(default),
-        docs: "The limits on events and payload bytes in one request. An event waits up to `wait` for its batch to \
-             fill.",
+        docs: "Limits the number of events and the total payload size in one request. The `wait` field sets how long \
+             an event may wait for its batch to fill.",
         example: r#"{"events":"500","bytes":"1MiB","wait":"2s"}"#,
     }
 }

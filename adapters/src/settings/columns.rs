@@ -56,9 +56,9 @@ pub(crate) type Columns = BTreeMap<String, Part>;
 pub(crate) const FIELD: Field = Field {
     name: "columns",
     form: Form::Map(Members {
-        words: "an object of at most 32 columns, each with the part of the event that it stores: `id`, `type`, \
-                `time`, `accepted`, `tenant`, `payload`, `content_type`, `ordering_key`, `attributes`, \
-                or `attribute.` followed by an attribute's name",
+        words: "an object that maps each of at most 32 columns to the part of the event that it stores: `id`, `type`, \
+             `time`, `accepted`, `tenant`, `payload`, `content_type`, `ordering_key`, `attributes`, or `attribute.` \
+             followed by an attribute's name",
         check: |members| read(members).map(drop),
     }),
     presence: Presence::Default(USUAL),

@@ -8,13 +8,14 @@ const BYTES_MAX: usize = 250;
 
 /// The format of a template field that may be empty.
 pub(crate) const FORM: Form = Form::Text(Text {
-    words: "a name of at most 250 bytes, with `{type}` for the event's type and `{tenant}` for its tenant",
+    words: "a name of at most 250 bytes, in which `{type}` is replaced by the event's type and `{tenant}` by its \
+         tenant",
     check,
 });
 
 /// The format of a template field that must not be empty.
 pub(crate) const NAME: Form = Form::Text(Text {
-    words: "a name of 1 to 250 bytes, with `{type}` for the event's type and `{tenant}` for its tenant",
+    words: "a name of 1 to 250 bytes, in which `{type}` is replaced by the event's type and `{tenant}` by its tenant",
     check: |text| match text {
         "" => Err("must not be empty".to_owned()),
         text => check(text),
@@ -36,8 +37,8 @@ fn check(text: &str) -> Result<(), String> {
 
 /// The format of a template for the name of a table or collection.
 pub(crate) const TABLE: Text = Text {
-    words: "a name of at most 200 bytes, with `{type}` for the event's type, whose dots become `_`, and `{tenant}` for its \
-            tenant",
+    words: "a name of at most 200 bytes, in which `{tenant}` is replaced by the event's tenant and `{type}` by the \
+         event's type, with `_` in place of the type's dots",
     check: |text| {
         (Form::NAME.check)(text)?;
         check(&text.replace(' ', "_"))

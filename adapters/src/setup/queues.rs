@@ -24,7 +24,8 @@ pub(super) fn kafka(names: &mut Names<'_>) -> Vec<Step> {
             ),
         ),
         None => Step::text(
-            "Create a user. In Confluent Cloud, create an API key: the key is the user, and its secret is the password.",
+            "Create a user. In Confluent Cloud, create an API key instead, and enter the key as the user name \
+             and its secret as the password.",
         ),
     };
     vec![
@@ -46,8 +47,8 @@ pub(super) fn kafka(names: &mut Names<'_>) -> Vec<Step> {
     ]
 }
 
-/// Returns a pattern for the subjects or routing keys of a template, and whether it matches those of all event types.
-/// `rest` is the wildcard for any number of segments.
+/// Returns a wildcard pattern for the subjects or routing keys that a template produces, and whether that pattern
+/// covers every event type. `rest` is the wildcard for any number of segments.
 fn pattern(names: &Names<'_>, template: &str, rest: &str) -> (String, bool) {
     let Some((before, _)) = template.split_once("{type}") else {
         return (names.expand(template), true);
@@ -83,7 +84,7 @@ pub(super) fn nats(names: &mut Names<'_>) -> Vec<Step> {
             ),
         ),
         Step::code(
-            "If you restrict the destination's user, give it these permissions.",
+            "If you restrict the permissions of the destination's user, allow at least the following.",
             "text",
             format!(
                 "permissions: {{\n  publish: [{}, \"$JS.API.STREAM.NAMES\"]\n  subscribe: \"_INBOX.>\"\n}}",
@@ -182,7 +183,7 @@ pub(super) fn sqs(names: &mut Names<'_>) -> Vec<Step> {
     let path = names.url_path().unwrap_or_default();
     let queue = path.split_once('/').filter(|(_, name)| !name.is_empty());
     let create = match queue {
-        Some((_, name)) => Step::code("Create the queue, unless it exists.", "sh", command(name)),
+        Some((_, name)) => Step::code("Create the queue if it does not exist yet.", "sh", command(name)),
         None => Step::code(
             "Create a standard queue, or a FIFO queue if order matters. Either command prints the queue's URL.",
             "sh",

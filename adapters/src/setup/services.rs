@@ -56,7 +56,7 @@ pub(super) fn s3(names: &mut Names<'_>) -> Vec<Step> {
         Some(key) if key.starts_with("arn:") && key.contains(":key/") => {
             allowed.push(("kms:GenerateDataKey", key));
         }
-        Some(_) => text.push_str(" It does need `kms:GenerateDataKey` on your KMS key."),
+        Some(_) => text.push_str(" However, it needs the `kms:GenerateDataKey` permission on your KMS key."),
         None => {}
     }
     let mut steps = vec![Step::text(text)];
@@ -75,8 +75,8 @@ pub(super) fn gcs(names: &mut Names<'_>) -> Vec<Step> {
             format!("gcloud storage buckets create {bucket}"),
         ),
         Step::code(
-            "Create a service account that can only create objects in it. The file `key.json` is the destination's \
-             credential.",
+            "Create a service account that can only create objects in the bucket. Use the file `key.json` as \
+             the destination's credential.",
             "sh",
             format!(
                 "{account}\ngcloud storage buckets add-iam-policy-binding {bucket} --role roles/storage.objectCreator \
@@ -109,7 +109,7 @@ pub(super) fn mongodb(names: &mut Names<'_>) -> Vec<Step> {
     let user = json(&names.user());
     vec![
         Step::code(
-            format!("In `mongosh`, create a user that can only insert. {CHOOSE_PASSWORD}"),
+            format!("In `mongosh`, create a user that can only insert documents. {CHOOSE_PASSWORD}"),
             "js",
             format!(
                 r#"db.getSiblingDB({database}).runCommand({{"createRole": {user}, "roles": [],
@@ -138,8 +138,8 @@ pub(super) fn segment() -> Vec<Step> {
 pub(super) fn mixpanel() -> Vec<Step> {
     vec![
         Step::text(
-            "In the settings of your Mixpanel project, create a service account with the role admin or owner. Copy its \
-             user name and secret.",
+            "In the settings of your Mixpanel project, create a service account with the admin or owner role. \
+             Copy its user name and secret.",
         ),
         Step::text(
             "Copy the project's ID from the same settings, and note the region in which its data is stored.",
@@ -149,6 +149,7 @@ pub(super) fn mixpanel() -> Vec<Step> {
 
 pub(super) fn amplitude() -> Vec<Step> {
     vec![Step::text(
-        "In the settings of your Amplitude project, copy the API key, and note the region in which its data is stored.",
+        "In the settings of your Amplitude project, copy the API key, and note the region in which the \
+         project's data is stored.",
     )]
 }

@@ -160,8 +160,8 @@ pub(super) fn bigquery(names: &mut Names<'_>) -> Vec<Step> {
             ),
         ),
         Step::code(
-            "Create a service account with access to this table only. The file `key.json` is the destination's \
-             credential.",
+            "Create a service account with access to this table only. Use the file `key.json` as the \
+             destination's credential.",
             "sh",
             format!(
                 "{account}\nbq add-iam-policy-binding --member=serviceAccount:{email} \\\n  \
@@ -193,8 +193,8 @@ pub(super) fn snowflake(names: &mut Names<'_>) -> Vec<Step> {
     let definitions = definitions(&names.columns(), quote::snowflake, &types);
     vec![
         Step::code(
-            "Create a key pair. The file `key.pem` is the destination's private key, and the second command prints \
-             the public key.",
+            "Create a key pair. Use the file `key.pem` as the destination's private key. The second command \
+             prints the public key.",
             "sh",
             "openssl genrsa 2048 | openssl pkcs8 -topk8 -nocrypt -out key.pem\nopenssl rsa -in key.pem -pubout"
                 .to_owned(),

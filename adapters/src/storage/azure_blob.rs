@@ -40,11 +40,11 @@ const VERSION: &str = "2021-12-02";
 pub struct AzureBlob;
 
 const CONTAINER: Text = Text {
-    words: "a container name: 3 to 63 characters from a-z, 0-9 and -",
+    words: "a container name: 3 to 63 characters from `a-z`, `0-9` and `-`",
     check: |text| {
         let known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
         let fits = (3..=63).contains(&text.len()) && text.bytes().all(known);
-        let wrong = || "must be 3 to 63 characters from a-z, 0-9 and -".to_owned();
+        let wrong = || "must be 3 to 63 characters from `a-z`, `0-9` and `-`".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };
@@ -73,7 +73,8 @@ static SPEC: Spec = Spec {
             check: |text| Account::parse(text).map(drop),
         }),
         presence: Presence::Required,
-        docs: "A connection string with the account key or a shared access signature (SAS), or the container's SAS URL.",
+        docs: "A connection string that contains the account key or a shared access signature (SAS). You can also use \
+             the container's SAS URL.",
         example: "DefaultEndpointsProtocol=https;AccountName=acme;AccountKey=c2VjcmV0;EndpointSuffix=core.windows.net",
     }],
     batch: objects::BATCH,
@@ -177,7 +178,8 @@ fn container_of_url(url: &Url, container: &str) -> Result<Url, String> {
         endpoint::below(url.as_str(), "")
     } else {
         Err(format!(
-            "must be the SAS URL of the account or of the container `{container}` in settings.container"
+            "must be the SAS URL of the account or of the container `{container}`, which `settings.container` \
+             specifies"
         ))
     }
 }
@@ -219,21 +221,21 @@ impl Account {
         let endpoint = match part("blobendpoint") {
             Some(endpoint) => endpoint.to_owned(),
             None if name.is_empty() => {
-                let why = "must be a connection string with AccountName or BlobEndpoint, or a whole SAS URL such as \
-                           https://ACCOUNT.blob.core.windows.net/CONTAINER?sp=…&sig=…";
+                let why = "must be a connection string with `AccountName` or `BlobEndpoint`, or a whole SAS URL such as \
+                     https://ACCOUNT.blob.core.windows.net/CONTAINER?sp=…&sig=…";
                 return Err(why.to_owned());
             }
             None => {
                 let protocol = part("defaultendpointsprotocol").unwrap_or("https");
                 let suffix = part("endpointsuffix").unwrap_or("core.windows.net");
                 if !matches!(protocol.to_ascii_lowercase().as_str(), "http" | "https") {
-                    return Err("DefaultEndpointsProtocol must be https or http".to_owned());
+                    return Err("`DefaultEndpointsProtocol` must be https or http".to_owned());
                 }
                 // An emulator's suffix may have a port.
                 let (domain, port) = suffix.split_once(':').unwrap_or((suffix, "443"));
                 if endpoint::check_name(&format!("{name}.{domain}")).is_err() || port.parse::<u16>().is_err()
                 {
-                    return Err("AccountName and EndpointSuffix must be parts of a host name".to_owned());
+                    return Err("`AccountName` and `EndpointSuffix` must be valid parts of a host name".to_owned());
                 }
                 format!("{protocol}://{name}.blob.{suffix}")
             }
@@ -243,14 +245,14 @@ impl Account {
             (Some(key), _) => {
                 let key = STANDARD
                     .decode(key)
-                    .map_err(|_| "AccountKey must be base64".to_owned())?;
+                    .map_err(|_| "`AccountKey` must be base64".to_owned())?;
                 Proof::Key(key)
             }
             (None, Some(signature)) => Proof::Signature(signature.trim_start_matches('?').to_owned()),
             (None, None) if is_url(text) => {
                 return Err("must have a SAS token (?sp=…&sig=…) after the URL".to_owned());
             }
-            (None, None) => return Err("must have AccountKey or SharedAccessSignature".to_owned()),
+            (None, None) => return Err("must have `AccountKey` or `SharedAccessSignature`".to_owned()),
         };
         Ok(Self {
             endpoint,

@@ -36,11 +36,11 @@ const UPLOAD: &str = "uploadType=multipart";
 pub struct Gcs;
 
 const BUCKET: Text = Text {
-    words: "a bucket name: 3 to 222 characters from a-z, 0-9, -, _ and .",
+    words: "a bucket name: 3 to 222 characters from `a-z`, `0-9`, `-`, `_` and `.`",
     check: |text| {
         let known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_.".contains(&byte);
         let fits = (3..=222).contains(&text.len()) && text.bytes().all(known);
-        let wrong = || "must be 3 to 222 characters from a-z, 0-9, -, _ and .".to_owned();
+        let wrong = || "must be 3 to 222 characters from `a-z`, `0-9`, `-`, `_` and `.`".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };

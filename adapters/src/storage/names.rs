@@ -38,13 +38,14 @@ impl Names {
         let plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./=".contains(&byte);
         if text.len() > BYTES_MAX || text.starts_with('/') || !bare.bytes().all(plain) {
             return Err(format!(
-                "must be at most {BYTES_MAX} letters, digits and -_./=, must not start with /, and may contain {}",
+                "must be at most {BYTES_MAX} letters, digits and characters from `-_./=`, must not start with \
+                 `/`, and may contain the placeholders {}",
                 known.join(", ")
             ));
         }
         // Reject `.` and `..`, because resolving these segments in a URL could lead to another bucket.
         if text.split('/').any(|part| part == "." || part == "..") {
-            return Err("must not have . or .. as a path segment".to_owned());
+            return Err("must not have `.` or `..` as a path segment".to_owned());
         }
         if !text.contains(needed) {
             return Err(format!(

@@ -33,8 +33,8 @@ pub(super) const OBJECTS: Field = Field {
     name: "objects",
     form: Form::Choice(&["batch", "event"]),
     presence: Presence::Default("batch"),
-    docs: "`batch` writes many events to one gzip file, with a line of JSON for each. `event` writes each payload as its \
-           own object, byte for byte.",
+    docs: "`batch` writes many events to one gzip file, with one line of JSON per event. `event` writes each payload \
+         to its own object, byte for byte.",
     example: "batch",
 };
 /// The setting for object names.
@@ -55,8 +55,8 @@ pub(super) const KEY: Field = Field {
 /// The setting for the size of a batch.
 pub(super) const BATCHES: Field = batch::field(r#"{"events":"2000","bytes":"8MiB","wait":"1m"}"#);
 /// Describes how an object store detects duplicates.
-pub(super) const REPEAT: &str = "a batch's name has a digest of its content, so a retry uses the same object; a single \
-                                 event's object is overwritten if the store allows it";
+pub(super) const REPEAT: &str = "a batch's object name contains a digest of its content, so a retry writes to the same object; a single event's \
+     object is overwritten if the store allows it";
 
 /// The settings that determine how events become objects: their names, and whether each holds a batch or one event.
 pub(super) struct Objects {

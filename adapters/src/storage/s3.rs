@@ -84,8 +84,9 @@ static SPEC: Spec = Spec {
             name: "kms_key_id",
             form: Form::Text(KMS_KEY),
             presence: Presence::Default(""),
-            docs: "The KMS key that encrypts the objects. It implies that `encryption` is `aws:kms`. Without it, \
-                   `aws:kms` uses Amazon's managed key, even if the bucket has a default key.",
+            docs: "The KMS key that encrypts the objects. If you set it, `encryption` defaults to `aws:kms`. If you \
+                 set `encryption` to `aws:kms` without this key, S3 uses Amazon's managed key, even if the bucket \
+                 has a default key.",
             example: "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab",
         },
         objects::BATCHES,
@@ -100,7 +101,7 @@ static SPEC: Spec = Spec {
         "batch",
     ],
     credential: &[
-        aws::access_key_id("The access key of a user with `s3:PutObject` on the bucket."),
+        aws::access_key_id("The access key of a user that has the `s3:PutObject` permission on the bucket."),
         aws::SECRET_ACCESS_KEY,
         aws::SESSION_TOKEN,
     ],
@@ -138,22 +139,22 @@ const KMS_KEY: Text = Text {
 };
 
 const BUCKET: Text = Text {
-    words: "a bucket name: 3 to 63 characters from a-z, 0-9, - and .",
+    words: "a bucket name: 3 to 63 characters from `a-z`, `0-9`, `-` and `.`",
     check: |text| {
         let known =
             |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || byte == b'.';
         let fits = (3..=63).contains(&text.len()) && text.bytes().all(known) && !text.contains("..");
-        let wrong = || "must be 3 to 63 characters from a-z, 0-9, - and .".to_owned();
+        let wrong = || "must be 3 to 63 characters from `a-z`, `0-9`, `-` and `.`".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };
 
 const CLASS: Text = Text {
-    words: "a storage class: at most 64 letters, digits, - and _",
+    words: "a storage class: at most 64 letters, digits, `-` and `_`",
     check: |text| {
         let known = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
         let fits = text.len() <= 64 && text.bytes().all(known);
-        let wrong = || "must be at most 64 letters, digits, - and _".to_owned();
+        let wrong = || "must be at most 64 letters, digits, `-` and `_`".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };
@@ -217,7 +218,7 @@ impl Configured {
             (encryption, "") => encryption,
             ("", _) => "aws:kms",
             ("AES256", _) => {
-                let why = "requires settings.encryption to be aws:kms or aws:kms:dsse, not AES256";
+                let why = "requires `settings.encryption` to be `aws:kms` or `aws:kms:dsse`, not `AES256`";
                 return Err(vec![Invalid::new("settings.kms_key_id", why)]);
             }
             (encryption, _) => encryption,

@@ -50,7 +50,8 @@ pub(super) const RULES: &[Rule] = &[
 pub(super) const OTHER_412: &[Rule] = &[rule(
     On::Status(412, 412),
     Class::Permanent(Cause::Auth),
-    "a policy of the bucket or organization rejected the upload, for example because of its encryption",
+    "a policy of the bucket or organization rejected the upload, for example because the upload does not use \
+     the required encryption",
 )];
 
 /// The reasons for a rejected upload that need special handling.

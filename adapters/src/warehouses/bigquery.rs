@@ -67,7 +67,7 @@ const NAME: Text = Text {
     check: |text| {
         let known = |letter: char| letter.is_alphanumeric() || "_-$".contains(letter);
         let fits = (1..=1024).contains(&text.len()) && text.chars().all(known);
-        let wrong = || "must be a name of letters, digits, _, - and $".to_owned();
+        let wrong = || "must be a name of letters, digits, `_`, `-` and `$`".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };
@@ -79,14 +79,15 @@ const PROJECT: Text = Text {
         let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
         let fits = text.len() <= 256 && text.bytes().all(known) && !text.starts_with('.');
         let wrong = || {
-            "must be a project ID of up to 256 letters, digits, -, _, . and :, such as acme-prod".to_owned()
+            "must be a project ID of up to 256 letters, digits, `-`, `_`, `.` and `:`, such as acme-prod".to_owned()
         };
         fits.then_some(()).ok_or_else(wrong)
     },
 };
 
 const TABLE: Text = Text {
-    words: "a name of letters, digits, `_`, `-` and `$`, with `{type}` for the event's type, whose dots become `_`",
+    words: "a name of letters, digits, `_`, `-` and `$`, in which `{type}` is replaced by the event's type, with `_` \
+         in place of the type's dots",
     check: |text| (NAME.check)(&text.replace("{type}", "type")),
 };
 
@@ -130,7 +131,8 @@ static SPEC: Spec = Spec {
     credential: google::KEY_FILE,
     batch: BATCH,
     rate: 0,
-    repeat: "BigQuery drops an identical row for about a minute; the column `event_id` identifies later repeats",
+    repeat: "BigQuery drops an identical row that arrives within about a minute; use the column `event_id` to recognize \
+         later duplicates",
     own_rules: &[RULES, google::RULES, tokens::RULES, OTHER_CODE],
 };
 
@@ -173,7 +175,7 @@ const RULES: &[Rule] = &[
     permanent(
         "accessDenied",
         Cause::Auth,
-        "the service account may not write to the table",
+        "the service account does not have permission to write to the table",
     ),
     permanent(
         "billingNotEnabled",

@@ -55,7 +55,7 @@ static SPEC: Spec = Spec {
             name: "url",
             form: Form::Url,
             presence: Presence::Required,
-            docs: "The server's HTTP interface, usually on port 8443 or 8123.",
+            docs: "The URL of the server's HTTP interface, which is usually on port 8443 or 8123.",
             example: "https://clickhouse.example.com:8443",
         },
         Field {
@@ -82,7 +82,7 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(HEADER),
             presence: Presence::Default("default"),
-            docs: "The user. It needs only the `INSERT` privilege on the table.",
+            docs: "The ClickHouse user, who needs only the `INSERT` privilege on the table.",
             example: "pushrail",
         },
         Field {
@@ -95,8 +95,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "create the table as a ReplacingMergeTree ordered by the column `event_id`; ClickHouse then eventually \
-             keeps one row for each event",
+    repeat: "create the table with the `ReplacingMergeTree` engine, ordered by the column `event_id`; ClickHouse then \
+         eventually keeps one row for each event",
     own_rules: &[rules::RULES, OTHER_CODE],
 };
 
@@ -119,7 +119,7 @@ impl Adapter for ClickHouse {
             let wrong = || {
                 vec![Invalid::new(
                     format!("credential.{field}"),
-                    "must be visible ASCII",
+                    "must be visible ASCII characters only",
                 )]
             };
             let mut value = value.map_err(|_| wrong())?;

@@ -117,7 +117,7 @@ static SPEC: Spec = Spec {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "Another URL for the account, such as a private link.",
+            docs: "An alternative URL for the account, such as its private connectivity URL.",
             example: "https://acme-prod.privatelink.snowflakecomputing.com",
         },
         batch::field(r#"{"events":"500","bytes":"4MiB","wait":"10s"}"#),
@@ -136,13 +136,14 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::NAME),
             presence: Presence::Required,
-            docs: "The user. It needs `USAGE` on the warehouse, database and schema, and `SELECT` and `INSERT` on the table.",
+            docs: "The Snowflake user, who needs the `USAGE` privilege on the warehouse, database and schema, and the \
+                 `SELECT` and `INSERT` privileges on the table.",
             example: "PUSHRAIL",
         },
         Field {
             name: "private_key",
             form: Form::Secret(Text {
-                words: "a private RSA key in PEM, without a passphrase",
+                words: "a private RSA key in PEM format, without a passphrase",
                 check: |text| Key::parse(text).map(drop),
             }),
             presence: Presence::Required,
@@ -336,7 +337,7 @@ impl HttpKind for Configured {
             let value = token.and_then(|token| HeaderValue::from_str(&format!("Bearer {token}")).ok());
             let mut value = value.ok_or_else(|| Failed {
                 fault: Fault::Unsendable,
-                detail: "the private key could not sign a token".to_owned(),
+                detail: "Pushrail could not sign a token with the private key".to_owned(),
             })?;
             value.set_sensitive(true);
             request.headers.insert(AUTHORIZATION, value);

@@ -97,7 +97,8 @@ static SPEC: Spec = Spec {
             name: "type",
             form: template::NAME,
             presence: Presence::Default("{type}"),
-            docs: "The `type` of the events. The specification recommends a reverse domain name as a prefix.",
+            docs: "The CloudEvents `type` attribute of the events. The CloudEvents specification recommends a reverse \
+                 domain name as a prefix.",
             example: "com.example.{type}",
         },
         Field {

@@ -20,11 +20,11 @@ pub(crate) const TOTAL_BYTES_MAX: usize = 6 * 1024;
 const RESERVED: &[(&str, &str)] = &[
     ("accept-encoding", "Pushrail must be able to decode the response"),
     ("connection", CONNECTION),
-    ("content-encoding", "the payload is sent byte for byte"),
+    ("content-encoding", "Pushrail sends the payload byte for byte, without encoding it"),
     ("content-length", CONNECTION),
-    ("content-type", "the event's content type is sent"),
+    ("content-type", "Pushrail sets it to the event's content type"),
     ("expect", CONNECTION),
-    ("host", "the URL's host is sent"),
+    ("host", "Pushrail sets it to the URL's host"),
     ("keep-alive", CONNECTION),
     ("te", CONNECTION),
     ("trailer", CONNECTION),
@@ -109,7 +109,7 @@ fn header(
     }
     if visibility == Visibility::Public && SECRET.contains(&name.as_str()) {
         return Err(
-            "anyone who can view the destination could read this header; set it in credential.headers"
+            "anyone who can view the destination could read this header; set it in `credential.headers`"
                 .to_owned(),
         );
     }

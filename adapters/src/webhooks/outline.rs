@@ -1,5 +1,5 @@
-//! The URL, method and headers of a webhook's requests, before they are signed. Deliveries and the display of past
-//! attempts share this code, so that what is shown is what was sent.
+//! Builds the URL, method and headers of a webhook's requests, before they are signed. The same code is used to send
+//! deliveries and to display past attempts, so the displayed request matches the one that was sent.
 
 use std::collections::BTreeMap;
 
@@ -15,7 +15,7 @@ use crate::webhooks::overrides::Overrides;
 use crate::webhooks::signatures;
 use crate::webhooks::webhook::SPEC;
 
-/// What a webhook's configuration contributes to each request.
+/// The parts of a request that come from the webhook's configuration.
 pub struct Outline {
     pub(super) url: Url,
     method: Method,
@@ -28,7 +28,7 @@ pub struct Outline {
     type_name: Option<HeaderName>,
 }
 
-/// What an event contributes to a request's headers.
+/// The details of an event that are sent in a request's headers.
 #[derive(Clone, Copy)]
 pub struct About<'a> {
     /// The event's id, or empty if it has none yet.
@@ -117,8 +117,8 @@ impl Outline {
         if let Some(overrides) = overrides {
             headers.extend(overrides.headers.clone());
         }
-        // With a custom prefix, the destination or its transform may set a header of this name, which takes precedence.
-        // Every character that an event type may contain is valid in a header.
+        // If the header prefix is custom, the destination or its transform may have set a header of this name already.
+        // That header takes precedence. The conversion cannot fail, because every event type is a valid header value.
         if let Some(name) = &self.type_name {
             headers.entry(name).or_insert(header(event.event_type)?);
         }

@@ -47,8 +47,9 @@ pub(super) const SIGNATURE_HEADERS: Field = Field {
         check: |members| others(members).map(drop),
     }),
     presence: Presence::Default("{}"),
-    docs: "Additional signatures for a receiver that was built for another sender. `{hex}` or `{base64}` is replaced with the \
-           HMAC-SHA256 of the payload alone. During a rotation they use the new secret.",
+    docs: "Additional signature headers, for a receiver that expects another sender's signature format. In each \
+         template, `{hex}` or `{base64}` is replaced with the HMAC-SHA256 of the payload alone. During a secret \
+         rotation, these signatures use the new secret.",
     example: r#"{"x-hookdeck-signature":"{base64}"}"#,
 };
 

@@ -37,8 +37,8 @@ pub(super) static SPEC: Spec = Spec {
             name: "url",
             form: Form::Url,
             presence: Presence::Required,
-            docs: "The URL to which events are sent. It must have a public address, unless the operator of this \
-                   service allows others.",
+            docs: "The URL to which events are sent. Its host must have a public IP address, unless the operator of \
+                 this service allows other addresses.",
             example: "https://example.com/hooks/pushrail",
         },
         Field {
@@ -55,8 +55,8 @@ pub(super) static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Headers for every request. Names that are set automatically are rejected. Put `authorization` and `cookie` in the \
-                   credential.",
+            docs: "Headers for every request. You cannot set a header that Pushrail sets itself. Put `authorization` \
+                 and `cookie` in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
         Field {
@@ -66,8 +66,8 @@ pub(super) static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Sends the event's attributes as headers. A missing attribute is omitted. Spaces, double quotes, percent signs \
-                   and non-ASCII characters are percent-encoded.",
+            docs: "Sends the event's attributes as headers. If an event lacks an attribute, its header is omitted. \
+                 Spaces, double quotes, percent signs and non-ASCII characters are percent-encoded.",
             example: r#"{"x-order-id":"order_id"}"#,
         },
         signatures::HEADER_PREFIX,
@@ -91,8 +91,9 @@ pub(super) static SPEC: Spec = Spec {
             name: "secret",
             form: Form::Secret(Secret::FORM),
             presence: Presence::Made,
-            docs: "The signing secret, which the receiver also uses to verify. During a rotation both secrets sign. To keep another \
-                   sender's secret, give one from Svix unchanged, or a plain string after `plain:`.",
+            docs: "The signing secret, which the receiver uses to verify requests. During a rotation, requests are \
+                 signed with both the old and the new secret. To keep a secret from another sender, enter a Svix \
+                 secret unchanged, or prefix a plain string with `plain:`.",
             example: "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
         },
         Field {
@@ -110,7 +111,7 @@ pub(super) static SPEC: Spec = Spec {
     ],
     batch: Batch::SINGLE,
     rate: 0,
-    repeat: "the header webhook-id is the event's id, which stays the same in retries and replays",
+    repeat: "the header `webhook-id` is the event's id, which stays the same in retries and replays",
     own_rules: &[tokens::RULES, GONE],
 };
 

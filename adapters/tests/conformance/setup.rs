@@ -1,4 +1,4 @@
-//! Tests the setup steps, and generates the part of each type's page that shows them.
+//! Tests the setup steps, and generates the section that shows them on each destination type's page in the manual.
 
 use std::fmt::Write as _;
 

@@ -28,7 +28,7 @@ impl Fault for Clock {
     }
 
     fn about(&self) -> &'static str {
-        "sets one node's wall clock ahead or behind by 3 seconds to a year, and then corrects it"
+        "moves one node's wall clock forward or back by between 3 seconds and a year, and then corrects it"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {

@@ -25,7 +25,7 @@ impl Fault for Disk {
     }
 
     fn about(&self) -> &'static str {
-        "makes one node's fsyncs fail or its disk appear full; the node must exit"
+        "makes one node's fsync calls fail, or makes its disk appear full; the node must then exit"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {

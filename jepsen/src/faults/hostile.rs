@@ -34,7 +34,8 @@ impl Fault for Hostile {
     }
 
     fn about(&self) -> &'static str {
-        "runs clients that stall or send huge requests, and servers that try to crash the drivers"
+        "runs clients that stall or send huge requests, and servers that try to crash Pushrail's destination \
+         drivers"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {
@@ -46,7 +47,7 @@ impl Fault for Hostile {
         let servers = join_all(Behavior::HOSTILE.map(Server::start)).await;
         let servers: io::Result<Vec<Server>> = servers.into_iter().collect();
         let servers = servers.map_err(|error| Broken::Machine(format!("start a hostile server: {error}")))?;
-        let _under_way = world.begin_fault(self.name(), "hostile clients on all ports, 4 hostile servers");
+        let _under_way = world.begin_fault(self.name(), "hostile clients connect to all ports, and events are sent to 4 hostile servers");
         // Ignore errors, which are expected because other faults run at the same time. The checks at the end of the run
         // detect any harm.
         timeout(STEP_TIMEOUT, deliver_to(&client, &servers)).await.ok();

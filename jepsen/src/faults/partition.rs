@@ -17,7 +17,8 @@ impl Fault for Partition {
     }
 
     fn about(&self) -> &'static str {
-        "isolates the leader, splits the cluster in two, or cuts one direction between two nodes"
+        "isolates the leader, splits the cluster in two, or blocks one direction of the traffic between two \
+         nodes"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {

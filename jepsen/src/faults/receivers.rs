@@ -18,7 +18,7 @@ impl Fault for Receivers {
     }
 
     fn about(&self) -> &'static str {
-        "makes the receivers of one or all destinations respond with 503, hang or drop connections"
+        "makes the receivers of one or all destinations respond with 503, hang, or drop connections"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {

@@ -74,7 +74,7 @@ fn lost(evidence: &Evidence<'_>, event: &str, publish: &Publish, destination: &s
         }
         // A delivery cannot legitimately be cancelled or expire, because no destination is removed during a run and
         // every retention period is longer than a run.
-        "cancelled" | "expired" => "this run gave no cause to cancel or expire it",
+        "cancelled" | "expired" => "nothing in this run should make a delivery expire or be cancelled",
         "delivered" | "dead" | "discarded" => return None,
         // The cluster was idle when it was read, so no delivery may still be pending.
         _ => "it should have finished by now",

@@ -9,7 +9,7 @@ pub(super) struct Paused;
 
 impl Rule for Paused {
     fn promise(&self) -> &'static str {
-        "Once a pause is acknowledged, nothing is sent until the destination is resumed"
+        "After a pause is acknowledged, nothing is sent to the destination until it is resumed"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {

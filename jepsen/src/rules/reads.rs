@@ -9,7 +9,7 @@ pub(super) struct Reads;
 
 impl Rule for Reads {
     fn promise(&self) -> &'static str {
-        "A read sees what was acknowledged before it, as its consistency level requires"
+        "A read returns the writes that were acknowledged before it, as far as its consistency level requires"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {

@@ -10,7 +10,8 @@ pub(super) struct Records;
 
 impl Rule for Records {
     fn promise(&self) -> &'static str {
-        "Every request is recorded unless its node died first, and every recorded success has a request"
+        "Every request to a receiver is recorded unless its node died first, and every recorded success matches \
+         a request"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -86,7 +87,8 @@ fn untrue((_, destination, event): Way<'_>, attempts: &[&Attempt], arrivals: &[&
     let refused = refused.count();
     if recorded > refused {
         return Some(format!(
-            "{event} has {recorded} rejected batches recorded at {destination}, but the receiver saw {refused}"
+            "the cluster recorded {recorded} rejected batches for {event} at {destination}, but the receiver \
+             rejected only {refused}"
         ));
     }
     let taken: Vec<u32> = arrivals
@@ -97,7 +99,8 @@ fn untrue((_, destination, event): Way<'_>, attempts: &[&Attempt], arrivals: &[&
     let mut delivered = attempts.iter().filter(|attempt| attempt.delivered);
     let other = delivered.find(|attempt| !taken.contains(&attempt.together))?;
     Some(format!(
-        "{event} is recorded in a batch of {} to {destination}, but arrived in batches of {taken:?}",
+        "{event} is recorded as delivered in a batch of {} events to {destination}, but arrived in batches of \
+         these sizes: {taken:?}",
         other.together
     ))
 }

@@ -88,7 +88,7 @@ impl Rule for Repeats {
             match late {
                 0 => format!("{arrivals}, {repeats}"),
                 _ => {
-                    format!("{arrivals}, {repeats}, {late} of them because the receiver responded too late")
+                    format!("{arrivals}, {repeats}, of which {late} occurred because the receiver responded too late")
                 }
             }
         });

@@ -10,7 +10,8 @@ pub(super) struct Restores;
 
 impl Rule for Restores {
     fn promise(&self) -> &'static str {
-        "A restored backup has every event that was acknowledged before the backup began, and sends nothing"
+        "A cluster restored from a backup has every event that was acknowledged before the backup began, and \
+         sends nothing"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {

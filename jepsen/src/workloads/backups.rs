@@ -74,7 +74,7 @@ async fn back_up(world: &World, drill: &Drill<'_>, mut chance: Chance) -> Result
     let node = chance.pick(&world.cluster.ids());
     let node = node
         .and_then(|id| world.cluster.addresses(id))
-        .ok_or("no node is left")?;
+        .ok_or("no node is available to create the backup")?;
     let began = world.recorder.now();
     drill.back_up(&node.client).await.map_err(|why| why.to_string())?;
     Ok(began)

@@ -27,9 +27,9 @@ pub struct Method {
 static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
     let pool = pool();
     let option = pool.get_extension_by_name("pushrail.v1.access");
-    let option = option.expect("access.proto is part of the contract");
+    let option = option.expect("the descriptor set should include access.proto");
     let tenant_optional = pool.get_extension_by_name("pushrail.v1.tenant_optional");
-    let tenant_optional = tenant_optional.expect("access.proto is part of the contract");
+    let tenant_optional = tenant_optional.expect("the descriptor set should include access.proto");
     let method = |method: MethodDescriptor| {
         let options = method.options();
         let access = options.get_extension(&option).as_enum_number();

@@ -23,16 +23,16 @@ impl CountBackfillResponse {
 }
 
 impl BackfillSkipped {
-    /// Returns each count that is not zero, with its reason in lowercase words.
+    /// Returns the nonzero counts of skipped events, each with a lowercase description of the reason.
     pub fn reasons(self) -> Vec<(&'static str, u64)> {
         let all = [
             ("already routed to this destination", self.already_routed),
-            ("not subscribed to the event type", self.no_route),
+            ("of an event type that the destination is not subscribed to", self.no_route),
             ("excluded by a filter", self.filtered),
             ("private", self.private),
             ("erased", self.erased),
             ("expired", self.expired),
-            ("at the limit of destinations", self.too_many_destinations),
+            ("already routed to the maximum number of destinations", self.too_many_destinations),
         ];
         all.into_iter().filter(|(_, count)| *count > 0).collect()
     }

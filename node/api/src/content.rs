@@ -11,7 +11,8 @@ pub fn fault(event: &NewEvent) -> Option<String> {
     claims_json.then(|| syntax_error(&event.payload)).flatten()
 }
 
-/// Returns what is wrong with a JSON document, and where. The message never quotes the document, which may be private.
+/// Returns the syntax error in a JSON document, with its position. The message never quotes the document, which may be
+/// private.
 fn syntax_error(payload: &[u8]) -> Option<String> {
     if payload.starts_with("\u{feff}".as_bytes()) {
         return Some("it begins with a byte-order mark".to_owned());
@@ -32,13 +33,15 @@ pub fn warnings(event: &NewEvent) -> Vec<String> {
             "the content type is JSON, but the payload is not valid JSON ({fault}); it is delivered unchanged"
         )];
     }
-    // `curl -d` labels every body as a form, and the HTTP API corrects that only if the body is valid JSON.
+    // `curl -d` labels every body as a form, and the HTTP API corrects that only if the body is valid JSON. Malformed
+    // JSON therefore arrives here with the content type of a form.
     let looks_like_json = matches!(event.payload.trim_ascii_start().first(), Some(b'{' | b'['));
     let is_mislabelled = looks_like_json && event.content_type == "application/x-www-form-urlencoded";
     let fault = is_mislabelled.then(|| syntax_error(&event.payload)).flatten();
     let warning = |fault| {
         format!(
-            "the payload looks like JSON, but is not valid JSON ({fault}); it is delivered unchanged, as a form"
+            "the payload looks like JSON, but is not valid JSON ({fault}); it is delivered unchanged, with the \
+             content type application/x-www-form-urlencoded"
         )
     };
     fault.map(warning).into_iter().collect()

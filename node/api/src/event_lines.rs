@@ -154,8 +154,8 @@ pub fn fits(payload_bytes: usize) -> Result<(), String> {
         return Ok(());
     }
     Err(format!(
-        "the payload is {payload_bytes} bytes, but the limit is {usual} bytes by default and {most} at most; \
-         the event was not sent and not accepted"
+        "the payload is {payload_bytes} bytes, but the limit is {usual} bytes by default and can be raised to \
+         {most} at most; the event was not sent and not accepted"
     ))
 }
 
@@ -202,7 +202,7 @@ fn attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
         ));
     }
     let members: BTreeMap<String, &RawValue> = serde_json::from_str(object.get())
-        .map_err(|_| format!("attributes must be an object, but is {:.40}", object.get()))?;
+        .map_err(|_| format!("`attributes` must be an object, but is {:.40}", object.get()))?;
     let attribute = |(name, json): (String, &RawValue)| {
         let value = match json.get() {
             flag @ ("true" | "false") => Some(flag.to_owned()),

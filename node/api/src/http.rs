@@ -54,7 +54,7 @@ pub enum Found<'a> {
 static BINDINGS: LazyLock<Vec<Binding>> = LazyLock::new(|| {
     let pool = pool();
     let option = pool.get_extension_by_name("google.api.http");
-    let option = option.expect("the descriptor set includes annotations.proto");
+    let option = option.expect("the descriptor set should include annotations.proto");
     let methods = pool
         .services()
         .flat_map(|service| service.methods().collect::<Vec<_>>());
@@ -187,8 +187,9 @@ impl Binding {
         request.into()
     }
 
-    /// Returns a query parameter's name as the request message spells it. The names that publishing uses, `type` and
-    /// `attribute[…]`, work in every list, and so does the singular of any list or map.
+    /// Maps a query parameter's name to the name of the request's field. Every list endpoint accepts `type` and
+    /// `attribute[…]`, the names that are used for publishing. The singular form of any list or map field is also
+    /// accepted.
     fn spelled(&self, name: &str) -> String {
         let (given, rest) = name.split_at(name.find(['[', '.']).unwrap_or(name.len()));
         let singular = if given == "type" { "event_type" } else { given };

@@ -19,12 +19,12 @@ pub mod read;
 
 static CONTRACT: LazyLock<Contract> = LazyLock::new(|| {
     let pool =
-        DescriptorPool::decode(crate::FILE_DESCRIPTOR_SET).expect("build.rs writes a valid descriptor set");
+        DescriptorPool::decode(crate::FILE_DESCRIPTOR_SET).expect("build.rs should have written a valid descriptor set");
     let option = pool.get_extension_by_name("pushrail.v1.json");
     let object_option = pool.get_extension_by_name("pushrail.v1.json_object");
     Contract {
-        object_option: object_option.expect("json.proto is part of it"),
-        option: option.expect("json.proto is part of it"),
+        object_option: object_option.expect("the descriptor set should include json.proto"),
+        option: option.expect("the descriptor set should include json.proto"),
         pool,
     }
 });
@@ -48,7 +48,7 @@ pub fn descriptor(name: &str) -> Option<MessageDescriptor> {
 /// Converts an API message to JSON.
 pub fn of<M: Message + Name>(message: &M) -> Json {
     let descriptor = CONTRACT.pool.get_message_by_name(&M::full_name());
-    let descriptor = descriptor.expect("the descriptor set includes every API message");
+    let descriptor = descriptor.expect("the descriptor set should include every API message");
     match DynamicMessage::decode(descriptor, message.encode_to_vec().as_slice()) {
         Ok(message) => of_message(&message),
         Err(_) => Json::Null,
@@ -119,7 +119,8 @@ pub(crate) fn of_message(message: &DynamicMessage) -> Json {
     Json::Object(object)
 }
 
-/// If a field contains a JSON object as text, returns the name under which responses repeat it as an object.
+/// Returns the name under which responses repeat this field as a parsed object. Returns `None` unless the field is
+/// marked as a string that contains a JSON object.
 pub(crate) fn object_name(field: &FieldDescriptor) -> Option<String> {
     let is_repeated = field.options().has_extension(&CONTRACT.object_option);
     is_repeated.then(|| format!("{}_object", field.name()))

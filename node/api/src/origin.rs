@@ -27,8 +27,8 @@ pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'sta
     }
     if is_local && !host.is_empty() && !is_this_machine(host) {
         return Err(
-            "this node listens only on a loopback address, and rejects other host names to prevent DNS rebinding; \
-             use localhost or an IP address",
+            "this node listens only on a loopback address, and rejects host names other than localhost to \
+             prevent DNS rebinding; use localhost or an IP address",
         );
     }
     Ok(())

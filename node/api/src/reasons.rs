@@ -40,8 +40,8 @@ reasons! {
         "Correct the field.";
     /// The request exceeds its method's size limit.
     REQUEST_TOO_LARGE, InvalidArgument,
-        "The request exceeds the size limit of its method: 5 MiB for publishing, 4 MiB with a sample event, and 512 \
-         KiB otherwise. It was not processed.",
+        "The request was not processed, because it exceeds the size limit of its method. The limit is 5 MiB for \
+         publishing, 4 MiB for a request with a sample event, and 512 KiB otherwise.",
         "Send a smaller request. A batch can have up to 500 events and 4 MiB.";
     /// The request's body arrived too slowly.
     REQUEST_TIMEOUT, DeadlineExceeded,
@@ -50,7 +50,8 @@ reasons! {
         "Send the request again.";
     /// The page token belongs to another list, filter or version.
     PAGE_TOKEN_INVALID, InvalidArgument,
-        "The page token was not returned by this list with the same filters.",
+        "The page token is not valid for this request. A token works only with the list and the filters that \
+         returned it.",
         "Start again without a page token.";
     /// The tenant does not exist.
     TENANT_NOT_FOUND, NotFound,
@@ -72,13 +73,13 @@ reasons! {
     EVENT_NOT_FOUND, NotFound,
         "The tenant has no event with this ID, the event's retention period has ended, or this node has not received \
          it yet.",
-        "For a new event, read with its publish token or with linearizable consistency. For an old event, list its \
-         attempts, which can be kept longer.";
+        "If the event is new, read it with the consistency token that publishing returned, or with linearizable \
+         consistency. If it is old, list its attempts, which can be kept longer than the event.";
     /// The delivery does not exist, or is not a dead letter.
     DEAD_LETTER_NOT_FOUND, NotFound,
-        "The delivery does not exist, or is not a dead letter in the state that this node read.",
-        "Explain the event to see the delivery's state. If it changed recently, read with a consistency token or \
-         with linearizable consistency.";
+        "The delivery does not exist, or is not a dead letter according to this node's copy of the data.",
+        "Run `pushrail events explain` on the event to see the delivery's state. If the state changed recently, \
+         read with a consistency token or with linearizable consistency.";
     /// The job was not found.
     JOB_NOT_FOUND, NotFound,
         "The tenant has no job with this ID. The last 100 jobs are kept for 30 days.",
@@ -100,8 +101,9 @@ reasons! {
     /// A limit on the number of objects was reached.
     LIMIT_REACHED, ResourceExhausted,
         "A limit on the number of objects or concurrent backups was reached. The error's metadata names the limit.",
-        "Delete objects that you no longer need, or spread them over several tenants. To remove previous \
-         credentials, rotate with an overlap of zero. An unused backup ends after a minute.";
+        "Delete objects that you no longer need, or spread them over several tenants. If the limit is on \
+         previous credentials, rotate with an overlap of zero to remove them. If it is on backups, wait: a \
+         backup that is not being read ends after a minute.";
     /// The object has changed since the version that the request specified.
     VERSION_MOVED, Aborted,
         "The object has changed since the version that the request specified.",
@@ -120,8 +122,8 @@ reasons! {
         "No action is needed. To create the object again, use a new request ID.";
     /// This node cannot decrypt or encrypt a credential.
     CREDENTIAL_LOCKED, Unavailable,
-        "This node lacks the key that encrypts the credential, has a different key with the same ID, or has no key \
-         ring although other nodes have one.",
+        "This node cannot encrypt or decrypt the credential. The node lacks the encryption key, has a different \
+         key with the same ID, or has no key ring although other nodes have one.",
         "Try another node, and add the key to this node's key ring (`credentials.keys_file`). If the key is lost, \
          rotate the credential with an overlap of zero and provide all its fields.";
     /// The cluster was already formed with different members.
@@ -135,17 +137,17 @@ reasons! {
         "Start the node, check its ID and addresses, and try again.";
     /// A membership change would leave no reachable majority.
     QUORUM_AT_RISK, FailedPrecondition,
-        "No majority of the remaining members is reachable, so the cluster would stop accepting writes. Nothing was \
-         changed. The `PreconditionFailure` detail lists the unreachable members.",
+        "A majority of the members that would remain is not reachable, so the cluster would stop accepting \
+         writes. Nothing was changed. The `PreconditionFailure` detail lists the unreachable members.",
         "Start or replace the unreachable members first.";
     /// A member does not support the next data format.
     MEMBERS_OUTDATED, FailedPrecondition,
         "A member is unreachable, or does not support a newer data format than the current one. Nothing was changed. \
          The `PreconditionFailure` detail lists each such member.",
-        "Run the new version on every member, and then raise the format again.";
+        "Run the new version on every member, and then run `pushrail cluster raise-format` again.";
     /// The node cannot be drained, because no other node can take over its work.
     LAST_NODE_IN_SERVICE, FailedPrecondition,
-        "The node cannot be drained, because no other node can take over. Nothing was changed. The \
+        "The node cannot be drained, because no other node can take over its work. Nothing was changed. The \
          `PreconditionFailure` detail lists the other nodes and why each is unavailable.",
         "Start or resume the other nodes, and then drain this one.";
     /// The request needs a newer data format.
@@ -155,13 +157,13 @@ reasons! {
         "Finish the upgrade: run the new version on every node, and then run `pushrail cluster raise-format`.";
     /// The cluster has not been formed.
     CLUSTER_NOT_FORMED, Unavailable,
-        "The node is running, but its cluster has not been formed or has not added it yet.",
+        "The node is running, but the cluster has not been formed yet, or the node has not been added to it.",
         "Form a new cluster with `pushrail cluster init`, or add the node to an existing one with `pushrail cluster \
          add`.";
     /// No majority responded in time.
     NO_QUORUM, Unavailable,
-        "No majority of the nodes responded in time, or their clocks differ too much. The message tells you which. \
-         After a write, `accepted` shows whether it may have taken effect.",
+        "A majority of the nodes did not respond in time, or the nodes' clocks differ too much. The message \
+         tells you which. If the request was a write, `accepted` shows whether it may have taken effect.",
         "Retry on any node. If `accepted` is `unknown`, use the same idempotency key or request ID. `pushrail \
          cluster status` shows the nodes and their clocks.";
     /// The tenant's routes kept changing.
@@ -170,19 +172,19 @@ reasons! {
         "Try again.";
     /// This node has not yet applied the state that the request requires.
     STATE_BEHIND, Unavailable,
-        "This node did not catch up to the requested consistency token in time. After a write, this means that the \
+        "This node did not catch up to the requested consistency token in time. If the request was a write, the \
          change was made but could not be read back.",
         "Try again, or use another node. Retry a write only with the same request ID.";
     /// The change is saved, but the node that delivers to the destination has not confirmed it yet.
     FENCE_PENDING, Unavailable,
-        "The change is saved, but the node that delivers to the destination has not yet confirmed that it applied \
-         it.",
+        "The change is saved, but the node that delivers to the destination has not yet confirmed that it has \
+         applied the change.",
         "Retry with the same request ID to wait for the confirmation.";
     /// This node is at capacity.
     NODE_BUSY, Unavailable,
-        "This node, or the tenant's share of it, is at its limit for requests, events, queries, destination tests, \
-         previews or long polls, or the node cannot run scripts right now. The message tells you which. The request \
-         had no effect.",
+        "This node has reached its limit for requests, events, queries, destination tests, previews or long \
+         polls, or the tenant has used up its share of that limit. The error also occurs if the node cannot run \
+         scripts right now. The message gives the cause. The request had no effect.",
         "Try again shortly, or use another node.";
     /// The tenant has exceeded a quota.
     QUOTA_EXCEEDED, ResourceExhausted,
@@ -191,8 +193,9 @@ reasons! {
         "Retry after the delay in `RetryInfo` (`Retry-After` over HTTP), or ask an operator to raise the quota.";
     /// The disks are nearly full.
     DISK_RESERVE, ResourceExhausted,
-        "Fewer than a majority of the nodes have more free disk space than their reserve (`disk.reserve`). The event \
-         was not accepted. Deliveries and the deletion of expired data continue.",
+        "The event was not accepted, because the disks are nearly full. Publishing requires that a majority of \
+         the nodes have more free disk space than their reserve (`disk.reserve`). Deliveries and the deletion \
+         of expired data continue.",
         "Try again later. An operator can enlarge the disks or shorten the retention periods. `pushrail doctor` \
          shows which nodes are affected.";
     /// A restored cluster has not been resumed yet.
@@ -201,13 +204,13 @@ reasons! {
         "Use the live cluster. If this cluster is meant to replace it, run `pushrail cluster resume`.";
     /// The backup is not in progress on this node.
     BACKUP_NOT_FOUND, NotFound,
-        "The backup is not in progress on this node. Another node started it, this node restarted, an erasure \
-         deleted its files, or they were not read for a minute.",
+        "The backup is not in progress on this node. Either another node started the backup, this node has \
+         restarted, an erasure deleted the backup's files, or the files were not read for a minute.",
         "Start the backup again, and connect directly to one node instead of a load balancer.";
     /// The call needs an API key.
     API_KEY_REQUIRED, Unauthenticated,
         "This node requires an API key, and the request had none.",
-        "Send a key as `authorization: Bearer …`. For the command line, set `PUSHRAIL_API_KEY`.";
+        "Send an API key in the header `authorization: Bearer …`. On the command line, set `PUSHRAIL_API_KEY`.";
     /// The API key is not valid.
     API_KEY_INVALID, Unauthenticated,
         "The API key does not exist, was revoked, or has expired.",
@@ -216,11 +219,11 @@ reasons! {
     NOT_ALLOWED, PermissionDenied,
         "The API key does not allow this call, or is limited to another tenant. The error does not reveal whether \
          the tenant exists.",
-        "Use a key with the required role and tenant.";
+        "Use a key that has the required role and has access to the tenant.";
     /// The node cannot confirm that the API key is still valid.
     API_KEYS_UNCONFIRMED, Unavailable,
-        "This node has lost contact with the leader or is catching up, so it cannot confirm that the API key has not \
-         been revoked.",
+        "This node has lost contact with the leader or is catching up, so it cannot confirm that the API key is \
+         still valid.",
         "Use another node, or try again shortly.";
     /// The API key does not exist.
     API_KEY_NOT_FOUND, NotFound,

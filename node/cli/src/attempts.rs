@@ -66,8 +66,8 @@ struct Which {
     /// Only attempts with this outcome
     #[arg(long, value_parser = filter_args::outcome())]
     outcome: Option<AttemptOutcome>,
-    /// Only attempts that failed with this cause. `bystander`: another event in the batch failed.
-    /// `duplicate`: the receiver already had the event. `missing`: the URL, table or queue does not exist
+    /// Only attempts that failed with this cause. `bystander` means that another event in the batch failed, `duplicate`
+    /// that the receiver already had the event, and `missing` that the URL, table or queue does not exist
     #[arg(long, value_parser = filter_args::cause())]
     cause: Option<Cause>,
     /// Only attempts with this response status, such as 503

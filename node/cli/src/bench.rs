@@ -51,14 +51,14 @@ pub(crate) struct Options {
     /// What to measure [default: all]
     #[arg(value_name = "MODE")]
     modes: Vec<Mode>,
-    /// Start this many new nodes on this machine for each mode, instead of using --server, and report their CPU and
-    /// memory
+    /// Start this many local nodes for each benchmark mode instead of using --server, and report their CPU and memory
+    /// usage
     #[arg(long, value_name = "NUMBER", value_parser = number(1, 5))]
     nodes: Option<u32>,
-    /// The binary that these nodes run, to compare versions [default: this one]
+    /// The binary to run for the nodes that --nodes starts. Use it to compare versions [default: this binary]
     #[arg(long, value_name = "PATH", requires = "nodes", conflicts_with = "listen")]
     program: Option<PathBuf>,
-    /// A directory on the disk to measure. With --nodes, the nodes store their data there
+    /// A directory on the disk whose speed is measured. With --nodes, the nodes store their data there
     #[arg(long, value_name = "DIR", default_value = "/var/tmp")]
     dir: PathBuf,
     /// How long each mode publishes
@@ -73,21 +73,21 @@ pub(crate) struct Options {
     /// Size of a payload
     #[arg(long, value_name = "SIZE", default_value = "1KiB", value_parser = size)]
     size: usize,
-    /// Publish for many tenants with one webhook each. Of 100 webhooks, 94 respond after 100 ms, 5 fail and 1 hangs,
-    /// so 94 % of the events are delivered (with --nodes)
+    /// Publish for many tenants with one webhook each. Of every 100 webhooks, 94 respond after 100 ms, 5 fail and 1
+    /// hangs, so 94% of the events are delivered. Requires --nodes
     #[arg(long, requires = "nodes", conflicts_with_all = ["destinations", "listen"])]
     many_tenants: bool,
     /// Number of tenants for --many-tenants
     #[arg(long, value_name = "NUMBER", default_value = "2000", value_parser = number(1, 100_000))]
     #[arg(requires = "many_tenants")]
     tenants: u32,
-    /// Use HTTPS for the webhooks (with --nodes)
+    /// Use HTTPS for the webhooks. Requires --nodes
     #[arg(long, requires = "nodes", conflicts_with = "listen")]
     tls_receiver: bool,
-    /// Number of webhooks of the single tenant. Each event goes to one of them
+    /// Number of webhooks to create for the benchmark's tenant. Each event goes to one of them
     #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = number(1, 200))]
     destinations: u32,
-    /// Number of pending deliveries at the start of `drain`
+    /// Number of pending deliveries at the start of the `drain` mode
     #[arg(long, value_name = "NUMBER", default_value = "60000", value_parser = number(1, 10_000_000))]
     backlog: u32,
     /// Events per second for `latency`
@@ -99,7 +99,8 @@ pub(crate) struct Options {
     /// Give each route a filter that all events pass
     #[arg(long)]
     filters: bool,
-    /// The address for the receiver, without --nodes. The nodes must be able to reach it, and delivery.allowed_networks must allow it
+    /// The address on which the benchmark's webhook receiver listens, if you do not use --nodes. The nodes must be able
+    /// to reach this address, and their `delivery.allowed_networks` setting must allow it
     #[arg(
         long,
         value_name = "ADDRESS",

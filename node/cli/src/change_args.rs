@@ -9,7 +9,7 @@ use crate::error::CliError;
 use crate::resource::index;
 use crate::session::{Output, Session};
 
-/// The `--version` flag, with which a change fails if the object has another version.
+/// The `--version` flag. A change fails if the object's version differs from the given one.
 #[derive(Clone, Copy, Debug, Args)]
 pub(crate) struct Version {
     /// Fail unless the object has this version, to detect concurrent changes [default: the current version]
@@ -49,7 +49,7 @@ pub(crate) fn removed(session: &Session, what: &str, id: &str, token: &str) -> R
     removed_saying(session, format!("{what} {id} removed\n"), id, token)
 }
 
-/// Like [`removed`], but with another text. The JSON output is the same for all objects.
+/// Like [`removed`], but prints `text` instead of the standard message. The JSON output is unchanged.
 pub(crate) fn removed_saying(session: &Session, text: String, id: &str, token: &str) -> Result<(), CliError> {
     session.show(&Output {
         text,

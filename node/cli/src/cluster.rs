@@ -61,7 +61,7 @@ pub enum Verb {
     Update(members::Put),
     /// Finish an upgrade by switching to the newest data format that all nodes support. This cannot be undone
     RaiseFormat,
-    /// Show what a restored cluster would send, and let it start delivering
+    /// Show what a cluster that was restored from a backup would send, and let it start delivering
     #[command(display_order = 100)]
     Resume(resume::Resume),
     /// Check that all nodes have the same data. A node that differs from the majority shuts down
@@ -167,10 +167,10 @@ pub(crate) fn node(member: &Member) -> u64 {
 fn details(status: &ClusterStatusResponse) -> String {
     if is_blank(status) {
         return format!(
-            "node {} is running, but belongs to no cluster yet\n\
-             if it is joining a cluster (`pushrail cluster add`) or replacing a lost node, wait until it has received \
-             the data; to see its progress, pass an existing member to --server\n\
-             to create a new cluster, see: pushrail cluster init --help\n",
+            "node {} is running, but belongs to no cluster yet\nif it is joining a cluster (`pushrail cluster \
+             add`) or replacing a lost node, wait until it has received the data; to see its progress, run this \
+             command with --server set to an existing member\nto create a new cluster, see: pushrail cluster \
+             init --help\n",
             status.answering_node
         );
     }
@@ -200,7 +200,7 @@ fn details(status: &ClusterStatusResponse) -> String {
     ]);
     if status.members.iter().all(|member| member.live.is_none()) {
         text.push_str(&format!(
-            "\nno leader with a majority responded: this status shows only the local view of node {}\n",
+            "\nno leader with a majority responded, so this status shows only the local view of node {}\n",
             status.answering_node
         ));
     }
@@ -209,7 +209,8 @@ fn details(status: &ClusterStatusResponse) -> String {
     }
     if status.awaits_resume {
         text.push_str(
-            "\nrestored: no events are accepted or delivered until you run `pushrail cluster resume`\n",
+            "\nthe cluster was restored: no events are accepted or delivered until you run `pushrail cluster \
+             resume`\n",
         );
     }
     if status.disk_reserve_reached {
@@ -310,7 +311,8 @@ fn data_format(status: &ClusterStatusResponse) -> String {
     let behind: Vec<String> = behind.map(|member| format!("node {}", node(member))).collect();
     if behind.is_empty() {
         format!(
-            "{present}; all nodes support {newest}: run `pushrail cluster raise-format` to finish the upgrade"
+            "{present}; all nodes support format {newest}: run `pushrail cluster raise-format` to finish the \
+             upgrade"
         )
     } else {
         format!(

@@ -56,8 +56,10 @@ pub struct ConnectionArgs {
     /// Time limit for each call, including retries on other nodes [default: 10s]
     ///
     /// Without this flag, a command fails immediately if no node is reachable. With it, the command keeps trying until
-    /// the limit. The limit then also applies to a list as a whole, which prints the rows that it has found by then.
-    /// In `listen`, it also applies to each request to your receiver.
+    /// the limit is reached.
+    ///
+    /// If you set this flag, it also limits the total time of a list command, which prints the rows that it has found
+    /// by then. In `listen`, it also limits each request to your receiver.
     #[arg(
         long,
         global = true,
@@ -66,7 +68,7 @@ pub struct ConnectionArgs {
         help_heading = CONNECTION
     )]
     pub(crate) timeout: Option<std::time::Duration>,
-    /// Name to record for you in the change log [default: user@host]
+    /// Name under which your changes are recorded in the change log [default: user@host]
     #[arg(
         long,
         global = true,
@@ -130,8 +132,8 @@ pub(crate) struct TenantFlag {
 /// The `--request-id` flag, which makes a command safe to repeat.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct RequestId {
-    /// Idempotency key for this command: repeating it with the same ID within 24 hours has no further effect [default:
-    /// generated, and printed if you may need to retry]
+    /// Idempotency key for this command. Repeating the command with the same ID within 24 hours has no further effect.
+    /// By default, an ID is generated, and it is printed if you may need to retry
     #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = FreeText(text))]
     pub(crate) request_id: Option<String>,
 }
@@ -153,7 +155,8 @@ impl Fresh {
         match error.help() {
             Some(Help::Command(command)) if linearizable && command.contains("linearizable") => error
                 .advising(
-                    "check the ID and the tenant; it may also have been deleted after its retention period",
+                    "check the ID and the tenant; the item may also have been deleted after its retention \
+                     period",
                 ),
             Some(_) | None => error,
         }
@@ -234,7 +237,7 @@ fn consistency(text: &str) -> Result<Consistency, String> {
         None if text == "local" => consistency::Level::Local(consistency::Local {}),
         None if text == "linearizable" => consistency::Level::Linearizable(consistency::Linearizable {}),
         Some(("at-least", token)) if !token.is_empty() => consistency::Level::AtLeast(token.to_owned()),
-        _ => return Err("expected local, at-least:TOKEN or linearizable".to_owned()),
+        _ => return Err("expected `local`, `at-least:TOKEN` or `linearizable`".to_owned()),
     };
     Ok(Consistency { level: Some(level) })
 }

@@ -53,7 +53,7 @@ pub(crate) enum Verb {
     /// List a tenant's deliveries, newest event first
     #[command(after_help = LIST_EXAMPLES)]
     List(List),
-    /// Send deliveries now that are waiting for a retry, either by ID or all for one destination
+    /// Immediately send deliveries that are waiting for a retry. Select them by ID or by destination
     #[command(after_help = RETRY_EXAMPLES)]
     Retry(retry::Retry),
     /// Resend the events of a time range to one destination or to all, in a background job
@@ -62,7 +62,7 @@ pub(crate) enum Verb {
     /// After an outage, send a destination's waiting deliveries and dead letters, in a background job
     #[command(after_help = RECOVER_EXAMPLES)]
     Recover(recover::Recover),
-    /// Send stored events to a destination that did not have them, in a background job
+    /// Send a destination the stored events that were never routed to it, in a background job
     #[command(after_help = BACKFILL_EXAMPLES)]
     Backfill(backfill::Backfill),
 }

@@ -68,7 +68,7 @@ pub(crate) enum Verb {
     Replay {
         #[command(flatten)]
         which: Which,
-        /// Count the dead letters and chart when they failed, without replaying them. Requires --all
+        /// Count the dead letters and show a chart of when they failed, without replaying them. Requires --all
         #[arg(long, requires = "all", conflicts_with_all = ["deliveries", "wait", "request_id"])]
         dry_run: bool,
         #[command(flatten)]
@@ -98,8 +98,9 @@ pub(crate) struct List {
     /// Count dead letters by cause instead of listing them
     #[arg(long, conflicts_with_all = ["cause", "status", "event_type", "since", "until", "oldest_first"])]
     by_cause: bool,
-    /// Only dead letters whose last attempt failed with this cause. `bystander`: another event in the batch failed.
-    /// `duplicate`: the receiver already had the event. `missing`: the URL, table or queue does not exist
+    /// Only dead letters whose last attempt failed with this cause. `bystander` means that another event in the batch
+    /// failed, `duplicate` that the receiver already had the event, and `missing` that the URL, table or queue does not
+    /// exist
     #[arg(long, value_parser = filter_args::cause())]
     cause: Option<Cause>,
     /// Only dead letters whose last attempt had this response status, such as 401
@@ -119,7 +120,8 @@ pub(crate) struct List {
 pub(crate) struct Which {
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Delivery IDs (dlv_…), or - to read them from stdin, one per line, as `dlq list --all -o name` prints them
+    /// Delivery IDs (dlv_…), or - to read them from stdin, one per line. `dlq list --all -o name` prints IDs in this
+    /// form
     #[arg(value_name = "DELIVERY", value_parser = text)]
     deliveries: Vec<String>,
     /// Process all of a destination's current dead letters in a background job
@@ -128,8 +130,9 @@ pub(crate) struct Which {
     /// ID of the destination. Requires --all
     #[arg(long, value_parser = text, requires = "all", conflicts_with = "deliveries")]
     destination: Option<String>,
-    /// Only dead letters whose last attempt failed with this cause. `bystander`: another event in the batch failed.
-    /// `duplicate`: the receiver already had the event. `missing`: the URL, table or queue does not exist
+    /// Only dead letters whose last attempt failed with this cause. `bystander` means that another event in the batch
+    /// failed, `duplicate` that the receiver already had the event, and `missing` that the URL, table or queue does not
+    /// exist
     #[arg(long, value_parser = filter_args::cause(), requires = "all", conflicts_with = "deliveries")]
     cause: Option<Cause>,
     /// Wait for the job to finish, and print its progress

@@ -34,7 +34,8 @@ pub struct Noun {
 /// The subcommands of `pushrail event-types`.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Verb {
-    /// Register or replace the event types in an OpenAPI document or a list; other types are kept
+    /// Register or replace event types from an OpenAPI document or a list of event types. Types that are not in the
+    /// file are kept
     #[command(after_help = "\
 Examples:
   pushrail event-types import openapi.yaml --dry-run
@@ -64,7 +65,7 @@ Examples:
     /// List event types; the output of -o json can be imported
     #[command(mut_arg("limit", |limit| limit.default_value("3000")))]
     List {
-        /// Also list the types of this tenant's newest 1,000 events. Required with a key for one tenant
+        /// Also list the types of this tenant's newest 1,000 events. Required if your API key is limited to one tenant
         #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
         tenant: Option<String>,
         #[command(flatten)]
@@ -110,19 +111,19 @@ Examples:
 /// The flags that describe an event type.
 #[derive(Debug, Args)]
 pub(crate) struct Content {
-    /// When events of this type are sent
+    /// A description of when events of this type are sent
     #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
     description: Option<String>,
     /// The JSON Schema of the payload
     #[arg(long, value_name = "JSON", value_parser = text)]
     schema: Option<String>,
-    /// Read the schema from this JSON file, or from stdin for -
+    /// JSON file that contains the schema, or - for stdin
     #[arg(long, value_name = "FILE", conflicts_with = "schema")]
     schema_file: Option<PathBuf>,
     /// An example of the payload. Every tenant can read it, so do not use real data
     #[arg(long, value_name = "JSON", value_parser = text)]
     example: Option<String>,
-    /// Read the example from this JSON file, or from stdin for -
+    /// JSON file that contains the example, or - for stdin
     #[arg(long, value_name = "FILE", conflicts_with = "example")]
     example_file: Option<PathBuf>,
     /// Mark the type as deprecated, or undo that with --deprecated=false
@@ -216,7 +217,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
     }
 }
 
-/// Sends an update. If it names no version, the type's current version is read first.
+/// Sends an update. If the caller specified no version, the event type's current version is read first and used.
 async fn update(
     session: &Session,
     mut changes: UpdateEventTypeRequest,
@@ -294,7 +295,7 @@ impl Resource for EventType {
 
 impl Detailed for EventType {
     fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
-        // A document that does not fit on a few lines is shown by its size.
+        // If a document does not fit on a few lines, show its size instead.
         let shown = |document: Option<&str>| match document {
             None => "-".to_owned(),
             Some(json) if json.len() <= 400 => json.to_owned(),

@@ -124,10 +124,11 @@ pub(crate) struct List {
     /// Only events that no route matched
     #[arg(long)]
     unrouted: bool,
-    /// Only events with this outcome. An event is failed or waiting if any of its deliveries is
+    /// Only events with this outcome. An event counts as `failed` if any of its deliveries failed, and as `waiting` if
+    /// any of them is waiting
     #[arg(long, value_parser = event_outcome())]
     outcome: Option<EventOutcome>,
-    /// Only events accepted after this one
+    /// Only events that were accepted after the event with this ID
     #[arg(long, value_name = "EVENT", value_parser = text)]
     after: Option<String>,
     /// Include payloads (requires -o json)
@@ -166,7 +167,8 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
         ..ListEventsRequest::default()
     };
     if !request.query.is_empty() || request.outcome() != EventOutcome::Unspecified {
-        // A node of an earlier version would ignore these filters and list all events.
+        // A node of an earlier version would ignore these filters and list all events, so first check that the node
+        // supports them.
         let probe = session.client.list_events(ListEventsRequest {
             tenant: request.tenant.clone(),
             consistency: request.consistency.clone(),

@@ -63,7 +63,7 @@ pub(crate) fn details(event: &Event, times: &Times) -> Vec<(&'static str, String
     let moment = |at: Option<_>| at.map(|at| times.with_distance(Some(at))).unwrap_or_default();
     let payload = match event.payload_dropped {
         Some(_) => format!(
-            "erased, or deleted by retention, at {}",
+            "erased, or deleted after its retention period, at {}",
             moment(event.payload_dropped)
         ),
         None if event.sealed => identity::sealed("get", &event.tenant, &event.event),
@@ -156,7 +156,7 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
         }
         if !decision.backfill_job.is_empty() {
             text.push_str(&format!(
-                "      added later by the backfill {}\n",
+                "      added later by the backfill job {}\n",
                 decision.backfill_job
             ));
         }

@@ -45,7 +45,8 @@ enum Form {
 /// The time range and the output of an export.
 #[derive(Debug, Args)]
 pub(crate) struct Export {
-    /// Export from this time, such as 2026-11-24 10:00, 2026-11-24, yesterday, or 2h (ago) [default: the oldest record]
+    /// Export only records at or after this time, such as '2026-11-24 10:00', 2026-11-24, yesterday, or 2h (ago)
+    /// [default: the oldest record]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
     /// Export only records before this time, in the same formats as --since [default: no limit]

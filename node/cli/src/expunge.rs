@@ -30,7 +30,8 @@ pub(crate) async fn event(
     let answer = session.client.expunge_event(request).await.trying(|| tried)?;
     session.show(&Output {
         text: format!(
-            "erased the payload of {event}\nscheduled deliveries and dead letters discarded: {}\n{DISKS}",
+            "erased the payload of {event}\nnumber of scheduled deliveries and dead letters discarded: \
+             {}\n{DISKS}",
             answer.discarded
         ),
         json: of(&answer),
@@ -53,7 +54,7 @@ pub(crate) async fn tenant(
         })
     };
     session.change(|| tried, request, begin).await?;
-    session.note("erasing; if you interrupt this command, the erasure continues in the background");
+    session.note("erasing the payloads; if you interrupt this command, the erasure continues in the background");
     loop {
         let request = GetExpungeRequest {
             tenant: tenant.clone(),
@@ -66,7 +67,7 @@ pub(crate) async fn tenant(
             .trying(|| "check the progress of the erasure (it continues in the background)".to_owned())?;
         if !progress.running {
             return session.show(&Output {
-                text: format!("payloads of tenant {tenant} erased: {}\n{DISKS}", progress.events),
+                text: format!("number of payloads of tenant {tenant} erased: {}\n{DISKS}", progress.events),
                 json: of(&progress),
                 names: vec![tenant],
             });

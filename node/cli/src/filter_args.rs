@@ -21,11 +21,11 @@ pub(crate) struct FilterArgs {
 /// The flags that filter a list by time range, and set its sort order.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct Period {
-    /// Only at or after this time, such as 2026-11-24 10:00, 08:26 (today), 2026-11-24, yesterday, or 2h (ago). Times
-    /// are local unless you pass --utc
+    /// Only results at or after this time, such as '2026-11-24 10:00', 08:26 (today), 2026-11-24, yesterday, or 2h
+    /// (ago). Times are local unless you pass --utc
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
-    /// Only before this time, in the same formats as --since
+    /// Only results before this time, in the same formats as --since
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
     /// List the oldest first

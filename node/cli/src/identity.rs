@@ -67,7 +67,8 @@ impl IdentityFlag {
         else {
             let wrong = match identities.is_empty() {
                 true => format!(
-                    "{} contains no age identity; expected a line AGE-SECRET-KEY-1…, as written by `age-keygen`",
+                    "{} contains no age identity; expected a line that starts with AGE-SECRET-KEY-1, as written \
+                     by `age-keygen`",
                     path.display()
                 ),
                 false => format!(
@@ -84,7 +85,8 @@ impl IdentityFlag {
 impl Opener {
     /// Decrypts a delivery's attempts, including any URL and method that its transform set.
     pub(crate) fn attempts(&self, attempts: &mut [Attempt]) {
-        // A transform's result comes with the first attempt that sent it, and applies to the attempts that follow.
+        // A transform's result is stored only with the first attempt that sent it, but it also applies to the attempts
+        // that follow.
         let (mut by, mut changes) = (String::new(), serde_json::Value::Null);
         for attempt in attempts {
             self.attempt(attempt);

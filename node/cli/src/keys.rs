@@ -46,7 +46,7 @@ Examples:
         /// The key's role, which determines its permissions
         #[arg(long, value_enum)]
         role: RoleName,
-        /// The key's tenant; for the roles tenant, publisher and reader
+        /// The tenant to limit the key to. Applies to the roles `tenant`, `publisher` and `reader`
         #[arg(long, value_name = "TENANT", value_parser = bare)]
         tenant: Option<String>,
         /// Make a publisher or reader key valid for all tenants, including future ones
@@ -105,10 +105,10 @@ pub(crate) struct LinkArgs {
     /// The tenant
     #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
     tenant: String,
-    /// The link's role: tenant can make changes, and reader can only read
+    /// The link's role: `tenant` can make changes, and `reader` can only read
     #[arg(long, value_parser = ["tenant", "reader"])]
     role: String,
-    /// How long the link's sessions last, counted from now; at most 24h [default: 1h]
+    /// How long the link's sessions remain valid, counted from now. At most 24h [default: 1h]
     #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
     ttl: Option<Duration>,
     /// An origin that may embed the portal, such as https://app.example.com. Can be repeated
@@ -123,7 +123,7 @@ pub(crate) struct LinkArgs {
     /// The page that the link opens, such as destinations or events/evt_… [default: live]
     #[arg(long, value_name = "PAGE", value_parser = text)]
     start_page: Option<String>,
-    /// Show no name, logo or navigation, because your product provides its own
+    /// Hide the name, logo and navigation, so that your product can provide its own
     #[arg(long)]
     hide_navigation: bool,
     /// A URL in your product to which the visitor returns when the link or its session has expired
@@ -160,13 +160,13 @@ impl RoleName {
         }
     }
 
-    /// Returns what is wrong if the role does not allow this combination of `--tenant` and `--all-tenants`.
+    /// Returns an error message if the role does not allow this combination of `--tenant` and `--all-tenants`.
     fn scope_problem(self, tenant: Option<&str>, all_tenants: bool) -> Option<&'static str> {
         match (self, tenant, all_tenants) {
             (Self::Publisher | Self::Reader, None, false) => Some("give `--tenant` or `--all-tenants`"),
             (Self::Tenant, None, false) => Some("give `--tenant`"),
             (Self::Tenant, None, true) => {
-                Some("the role tenant is for one tenant; give `--tenant`, or use the role operator")
+                Some("the role `tenant` is for one tenant; give `--tenant`, or use the role `operator`")
             }
             (Self::Admin | Self::Operator | Self::Backend, Some(_), _) => {
                 Some("this role is for all tenants, so it does not accept `--tenant`")
@@ -208,8 +208,8 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             let secret = answer.secret.clone();
             session.show_change_with(answer, &[("secret", secret.clone(), json!(secret))])?;
             session.note(
-                "save the secret now, as it is not shown again; pass it in PUSHRAIL_API_KEY or in the header \
-                 `authorization: Bearer …`",
+                "save the secret now, because it is not shown again; pass it in PUSHRAIL_API_KEY or in the \
+                 header `authorization: Bearer …`",
             );
             Ok(())
         }
@@ -338,7 +338,7 @@ fn role(key: &ApiKey) -> String {
     role.unwrap_or_default()
 }
 
-/// Returns the key's tenant. The text for all tenants cannot be mistaken for a tenant's ID.
+/// Returns the key's tenant for display. A key for all tenants gets a label that cannot be mistaken for a tenant's ID.
 fn scope(key: &ApiKey) -> String {
     match key.tenant.as_str() {
         "" => "(all)".to_owned(),

@@ -53,13 +53,13 @@ pub(crate) struct Setup {
     kind: String,
     #[command(flatten)]
     given: SettingArgs,
-    /// Name of the user to create, in place of a credential
+    /// Name of the user that the setup steps create. Use it instead of passing a credential
     #[arg(long, value_parser = text, conflicts_with_all = ["credential_file", "secret_file"])]
     user: Option<String>,
-    /// ID of the tenant, if a name in the settings depends on it
+    /// ID of the tenant, which replaces `{tenant}` in the settings
     #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
     tenant: Option<String>,
-    /// An event type, if a name in the settings depends on it [default: order.paid]
+    /// An event type, which replaces `{type}` in the name of a table or topic [default: order.paid]
     #[arg(long = "type", value_name = "TYPE", value_parser = text)]
     event_type: Option<String>,
 }
@@ -107,7 +107,7 @@ async fn setup(session: &Session, setup: Setup) -> Result<(), CliError> {
     let answer = session.client.setup_kind(request).await;
     let answer = answer.trying(|| format!("show the setup steps of {}", setup.kind))?;
     for warning in &answer.warnings {
-        session.warn(&format!("{warning}; the steps use an example instead"));
+        session.warn(&format!("{warning}; the steps use an example value instead"));
     }
     let step = |(number, step): (u32, &SetupStep)| match step.code.as_str() {
         "" => format!("{number}. {}\n", step.text),
@@ -140,7 +140,7 @@ fn details(kind: &Kind) -> String {
             why.push_str("; disables the destination");
         }
         if rule.floors {
-            why.push_str("; the retry waits at least --retry-floor, unless the response specifies a delay");
+            why.push_str("; the retry delay is at least --retry-floor, unless the response specifies a delay");
         }
         vec![
             rule.on.clone(),

@@ -93,7 +93,7 @@ pub enum Verb {
     Kinds(kinds::Noun),
     /// Manage API keys and portal links
     Keys(keys::Noun),
-    /// Manage the portal's look and what it offers to your customers
+    /// Manage the portal's appearance and the features that it offers to your customers
     Portal(portal::Noun),
     /// Benchmark publishing and delivery, on a cluster or on temporary local nodes
     Bench(bench::Bench),

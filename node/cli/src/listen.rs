@@ -49,9 +49,9 @@ pub struct Listen {
 pub(crate) struct What {
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Forward each event to this URL as a signed webhook, such as http://localhost:3000/hook, or to a port on
+    /// Forward each event as a signed webhook to this URL, such as http://localhost:3000/hook, or to this port on
     /// localhost, such as 3000. Events are sent one at a time and are not retried. The receiver has 20 seconds to
-    /// respond, unless you set --timeout [default: only print them]
+    /// respond, unless you set --timeout. Without this flag, events are only printed
     #[arg(long, value_name = "URL", value_parser = text)]
     forward_to: Option<String>,
     /// Trust any certificate of the receiver, such as a self-signed one. The nodes' certificates are still verified
@@ -68,7 +68,7 @@ pub(crate) struct What {
         conflicts_with = "after"
     )]
     since: Option<String>,
-    /// Start after this event, to resume an earlier run
+    /// Start after the event with this ID, to continue where an earlier `listen` stopped
     #[arg(long, value_name = "EVENT", value_parser = text)]
     after: Option<String>,
     /// File with the signing secret (whsec_…), or - for stdin [default: generate a secret and print it]

@@ -1,5 +1,5 @@
-//! Keeps options away from nodes of earlier releases. Such a node ignores the request fields that it does not know, so
-//! it would carry out the command without the option.
+//! Prevents new options from being sent to nodes of earlier releases. Such a node ignores the request fields that it
+//! does not know, so it would carry out the command without the option.
 
 use pushrail_api::ClientError;
 use pushrail_api::v1::ListEventTypesRequest;
@@ -8,10 +8,11 @@ use tonic::Code;
 use crate::error::CliError;
 use crate::session::Session;
 
-/// Fails unless a node knows the options that were added with data format 3. `flag` names the option for the error.
+/// Fails unless a node supports the options that were added with data format 3. `flag` is the option's name for the
+/// error message.
 ///
-/// The check calls a method of the same release. The client skips nodes that lack the method, and sends its next call
-/// to the node that responded.
+/// The check calls an API method that was added in the same release as those options. The client skips nodes that lack
+/// the method, and sends its next call to the node that responded.
 pub(crate) async fn require_third(session: &Session, tenant: &str, flag: &str) -> Result<(), CliError> {
     let request = ListEventTypesRequest {
         tenant: tenant.to_owned(),

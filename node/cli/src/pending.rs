@@ -51,7 +51,7 @@ impl Pending {
             Self::Drain { node } => error
                 .noting([format!("node {node} continues to drain")].into_iter())
                 .helping(
-                    "the same command again to keep waiting, or pushrail node resume to cancel the drain",
+                    "the same command again to keep waiting, or `pushrail node resume` to cancel the drain",
                 ),
         }
     }

@@ -18,7 +18,7 @@ use crate::resource::{Detailed, Resource};
 use crate::session::{Session, Trying as _};
 use crate::times::Times;
 
-/// Manage the portal's look and what it offers
+/// Manage the portal's appearance and features
 #[derive(Debug, Args)]
 pub struct Noun {
     #[command(flatten)]
@@ -32,7 +32,7 @@ pub struct Noun {
 pub(crate) enum Verb {
     /// Show the portal's settings
     Get {
-        /// Write the logo's image to stdout instead
+        /// Write the logo image to stdout instead of showing the settings
         #[arg(long)]
         logo: bool,
         #[command(flatten)]
@@ -51,7 +51,7 @@ To create a link to the portal, use `pushrail keys link`.")]
 /// The flags of `portal update`.
 #[derive(Debug, Args)]
 pub(crate) struct UpdateArgs {
-    /// Your product's name, up to 64 characters; '' removes it
+    /// Your product's name, up to 64 characters. An empty string removes the name
     #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
     name: Option<String>,
     /// Your product's logo: a PNG, JPEG, WebP or SVG file of up to 64 KiB, or - for stdin
@@ -60,7 +60,7 @@ pub(crate) struct UpdateArgs {
     /// Remove the logo
     #[arg(long, conflicts_with = "logo")]
     no_logo: bool,
-    /// The color of buttons and links, such as '#0a7d55'; '' restores the default
+    /// The color of buttons and links, such as '#0a7d55'. An empty string restores the default
     #[arg(long, value_name = "COLOR")]
     accent: Option<String>,
     /// The theme, unless a link specifies another one
@@ -128,11 +128,12 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
 async fn update(session: &Session, args: UpdateArgs) -> Result<(), CliError> {
     let tried = "update the portal's settings";
     let logo = args.logo.as_deref().map(input::read).transpose()?;
-    // The API reads an empty logo as no change, and rejects a huge request before it looks at its fields.
+    // Check the size here, because the API would not report it clearly. The API treats an empty logo as no change, and
+    // rejects an oversized request before it validates the fields.
     if let Some(size) = logo.as_ref().map(Vec::len)
         && !(1..=LOGO_BYTES_MAX).contains(&size)
     {
-        let why = format!("--logo must be an image of 1 to {LOGO_BYTES_MAX} bytes, got {size}");
+        let why = format!("--logo must be an image of 1 to {LOGO_BYTES_MAX} bytes, but the file has {size} bytes");
         return Err(CliError::usage(tried, why));
     }
     let request = UpdatePortalSettingsRequest {

@@ -15,13 +15,13 @@ use crate::error::CliError;
 use crate::session::{Output, Session, Trying as _};
 use crate::{format, input, routes, stdout};
 
-const NO_EVENT: &str = "no stored event to test; supply a sample with --type and --data\n";
+const NO_EVENT: &str = "no stored event to test with; supply a sample event with --type and --data\n";
 
 /// A route's filter.
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FilterFlags {
-    /// JavaScript expression that an event must satisfy, such as 'data.total > 100'. It can use data, type, attributes
-    /// and time
+    /// JavaScript expression that an event must satisfy, such as 'data.total > 100'. It can use the variables `data`,
+    /// `type`, `attributes` and `time`
     #[arg(long, value_name = "JAVASCRIPT", value_parser = text)]
     filter: Option<String>,
     /// Read the filter from this file
@@ -258,7 +258,7 @@ fn recent(recent: &RecentEvents, verb: &str) -> String {
     }
     if recent.failed > 0 {
         text.push_str(&format!(
-            "{} would be dead letters, such as {}:\n  {}\n",
+            "{} of the events would be dead letters, such as {}:\n  {}\n",
             recent.failed,
             recent.failed_event,
             format::one_line(&recent.error)
@@ -266,7 +266,7 @@ fn recent(recent: &RecentEvents, verb: &str) -> String {
     }
     if recent.unreadable > 0 {
         text.push_str(&format!(
-            "{} could not be tested because their payloads are sealed or deleted\n",
+            "{} of the events could not be tested because their payloads are encrypted or deleted\n",
             recent.unreadable
         ));
     }

@@ -65,16 +65,17 @@ pub(crate) struct What {
     /// Content type of the payload
     #[arg(long, default_value = "application/json", value_parser = text)]
     content_type: String,
-    /// Key that prevents a duplicate event if you retry, for 24 hours by default. With --batch-file, each line without
-    /// a key uses this one and its number, as in KEY.17 [default: generated, and printed if you may need it to retry]
+    /// Key that prevents a duplicate event if you retry. It is remembered for 24 hours by default. With --batch-file, a
+    /// line that has no key of its own uses this key followed by the line's number, such as KEY.17. If you omit this
+    /// flag, a key is generated, and it is printed if you may need it to retry
     #[arg(long, value_name = "KEY", allow_hyphen_values = true, value_parser = FreeText(text))]
     idempotency_key: Option<String>,
     #[command(flatten)]
     details: Details,
-    /// Publish the events in this file, or - for stdin: one JSON object per line, or one JSON array. The fields are
-    /// type, tenant, content_type, idempotency_key, attributes (an object), ordering_key, time, deliver_at, expires_at,
-    /// and one of data (any JSON), text (a string) or base64. With -o json, one result per line is printed, in input
-    /// order
+    /// Publish the events in this file, or - for stdin. The file contains one JSON object per line, or one JSON array.
+    /// An event's fields are `type`, `tenant`, `content_type`, `idempotency_key`, `attributes` (an object),
+    /// `ordering_key`, `time`, `deliver_at` and `expires_at`. Its payload is in one of `data` (any JSON), `text` (a
+    /// string) or `base64`. With -o json, the command prints one result per line, in input order
     #[arg(long, value_name = "FILE", conflicts_with = "event_type")]
     batch_file: Option<PathBuf>,
 }

@@ -9,14 +9,14 @@ use crate::format;
 /// The flags for a quota.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct QuotaArgs {
-    /// Maximum average number of events published per second, or 0 for no limit [default for a new tenant: 0]
+    /// Maximum average number of events published per second, or 0 for no limit. The default for a new tenant is 0
     #[arg(long, value_name = "NUMBER")]
     max_events_per_second: Option<u32>,
-    /// Maximum average payload bytes published per second, such as 1MiB, or 0 for no limit [default for a new tenant:
-    /// 0]
+    /// Maximum average number of payload bytes published per second, such as 1MiB, or 0 for no limit. The default for a
+    /// new tenant is 0
     #[arg(long, value_name = "SIZE", value_parser = size)]
     max_bytes_per_second: Option<u64>,
-    /// Reject new events while this many deliveries are waiting, or 0 for no limit [default for a new tenant: 0]
+    /// Reject new events while this many deliveries are waiting. 0 means no limit, and is the default for a new tenant
     #[arg(long, value_name = "NUMBER")]
     max_deliveries_waiting: Option<u64>,
 }

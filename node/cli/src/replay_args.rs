@@ -12,8 +12,8 @@ pub(crate) struct Rerun {
     /// Run the destination's current transform instead of resending the same payload
     #[arg(long)]
     pub(crate) retransform: bool,
-    /// Run the current routes and filters on events whose filter failed, and send only those that pass. By default,
-    /// these events are sent without a check
+    /// For events whose filter failed with an error, run the current routes and filters, and send only the events that
+    /// pass. By default, these events are sent without running a filter
     #[arg(long)]
     pub(crate) refilter: bool,
 }

@@ -10,17 +10,17 @@ use crate::times;
 /// The flags for retention.
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct RetentionArgs {
-    /// How long attempts are kept, from 1d to 365d [default for a new tenant: 90d]
+    /// How long attempts are kept, from 1d to 365d. The default for a new tenant is 90d
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     keep_attempts: Option<Duration>,
-    /// How long events and their payloads are kept, from 1d to 365d. They are kept longer while a delivery needs them
-    /// [default for a new tenant: 30d]
+    /// How long events and their payloads are kept, from 1d to 365d. They are kept longer while a delivery needs them.
+    /// The default for a new tenant is 30d
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     keep_events: Option<Duration>,
-    /// How long dead letters are kept, from 1d to 90d [default for a new tenant: 14d]
+    /// How long dead letters are kept, from 1d to 90d. The default for a new tenant is 14d
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     keep_dead_letters: Option<Duration>,
-    /// How long idempotency keys are kept, from 1h to 7d [default for a new tenant: 24h]
+    /// How long idempotency keys are kept, from 1h to 7d. The default for a new tenant is 24h
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     keep_idempotency_keys: Option<Duration>,
 }

@@ -94,11 +94,11 @@ Examples:
         #[command(flatten)]
         request: RequestId,
     },
-    /// Switch a route off. It will never send the events that are published while it is off
+    /// Disable a route. It will never send the events that are published while it is disabled
     Disable(Switch),
-    /// Switch a route on again, for events that are published from now on
+    /// Enable a disabled route. It applies to events that are published from now on
     Enable(Switch),
-    /// Delete a route; its existing deliveries continue
+    /// Delete a route. Deliveries that it has already created are still sent
     Delete {
         /// The route's ID
         #[arg(value_parser = text)]
@@ -194,8 +194,8 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             version,
             request,
         } => {
-            // `pattern` alone would keep the list if it equals the first pattern. `patterns` alone would be ignored by
-            // a node of an earlier release.
+            // Send both fields. If only `pattern` were sent and it equaled the route's first pattern, the node would
+            // keep the existing list. If only `patterns` were sent, a node of an earlier release would ignore it.
             let changes = UpdateRouteRequest {
                 tenant: tenant.tenant,
                 route,

@@ -45,7 +45,7 @@ pub(crate) struct What {
     /// Show one row per interval of this length, in whole minutes, such as 1m or 1h
     #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
     every: Option<Duration>,
-    /// Start of the time range, such as 2h (ago) or 2026-11-24 10:00; at most 30 days ago [default: 1h]
+    /// Start of the time range, such as 2h (ago) or '2026-11-24 10:00'. It can be at most 30 days ago [default: 1h]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
     /// End of the time range, in the same formats as --since [default: now]

@@ -58,7 +58,7 @@ Examples:
         retention: RetentionArgs,
         #[command(flatten)]
         quota: QuotaArgs,
-        /// Encrypt the payloads of new events for this age recipient (public key, age1…). Can be repeated
+        /// Encrypt the payloads of new events with this public key (age1…) for the age encryption tool. Can be repeated
         #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = text)]
         recipients: Vec<String>,
         #[command(flatten)]
@@ -72,7 +72,7 @@ Examples:
         #[command(flatten)]
         fresh: Fresh,
     },
-    /// Update a tenant; a shorter retention period also applies to existing data within an hour
+    /// Update a tenant. If you shorten a retention period, older data is deleted within an hour
     Update {
         /// The tenant's ID
         #[arg(value_parser = text)]
@@ -86,8 +86,8 @@ Examples:
         retention: RetentionArgs,
         #[command(flatten)]
         quota: QuotaArgs,
-        /// Encrypt the payloads of new events for this age recipient (public key, age1…). Can be repeated; the list
-        /// replaces the previous recipients
+        /// Encrypt the payloads of new events with this public key (age1…) for the age encryption tool. Can be
+        /// repeated. The keys replace all previous ones
         #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = text)]
         recipients: Vec<String>,
         /// Stop encrypting the payloads of new events
@@ -101,7 +101,7 @@ Examples:
         #[command(flatten)]
         request: RequestId,
     },
-    /// Delete a tenant that is empty, or with --cascade a tenant with everything in it
+    /// Delete a tenant. It must have no destinations, routes or API keys, unless you pass --cascade to delete them too
     #[command(after_help = "\
 Examples:
   pushrail tenants delete acme --yes
@@ -109,7 +109,7 @@ Examples:
     Delete(delete::DeleteArgs),
     /// Erase the payloads of all of a tenant's events, and discard their scheduled deliveries and dead letters
     Expunge {
-        /// The tenant's ID; this also works for a deleted tenant
+        /// The tenant's ID. It can be the ID of a deleted tenant
         #[arg(value_parser = text)]
         tenant: String,
         #[command(flatten)]
@@ -136,7 +136,7 @@ Examples:
 /// The flags that set a tenant's display name and labels.
 #[derive(Debug, Args)]
 pub(crate) struct NameArgs {
-    /// The name that people know the customer by. An empty value removes it
+    /// The customer's human-readable name. An empty value removes it
     #[arg(long, value_name = "NAME", allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
     display_name: Option<String>,
     /// A label, such as plan=pro. An empty value removes the label. Can be repeated
@@ -152,13 +152,15 @@ impl NameArgs {
         (!self.labels.is_empty()).then_some(Labels { labels })
     }
 
-    /// Warns if these flags set a name or a label but the saved tenant has none, as happens on an earlier version.
+    /// Warns if these flags set a name or a label but the saved tenant has none. This happens if the node runs an
+    /// earlier version, which ignores these fields.
     fn warn_if_ignored(&self, session: &Session, saved: Option<&Tenant>) {
         let sets_name = self.display_name.as_ref().is_some_and(|name| !name.is_empty());
         let sets_label = self.labels.iter().any(|(_, text)| !text.is_empty());
         let has_none = saved.is_some_and(|saved| saved.display_name.is_empty() && saved.labels.is_empty());
         if (sets_name || sets_label) && has_none {
-            session.warn("the tenant has no display name or labels; the node may be too old to store them");
+            session.warn("the tenant has no display name or labels, although you set them; the node may be too old to store \
+                 them");
         }
     }
 }
@@ -269,7 +271,8 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 });
                 async move {
                     page.await.map(|mut page| {
-                        // A node of an earlier version ignores the filter, and none of its tenants has labels.
+                        // A node of an earlier version ignores the label filter and returns tenants without labels, so
+                        // remove those tenants here.
                         page.tenants
                             .retain(|tenant| labels.is_empty() || !tenant.labels.is_empty());
                         page

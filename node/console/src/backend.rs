@@ -36,7 +36,7 @@ pub struct Link {
     pub hide_navigation: bool,
     /// The URL to which the visitor returns when the session has ended, or empty.
     pub return_url: String,
-    /// Whether the link was created with a key for all tenants, and not with a tenant's own key.
+    /// Whether the link was created with an API key for all tenants, rather than with a tenant's own key.
     pub is_from_product: bool,
 }
 
@@ -68,12 +68,13 @@ pub trait Backend: Send + Sync {
     /// Exchanges an API key for a session token.
     fn sign_in(&self, key: &str, from: &Parts) -> Result<String, Status>;
 
-    /// Exchanges a portal link's token for a session. Returns `None` if the link is invalid or has expired. If
-    /// `in_tab` is true, the session is for a tab of its own: it cannot be embedded, and it shows the navigation.
+    /// Exchanges a portal link's token for a session. Returns `None` if the link is invalid or has expired. If `in_tab`
+    /// is true, the session is for a separate browser tab: its pages cannot be embedded, and they show the navigation.
     fn open_link(&self, link: &str, in_tab: bool, from: &Parts) -> Result<Option<Session>, Status>;
 
-    /// Returns the session that a portal link or cookie describes, if its signature is valid, even if it has expired.
-    /// The result only says how to show the end of the session, and must not admit a visitor.
+    /// Returns the session that a portal link or cookie describes. The signature must be valid, but the session may
+    /// have expired. Use the result only to render the page that says that the session has ended, never to authorize a
+    /// visitor.
     fn former_session(&self, token: &str) -> Option<Session>;
 
     /// Checks a session token. Returns `None` if it is invalid or has expired.

@@ -70,7 +70,8 @@ fn note(done: &str) -> &'static str {
              If new ones keep appearing, pause the destination first."
         }
         "recovering" => {
-            "The waiting deliveries and the dead letters are being sent. Their jobs are listed below."
+            "The waiting deliveries and the dead letters are being sent. The jobs that send them are listed \
+             below."
         }
         "resumed" => "The destination was resumed.",
         "sent" => "The event is being replayed.",

@@ -12,7 +12,8 @@ use crate::view::words;
 /// A JSON object.
 pub(super) type Object = Map<String, Value>;
 
-/// The optional fields that many destinations need, and that a form therefore does not fold away.
+/// The optional fields that many destinations need. A form shows them with the main fields instead of the advanced
+/// ones.
 const COMMON: [&str; 16] = [
     "settings.database",
     "settings.exchange",
@@ -42,7 +43,8 @@ pub(super) fn text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
-/// Builds a type's form fields in two groups: the main ones, with the required ones first, and the advanced ones.
+/// Builds a destination type's form fields in two groups: main and advanced. Required fields come first in the main
+/// group.
 pub(super) fn by_importance(kind: &Kind, prefix: &str, fields: &[KindField]) -> (Vec<Field>, Vec<Field>) {
     let (mut main, advanced): (Vec<KindField>, Vec<KindField>) = fields.iter().cloned().partition(|field| {
         let is_common =
@@ -56,7 +58,7 @@ pub(super) fn by_importance(kind: &Kind, prefix: &str, fields: &[KindField]) -> 
 /// Builds the form's fields. Each is named after its path, such as `settings.batch.events`.
 pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
     let mut drawn = Vec::new();
-    // Some fields exist only so that the API accepts a whole key file.
+    // Skip the fields that exist only so that the API accepts a whole key file.
     for field in fields
         .iter()
         .filter(|field| !field.description.starts_with("Not used"))

@@ -46,7 +46,8 @@ pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
         .parts
         .headers
         .insert(ACTOR, HeaderValue::from_static("console"));
-    // On a node that requires no keys, an expired portal session must end instead of turning into the console.
+    // On a node that requires no keys, a visitor with an expired portal session must be told that the session has
+    // ended, instead of being admitted to the console.
     let (backend, tokens) = (&visit.console.backend, portal_tokens(visit));
     visit.is_admitted =
         !backend.requires_key() && tokens.iter().all(|token| backend.former_session(token).is_none());
@@ -128,8 +129,8 @@ pub(super) fn portal_tokens(visit: &Visit) -> Vec<String> {
     cookies(&visit.parts.headers, PORTAL)
 }
 
-/// Removes an expired portal cookie from a tab if the node requires no keys. Such a node has no sign-in, so the cookie
-/// would keep its operator out of the tenant's console.
+/// Removes an expired portal cookie if the node requires no keys and the page is not embedded. Such a node has no
+/// sign-in page, so the cookie would otherwise lock the operator out of the tenant's console pages.
 pub(super) fn forget_if_keyless(visit: &Visit, response: &mut Response) {
     if !visit.console.backend.requires_key() && visit.header("sec-fetch-dest") == "document" {
         forget_portal(visit, response);

@@ -38,8 +38,8 @@ pub(super) fn form_again(
     form.page(&values, refusal)
 }
 
-/// Returns the typed values with the `stored` value in each field that may contain a secret, and a notice if any field
-/// was reset.
+/// Returns the values that the visitor entered, but resets each field that may contain a secret to its `stored` value.
+/// Also returns a notice, which is empty unless a field was reset.
 pub(super) fn without_secrets(kind: &Kind, typed: &Params, stored: &Params) -> (Params, &'static str) {
     let mut values = typed.clone();
     let mut is_reset = false;

@@ -85,7 +85,8 @@ impl Visit {
         self.send(&self.tenant, request, credential).await
     }
 
-    /// Like `call`, but for another tenant than the page's, or for none. The node still authorizes the call.
+    /// Like `call`, but for the given tenant instead of the page's tenant. An empty `tenant` means none. The node still
+    /// authorizes the call.
     pub(super) async fn call_for<C: Call>(&self, tenant: &str, request: C) -> Result<C::Answer, Status> {
         self.send(tenant, request, String::new()).await
     }

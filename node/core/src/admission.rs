@@ -34,7 +34,7 @@ const REQUEST_OVERHEAD_BYTES: usize = 32 * 1024;
 /// The size limit for a request that carries no event. It leaves room for settings, a credential and a transform, even
 /// if every byte is escaped.
 const SMALL_REQUEST_BYTES_MAX: usize = 512 * 1024;
-/// The largest request with a sample event, or with the schema and example of an event type.
+/// The maximum size of a request that contains a sample event, or the schema and example of an event type.
 const SAMPLE_REQUEST_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The largest request with a document to import, including the request's other fields.
 pub(crate) const DOCUMENT_REQUEST_BYTES_MAX: usize = IMPORT_BYTES_MAX + 64;

@@ -280,7 +280,7 @@ impl Caller {
         };
         let tenants = method.tenants(request);
         let tenants =
-            tenants.ok_or_else(|| ApiError::invalid("request", "is not a valid message of this method"))?;
+            tenants.ok_or_else(|| ApiError::invalid("request", "is not a valid request message for this method"))?;
         let is_own =
             |named: &String| named == own.as_str() || (named.is_empty() && method.is_tenant_optional);
         match tenants.iter().all(is_own) {
@@ -290,12 +290,13 @@ impl Caller {
         }
     }
 
-    /// Whether the caller may see the cluster itself, and not only the data of tenants.
+    /// Whether the caller may see information about the cluster itself, in addition to tenant data.
     pub(crate) fn operates(&self) -> bool {
         self.may(Access::Operate).is_ok()
     }
 
-    /// Checks the caller's role. `may_name` separately limits a caller to its own tenant.
+    /// Checks that the caller's role allows this access. The check that limits a caller to its own tenant is in
+    /// `may_name`.
     fn may(&self, access: Access) -> Result<(), ApiError> {
         let role = self.role;
         let operates = matches!(role, Role::Admin | Role::Operator);

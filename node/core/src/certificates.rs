@@ -193,7 +193,7 @@ impl Certificates {
         // likely trust the same certificate authority as the peers do, so they would reject it too.
         let rejected = self.peer.as_ref().and_then(Watched::unused_certificate);
         let not_rejected = |_: &ClientSide, contents: &[Vec<u8>]| match contents.first() == rejected {
-            true => Err("it is the same as the new peer certificate, which is not in use".to_owned()),
+            true => Err("it is the same as the new peer certificate, which is not in use because it was rejected".to_owned()),
             false => Ok(()),
         };
         let client = self.client.as_mut().map(|files| files.look(not_rejected));

@@ -119,7 +119,7 @@ impl Backend for ConsoleBackend {
         from: &Parts,
     ) -> Result<Bytes, Status> {
         let mut sender = TestSender::Pushrail;
-        // A portal session reaches the API only through this method.
+        // A portal session can reach the API only through this method, so the portal's restrictions are enforced here.
         if let Some(session) = session.filter(|session| session.is_portal) {
             let tenant = session.tenant.as_deref().unwrap_or_default();
             offer::check(&self.replica.view(), tenant, path, &request).map_err(status::write)?;

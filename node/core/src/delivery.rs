@@ -187,7 +187,7 @@ impl Delivery {
             Ok(Ok(Err(why))) => error!(error = %why, "delivery failed"),
             Ok(Ok(Ok(())) | Err(_)) => {}
             Err(_) => {
-                warn!(limit = ?for_attempts, "abandoning attempts in flight; they will be retried")
+                warn!(limit = ?for_attempts, "shutdown timed out: abandoning attempts in flight; they will be retried")
             }
         }
         self.cancel.cancel();
@@ -200,7 +200,8 @@ impl Delivery {
         match recorded {
             true => info!("all completed attempts are recorded"),
             false => {
-                warn!("failed to record completed attempts; they will be retried");
+                warn!("failed to record completed attempts before shutting down; they will be retried, so receivers \
+                     may get duplicates");
                 self.recorder.abort();
             }
         }

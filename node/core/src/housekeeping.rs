@@ -109,8 +109,9 @@ impl Totals {
         if locked > 0 && locked != keyring.locked_destinations() {
             error!(
                 destinations = locked,
-                "credentials are encrypted with keys that this node does not have (credentials.keys_file); their \
-                 deliveries wait while this node owns their shards"
+                "some credentials are encrypted with keys that this node does not have in \
+                 credentials.keys_file; deliveries to those destinations are delayed while this node owns their \
+                 shards"
             );
         }
         keyring.set_conflict(self.credentials.values().any(|(_, conflicts)| *conflicts));

@@ -83,14 +83,14 @@ pub enum Locked {
     },
     /// This node has no encryption key, but needs one: the cluster has encrypted credentials, or an event is private.
     #[error(
-        "this node has no encryption key, but the cluster has encrypted credentials; copy the other nodes' keys to \
-         credentials.keys_file, or if the keys are lost, give all nodes a new key with a new id"
+        "this node has no encryption key, but the cluster has encrypted credentials; copy the other nodes' keys \
+         to credentials.keys_file; if the keys are lost, give all nodes a new key with a new id"
     )]
     Keyless,
     /// This node's key has the same id as the key that encrypted the data, but is a different key.
     #[error(
-        "it is encrypted with a key `{key}` that differs from this node's key `{key}`; all nodes need the same keys in \
-         credentials.keys_file, and each key needs a unique id"
+        "it is encrypted with a key `{key}` that differs from this node's key `{key}`, although the ids match; \
+         all nodes need the same keys in credentials.keys_file, and each key needs a unique id"
     )]
     Another {
         /// The key's id.

@@ -77,7 +77,7 @@ pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> S
         }
         match look(&operations, operator.as_ref(), &mut present, now).await {
             Ok(()) => {}
-            Err(Interrupted::Refused) => debug!("notices were not accepted; retrying"),
+            Err(Interrupted::Refused) => debug!("notices were not accepted by the Raft log; retrying"),
             Err(Interrupted::Store(error)) => return chain(&error),
         }
         watch = Some(present);

@@ -93,8 +93,8 @@ fn why_no_quorum(stopping: bool, status: &Status, lease: &LeaseView) -> Option<S
         return Some(why);
     }
     if !status.initialised {
-        return Some("the node is not in a cluster yet; run `pushrail cluster init` once, or wait if it replaces a lost \
-             node".to_owned());
+        return Some("the node is not in a cluster yet; run `pushrail cluster init` once to form a new cluster, or wait if \
+             this node replaces a lost node".to_owned());
     }
     let lag = status.committed.0.saturating_sub(status.applied.0);
     if lag > CAUGHT_UP_ENTRIES {
@@ -112,8 +112,8 @@ fn why_no_quorum(stopping: bool, status: &Status, lease: &LeaseView) -> Option<S
                 .to_owned()
         }
         Some(leader) if leader == status.node => {
-            "the node is the leader, but no majority has confirmed it; run `pushrail cluster status` to check the \
-             members and their clocks"
+            "the node is the leader, but no majority has confirmed its leadership; run `pushrail cluster \
+             status` to check the members and their clocks"
                 .to_owned()
         }
         Some(leader) => format!("the last known leader, node {leader}, has not granted this node a lease"),

@@ -48,7 +48,7 @@ impl Request {
         }
         if kind != WEBHOOK {
             return Err(format!(
-                "`url`, `method` and `headers` can be changed only for webhooks, not for {kind}"
+                "`url`, `method` and `headers` can be changed only for webhooks, not for {kind} destinations"
             ));
         }
         Overrides::parse(&self.url, &self.method, &self.headers).map(Some)

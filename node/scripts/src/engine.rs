@@ -186,7 +186,7 @@ impl Realm {
                 match decide(
                     shared
                         .restore(&ctx)
-                        .expect("the shared input was saved by this runtime"),
+                        .expect("the shared input was saved by this runtime, so it can be restored"),
                 ) {
                     // The filter may have failed because it tried to modify the frozen event, as `sort` does. The code
                     // below runs the filter again on a mutable copy of the event.

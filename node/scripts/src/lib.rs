@@ -57,8 +57,8 @@ impl Scripts {
         }
     }
 
-    /// Checks a script's length and syntax, that a program defines `handler`, and that a filter has no assignment or
-    /// unknown name.
+    /// Checks a script's length and syntax. Also checks that a program defines `handler`, and that a filter contains no
+    /// accidental assignment or undefined name.
     pub async fn check(&self, tenant: &str, kind: ScriptKind, source: &str) -> Result<(), ScriptError> {
         let job = Job {
             kind,

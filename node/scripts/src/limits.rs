@@ -50,7 +50,7 @@ pub(crate) const LIMITS_IN_A_ROW_MAX: usize = 8;
 /// time limit.
 pub(crate) const SETUP_TIME: Duration = Duration::from_secs(2);
 
-/// The CPU time allowed for searching a filter for mistakes. A filter that takes longer to search is accepted.
+/// The CPU time limit for checking a filter for common mistakes. If the check takes longer, the filter is accepted.
 pub(crate) const MISTAKES_TIME: Duration = Duration::from_millis(250);
 
 /// Returns the CPU time limit of one script run: 50 ms, plus 50 ms for each full 256 KiB of payload.

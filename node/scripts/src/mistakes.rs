@@ -1,5 +1,6 @@
 //! Finds mistakes in a filter that is valid JavaScript: an assignment where a comparison was meant, and a name that is
-//! not defined. The text only suggests candidates. The engine decides each case, and never runs the filter.
+//! not defined. A scan of the source text finds candidates, and the JavaScript engine then confirms each one without
+//! running the filter.
 //!
 //! Invariant: only a filter that is about to be saved or tested is checked, so stored filters keep running.
 
@@ -28,9 +29,9 @@ const PREDICATES: [&str; 7] = [
     "findLast",
     "findLastIndex",
 ];
-/// The number of names that are resolved in one compilation, whose time grows with the square of this number.
+/// The number of names that are resolved in one compilation. Compilation time is quadratic in this number.
 const NAMES_AT_ONCE: usize = 256;
-/// A name that no filter uses. If it seems to be used, the filter calls `eval`, which can reach every name.
+/// A name that no filter uses. If the engine reports it as used, the filter calls `eval`, which can access every name.
 const UNUSED_NAME: &str = "$unused$name$";
 
 /// Checks a filter whose syntax is valid.
@@ -47,7 +48,8 @@ pub(crate) fn check(source: &str) -> Result<(), Failure> {
     });
     match found {
         Ok(Some(mistake)) => Err(Failure::new(mistake)),
-        // A search that ran out of time proves nothing, because an interrupted parse looks like a syntax error.
+        // Accept the filter if the search ran out of time. The result is then unreliable, because an interrupted parse
+        // looks like a syntax error.
         Ok(None) | Err(_) => Ok(()),
     }
 }
@@ -63,7 +65,7 @@ fn parses_in(ctx: &Ctx<'_>, keyword: &str, text: &str) -> bool {
     .is_ok()
 }
 
-/// Finds an assignment outside the filter's own functions, or one that a function uses as its condition.
+/// Finds an assignment that is outside any function defined in the filter, or that such a function uses as a condition.
 ///
 /// Each candidate is replaced by a `yield`. If the result still parses in an ordinary function, the candidate is in a
 /// string, a comment or a regular expression. If it parses only in a generator, it is outside all nested functions.
@@ -104,7 +106,8 @@ fn assignment(ctx: &Ctx<'_>, text: &str) -> Option<String> {
     None
 }
 
-/// Splits the text before an `=` into what precedes the assignment's target, and a target such as `item.tags[0]`.
+/// Splits the text before an `=` into two parts: everything before the assignment's target, and the target itself, such
+/// as `item.tags[0]`.
 fn split_target(before: &str) -> (&str, &str) {
     let before = before.trim_end();
     let mut depth = 0_usize;
@@ -143,7 +146,8 @@ fn is_condition(context: &str, target: &str, value: &str) -> bool {
     is_tested && is_literal && !target.ends_with(']')
 }
 
-/// Finds a filter that is an arrow function, which is the only other expression that cannot follow an operator.
+/// Detects a filter that is an arrow function. The test is that an arrow function cannot follow an operator, so `0 +
+/// filter` does not parse.
 fn function(ctx: &Ctx<'_>, text: &str) -> Option<String> {
     let is_function = text.contains("=>") && !parses_in(ctx, "function", &format!("0 + {text}"));
     let why =
@@ -151,7 +155,7 @@ fn function(ctx: &Ctx<'_>, text: &str) -> Option<String> {
     (is_function && parses_in(ctx, "function", text)).then(|| why.to_owned())
 }
 
-/// Finds a name that is neither a variable of filters, nor a global, nor declared in the filter itself.
+/// Finds an undefined name: one that is not a predefined filter variable, not a global, and not declared in the filter.
 fn unknown_name(ctx: &Ctx<'_>, text: &str) -> Option<String> {
     let mut seen: BTreeSet<&str> = VARIABLES.into_iter().chain([UNUSED_NAME]).collect();
     seen.extend(tested_names(text));
@@ -179,8 +183,9 @@ fn tested_names(text: &str) -> impl Iterator<Item = &str> {
 
 /// Returns the first of `names` that `text` uses without declaring it.
 ///
-/// The filter is compiled as a closure inside a function whose parameters are `names`. The closure keeps exactly the
-/// arguments that it refers to alive, and the engine's reference counting releases the others at once.
+/// The filter is compiled as a closure inside a function whose parameters are `names`. The closure keeps alive only the
+/// arguments that it refers to, and the engine's reference counting releases the others immediately. The arguments that
+/// remain alive therefore show which names the filter uses.
 fn first_free<'a>(ctx: &Ctx<'_>, text: &str, names: &[&'a str]) -> Option<&'a str> {
     let before = format!(
         "'use strict'; (function ({}, {UNUSED_NAME}) {{ return () => (",
@@ -236,7 +241,8 @@ fn last_word(text: &str) -> &str {
     words.next().unwrap_or_default()
 }
 
-/// Whether a character can be part of a name. Any other word that this accepts is later rejected by the engine.
+/// Whether a character can be part of a name. This also accepts words that are not valid names, which the engine
+/// rejects later.
 fn is_name_part(letter: char) -> bool {
     letter.is_alphanumeric() || matches!(letter, '_' | '$')
 }

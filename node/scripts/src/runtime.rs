@@ -92,7 +92,7 @@ pub(crate) fn resolve(value: Value<'_>) -> Result<Value<'_>, Stop> {
     run_jobs(value.ctx());
     Ok(promise
         .result()
-        .ok_or(Stop::Refused("the script's promise never settles"))??)
+        .ok_or(Stop::Refused("the script's promise never settles (it is neither resolved nor rejected)"))??)
 }
 
 /// Runs all pending promise callbacks. It stops early only if the time limit has passed, in which case the runtime is

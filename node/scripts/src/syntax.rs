@@ -81,8 +81,8 @@ fn find_expression<'a, 'js>(ctx: &Ctx<'js>, source: &'a str) -> Result<&'a str, 
     check(source).or_else(|error| candidates.find_map(|(text, _)| check(text).ok()).ok_or(error))
 }
 
-/// Checks the syntax of `text` without running it. `before` must contain `throw 0`, which executes first and only if
-/// the whole source parses. Any other exception is the syntax error, and is returned.
+/// Checks the syntax of `text` without running it. `before` must contain `throw 0`. That statement runs before anything
+/// else, and only if the whole source parses. Any other exception is therefore a syntax error, and is returned.
 pub(crate) fn parse<'js>(ctx: &Ctx<'js>, before: &str, text: &str, after: &str) -> Result<(), Value<'js>> {
     drop(evaluate(ctx, before, text, after));
     let thrown = ctx.catch();

@@ -147,7 +147,7 @@ pub fn main() -> ExitCode {
     }
 }
 
-/// Makes every argument with a fixed set of values accept them in any letter case, as the HTTP API does.
+/// Makes the values of all multiple-choice arguments case-insensitive, as they are in the HTTP API.
 fn in_any_case(command: Command) -> Command {
     let command = command.mut_args(|arg| {
         let has_choices = arg.get_action().takes_values() && !arg.get_possible_values().is_empty();

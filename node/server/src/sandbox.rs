@@ -38,7 +38,7 @@ pub struct Flags {
     /// Store the data in this directory, and reuse it on the next start [default: a temporary directory]
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
-    /// Output format of the sandbox's addresses
+    /// The format in which the sandbox prints its addresses
     #[arg(short, long, value_enum, default_value_t)]
     output: Format,
     /// The nodes' log level on stderr, such as info, or a filter such as info,openraft=error

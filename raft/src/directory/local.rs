@@ -93,7 +93,8 @@ impl DataDir {
                 Err(damaged(format!("its file `{IDENTITY}` is missing; {RECOVERY}")))
             }
             Some(foreign) => Err(refuse(format!(
-                "it contains `{foreign}` but no file `{IDENTITY}`, so its owner is unknown; use an empty directory"
+                "it contains `{foreign}` but no file `{IDENTITY}`, so its owner is unknown and it may not be a \
+                 Pushrail data directory; use an empty directory"
             ))),
             None => Ok(()),
         };

@@ -129,14 +129,14 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
         tracing::warn!(
             applied,
             last_log = last,
-            "the state was flushed ahead of the log; rebuilding it from the log"
+            "the state was flushed ahead of the log; rebuilding the state from the log"
         );
         return state.begin_anew().map_err(|error| unusable(root, error));
     }
     tracing::warn!(
         applied,
         last_log = last,
-        "the state was flushed ahead of the log; restarting the log after it"
+        "the state was flushed ahead of the log; restarting the log after the last applied entry"
     );
     log.begin_after(ahead).map_err(StartError::Log)
 }

@@ -103,7 +103,7 @@ impl LeadershipTransfer {
                 if (others.len() + 1) * 2 <= voters {
                     return;
                 }
-                "a node has lost acknowledged entries, and only a new leader can resend them".to_owned()
+                "a node has lost acknowledged log entries, and only a new leader can resend them".to_owned()
             }
         };
         let Some(TransferCandidate { node: candidate, .. }) = candidates::best(&others) else {

@@ -164,7 +164,8 @@ impl LeaderService {
         {
             return Err(LeaderError::NotLeading {
                 why: format!(
-                    "the leader of term {term} is new or has stepped down, or the node's shards are being reassigned"
+                    "no lease was granted, because the leader of term {term} is new or has stepped down, or the \
+                     node's shards are being reassigned"
                 ),
             });
         }

@@ -25,7 +25,7 @@ pub(crate) enum Stranger {
     )]
     Foreign,
     /// The file is an outdated copy.
-    #[error("is an older copy from before the last start: data acknowledged since then is lost")]
+    #[error("is an older copy from before the node's last start: data acknowledged since then is lost")]
     Older,
     /// The file is newer than the directory's identity record.
     #[error(

@@ -135,7 +135,7 @@ impl Seals {
                 .and_then(|()| self.file.sync_data()),
             _ => self.forget(gone),
         };
-        added.map_err(|error| named("record the checksums of the log in", &self.path, &error))
+        added.map_err(|error| named("write to the log's checksum file", &self.path, &error))
     }
 
     /// Atomically rewrites the `seals` file without the checksums of the `gone` oldest log files.

@@ -242,8 +242,8 @@ impl LogStore {
             self.group().tell_failure(Failure {
                 cause: Cause::of_io(error),
                 why: format!(
-                    "the log in {} could not be read from index {start}: {error}; the next start reports the file and \
-                     byte offset",
+                    "the log in {} could not be read from index {start}: {error}; when the node next starts, it \
+                     reports the affected file and byte offset",
                     self.read().config().wal.dir
                 ),
             });
@@ -324,7 +324,7 @@ impl Shared {
             return;
         }
         if let Err(error) = self.group.flush_last(&mut log) {
-            tracing::error!(%error, "the log was not flushed when it was closed");
+            tracing::error!(%error, "the log could not be flushed when it was closed");
             return;
         }
         self.group.sync_mark();

@@ -231,7 +231,7 @@ impl Bootstrapper {
             Ok(other) if other.run != run(self.peers.start().run) => Err(Duplicate {
                 is_member: other.cluster.is_some(),
                 why: format!(
-                    "node {me} is already running at {address} (start {} of its data directory)",
+                    "node {me} is already running at {address} (start number {} of its data directory)",
                     other.boot
                 ),
             }),
@@ -343,8 +343,8 @@ impl Bootstrapper {
         }
         if wanted == self.peers.me() && found.run != run(self.peers.start().run) {
             return Err(format!(
-                "is another process with the same node id (start {}); stop the one that runs on a copy of the data \
-                 directory",
+                "is another process with the same node id (start number {}); stop the one that runs on a copy \
+                 of the data directory",
                 found.boot
             ));
         }

@@ -42,7 +42,7 @@ impl MessageHeaders {
     pub(crate) fn read(metadata: &MetadataMap) -> Result<Self, Status> {
         let run = hex(metadata, RUN)?.ok_or_else(|| {
             Status::invalid_argument(format!(
-                "`{RUN}` is missing; it distinguishes a node from a copy of it"
+                "`{RUN}` is missing; this header distinguishes a node from a copy of that node"
             ))
         })?;
         let start = Start {

@@ -146,7 +146,8 @@ pub(crate) fn wrong_node(me: NodeId, target: NodeId) -> Status {
 /// Returns the status that rejects a plaintext call to a peer port that requires TLS.
 pub(crate) fn tls_required() -> Status {
     let mut status = Status::unavailable(
-        "this is the peer port, which accepts only other nodes, with TLS and a certificate from the cluster's CA",
+        "this is the peer port, which accepts only other nodes; they must use TLS and a certificate from the \
+         cluster's CA",
     );
     status.metadata_mut().insert(TLS_REQUIRED, 1.into());
     status

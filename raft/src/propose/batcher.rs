@@ -41,7 +41,7 @@ const PAUSE_MAX: Duration = Duration::from_millis(500);
 
 const _: () = assert!(
     BATCHES_IN_FLIGHT > 1,
-    "one batch in flight is reserved for announced commands"
+    "more than one batch must be allowed in flight, because one is reserved for announced commands"
 );
 const _: () =
     assert!((LARGE_BATCHES_IN_FLIGHT + BATCHES_HELD_BACK) as u64 <= limits::SESSION_BATCHES_OPEN_MAX);

@@ -40,8 +40,9 @@ impl Transport for LeaderTransport {
     fn superseded(&self) {
         let (node, boot) = (self.peers.me(), self.peers.start().boot);
         self.peers.mark_superseded(format!(
-            "the cluster has seen a later start of node {node} than start {boot}; if the directory is new, it was \
-             created while the clock was behind, so correct the clock before you empty it, or use a new node id"
+            "the cluster has seen a later start of node {node} than start {boot}; if the data directory is new, \
+             it was created while the system clock was behind; in that case, correct the clock before you empty \
+             the directory, or use a new node id"
         ));
     }
 

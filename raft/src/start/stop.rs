@@ -34,7 +34,8 @@ impl Parts {
         let closing = tokio::task::spawn_blocking(move || {
             if let Err(error) = state.flush() {
                 // A failed flush is harmless, because unflushed entries are applied again from the log.
-                tracing::warn!(%error, "failed to flush the state during shutdown");
+                tracing::warn!(%error, "failed to flush the state during shutdown; the unflushed entries will be applied again from \
+                     the log");
             }
             state.cancel_rewrites();
             drop((state, log));

@@ -54,7 +54,7 @@ impl StateMachine {
             Ok((Applier::start(state.clone(), persister)?, scrub))
         };
         let (applier, scrub) = start()
-            .map_err(|error: io::Error| state::io_error("start a thread of the state".into(), error))?;
+            .map_err(|error: io::Error| state::io_error("start a background thread for the state store".into(), error))?;
         let machine = Self {
             applier,
             state: state.clone(),

@@ -88,7 +88,7 @@ impl ClockWatch {
         for (node, ahead) in &sight.off {
             if self.off.insert(*node) {
                 tracing::warn!(%node, ahead = signed(*ahead),
-                    "a node's clock differs from the majority's; synchronize it");
+                    "a node's clock differs from the majority's; synchronize that node's clock");
             }
         }
         let right: Vec<NodeId> = self

@@ -213,7 +213,8 @@ impl Timekeeper {
             tracing::warn!(
                 %apart,
                 state_is_ahead = time > said,
-                "the state's clock differs from the majority's clocks; continuing without a jump"
+                "the state's clock differs from the majority's clocks; continuing without a jump and correcting \
+                 the difference gradually"
             );
         }
         StateClock::begin(time, now)

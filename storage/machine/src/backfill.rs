@@ -1,5 +1,5 @@
-//! Decides whether a stored event can get another destination. The leader uses these rules to plan a step of a
-//! backfill, and `apply` uses them again, because the event may have changed in between.
+//! Decides whether a destination can be added to a stored event. The leader uses these rules to plan a step of a
+//! backfill. `apply` checks them again, because the event may have changed in the meantime.
 
 use pushrail_model::event::Event;
 use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
@@ -19,9 +19,10 @@ use crate::tables::retained::EventCursor;
 pub(crate) struct Rules {
     retention: Retention,
     now: Timestamp,
-    /// The events before this position are deleted or retained, even if the retention has been extended since.
+    /// The deletion cursor. Events before this position have already expired and cannot be backfilled, even if the
+    /// retention period has since been extended.
     deleted_before: EventSeq,
-    /// The start of the latest erasure of all payloads, which may not have reached every event yet.
+    /// The time at which the latest erasure of all payloads started. That erasure may not have reached every event yet.
     erased_until: Option<Timestamp>,
 }
 

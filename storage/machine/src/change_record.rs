@@ -226,7 +226,7 @@ fn portal(object: &mut Object, settings: &PortalSettings) {
         kinds,
         filters,
         transforms,
-        // The entry has its own field for the version.
+        // The change log entry records the version in a separate field.
         version: _,
     } = settings;
     object.text("name", product);

@@ -183,9 +183,9 @@ commands! {
     update_portal::UpdatePortal,
     /// Removes a tenant.
     remove_tenant::RemoveTenant,
-    /// Starts removing a tenant with everything in it.
+    /// Starts removing a tenant and all its contents.
     start_tenant_removal::StartTenantRemoval,
-    /// Runs one step of removing a tenant with everything in it.
+    /// Runs one step of removing a tenant and all its contents.
     advance_tenant_removal::AdvanceTenantRemoval,
     /// Removes a destination.
     remove_destination::RemoveDestination,

@@ -52,8 +52,8 @@ pub(crate) struct TenantContext {
     pub(crate) retention: Retention,
     /// The tenant's publishing limits.
     pub(crate) quota: Quota,
-    /// Whether the tenant has been removed or is being removed. It then accepts no events, and its retention still
-    /// applies to stored data.
+    /// Whether the tenant has been removed or is being removed. Such a tenant accepts no events, but its retention
+    /// periods still apply to its stored data.
     pub(crate) removed: bool,
 }
 

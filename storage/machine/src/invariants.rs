@@ -129,7 +129,7 @@ impl Check {
             let counts = counts.or_default();
             let is_cancelled = matches!(delivery.state, DeliveryState::Cancelled { .. });
             self.expect(is_cancelled || delivery.filtering != Filtering::Excluded, || {
-                format!("the delivery {key:?} is excluded, but not cancelled")
+                format!("the delivery {key:?} is excluded by filtering, but was not cancelled")
             });
             match delivery.state {
                 DeliveryState::Scheduled { due: at } => {
@@ -286,7 +286,8 @@ impl Check {
             });
             self.expect(below == retained.is_some(), || {
                 format!(
-                    "wrong retention mark for {key:?}: before deletion cursor = {below}, mark = {retained:?}"
+                    "wrong retention mark for {key:?}: an event must have a mark if and only if it is before \
+                     the deletion cursor (before the cursor: {below}, mark: {retained:?})"
                 )
             });
             let id = EventId {
@@ -359,7 +360,8 @@ impl Check {
             let may_be_gone = retention::attempt_may_be_gone(record.recorded, now);
             self.expect(listed.contains(&key) == wanted || may_be_gone, || {
                 format!(
-                    "{key:?} was recorded at {:?}; the index must list just the attempts recorded since {begun:?}",
+                    "{key:?} was recorded at {:?}; the index must list an attempt if and only if it was \
+                     recorded at or after {begun:?}",
                     record.recorded
                 )
             });

@@ -1,5 +1,6 @@
-//! Counts what becomes of the deliveries that a job has sent. Such a delivery refers to the job until it stops being
-//! scheduled, or until a later job takes it over.
+//! Tracks the outcomes of the deliveries that a job has sent. Such a delivery refers to the job until the delivery is
+//! no longer scheduled, or until a later job takes it over.
+//!
 //! Invariant: a job's `retrying` and pending counts equal the numbers of deliveries that refer to it.
 
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
@@ -10,7 +11,9 @@ use crate::keys::JobKey;
 use crate::store::StoreError;
 use crate::tables;
 
-/// Makes a delivery count towards the outcome of `job`, if that job has one. The caller writes the delivery.
+/// Makes a delivery count towards the outcome of `job`, if that job tracks outcomes. The caller must write the
+/// delivery's row.
+///
 /// Invariant: the delivery does not already refer to `job`, whose row the caller is about to overwrite.
 pub(crate) fn follow(
     context: &mut Context<'_, '_>,
@@ -32,8 +35,8 @@ pub(crate) fn follow(
     }
 }
 
-/// Counts a delivery's new state, which is the result of an attempt, a discard or a cancellation. The caller writes the
-/// delivery.
+/// Updates the job's outcome after an attempt, a discard or a cancellation has changed a delivery's state. The caller
+/// must write the delivery's row.
 pub(crate) fn note(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,

@@ -1,4 +1,6 @@
-//! Creates and updates jobs, and records them in the change log. Only `job_outcome` also writes their rows.
+//! Creates and updates jobs, and records them in the change log. The only other module that writes job rows is
+//! `job_outcome`.
+//!
 //! Invariant: a job has a row in the `RunningJobs` table if and only if it is running.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails, ObjectState};

@@ -229,7 +229,7 @@ key!(
     RetainedEvents, RetainedKey { partition: Partition, tenant: TenantNo, seq: EventSeq }
 );
 key!(
-    /// The position after a tenant's newest event that a backfill has added a destination to.
+    /// The log position just after the newest event to which a backfill has added a destination, for one tenant.
     Meta, BackfilledKey { partition: Partition, tenant: TenantNo } tag 120
 );
 key!(
@@ -343,7 +343,7 @@ key!(
     FormerDestinations, FormerDestinationKey { partition: Partition, tenant: TenantNo, id: DestinationId }
 );
 key!(
-    /// The settings that a destination had up to and including `version`, after which an update changed them.
+    /// The settings that a destination had up to and including `version`. The next update replaced them.
     Meta, FormerSettingsKey {
         partition: Partition,
         tenant: TenantNo,
@@ -380,7 +380,7 @@ key!(
     Removals, RemovalKey { partition: Partition, tenant: TenantNo, destination: DestinationNo }
 );
 key!(
-    /// The progress of removing a tenant with everything in it.
+    /// The progress of removing a tenant and all its contents.
     Meta, TenantRemovalKey { partition: Partition, tenant: TenantNo } tag 130
 );
 key!(

@@ -46,8 +46,9 @@ pub struct Refusal {
     pub observed: Observed,
 }
 
-/// What an attempt's request was based on. It contains no URL or header: those of the settings are found by the
-/// version, and those of a transform are stored with its result, where they are encrypted and erased like the payload.
+/// Identifies the configuration that an attempt's request was built from. It contains no URL or headers. Those that
+/// come from the settings are looked up by the destination's version. Those that a transform set are stored with the
+/// transform's result, where they are encrypted and erased like the payload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Sent {
     /// The version of the destination whose settings the request used.
@@ -100,7 +101,8 @@ pub struct Attempt {
     /// The transform's result, if this attempt ran the transform. It is stored once, separately from the attempt
     /// record.
     pub transformed: Option<Transformed>,
-    /// What the request was based on. `None` if nothing was sent, and in attempts from before data format 3.
+    /// The configuration that the request was built from. `None` if nothing was sent, or if the attempt predates data
+    /// format 3.
     pub sent: Option<Sent>,
 }
 

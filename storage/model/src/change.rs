@@ -37,7 +37,7 @@ pub enum Action {
     TenantUpdated,
     /// A tenant was removed.
     TenantRemoved,
-    /// The removal of a tenant with everything in it started.
+    /// The removal of a tenant and all its contents was started.
     TenantRemovalStarted,
     /// A destination was created.
     DestinationCreated,
@@ -205,7 +205,7 @@ pub struct ChangeDetails {
     pub overlap_before: Option<Timestamp>,
     /// The affected job, if any.
     pub job: Option<JobNo>,
-    /// For a replay or its job, whether it runs the current filters on deliveries whose filter failed.
+    /// For a replay or a replay job, whether it runs the current filters on deliveries whose filter failed.
     pub refilter: bool,
 }
 

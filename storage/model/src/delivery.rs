@@ -87,7 +87,7 @@ pub enum Content {
 /// How filters apply to a delivery whose filter failed when its event was published.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Filtering {
-    /// No filter runs again. The first run becomes a dead letter, and a replay sends the event.
+    /// The filters are not run again. The delivery's first run ends as a dead letter, and a replay sends the event.
     AsPublished,
     /// The destination's current routes and filters must select the event before it is sent.
     Pending,

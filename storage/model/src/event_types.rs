@@ -1,8 +1,9 @@
-//! The catalogue of event types, which all tenants share. It only informs them: publishing never reads it.
+//! The catalogue of event types, which all tenants share. It is purely informational: publishing never reads it.
 
 use crate::time::Timestamp;
 
-/// A registered event type. Its schema and example are stored apart, so that listing the types reads little.
+/// A registered event type. Its schema and example are stored separately, so that listing the types does not have to
+/// read them.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RegisteredType {
     /// When events of this type are sent.
@@ -15,7 +16,8 @@ pub struct RegisteredType {
     pub example_hash: String,
     /// The version, which increases with each change.
     pub version: u64,
-    /// The version at registration. All versions of a removed type with the same name are lower.
+    /// The version that the type had when it was registered. It is higher than any version of a removed type with the
+    /// same name.
     pub first_version: u64,
     /// When the type was registered.
     pub created: Timestamp,

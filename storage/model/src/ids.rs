@@ -312,7 +312,7 @@ pub struct AttemptId {
 }
 
 impl AttemptId {
-    /// Returns the event of the attempt whose id is `text`.
+    /// Parses `text` as an attempt id, and returns the id of the attempt's event.
     pub(crate) fn event_of(text: &str) -> Option<EventId> {
         let bytes = base32::decode::<32>(text.strip_prefix("att_")?)?;
         EventId::from_slice(&bytes[..14])

@@ -76,11 +76,12 @@ pub struct JobCursor {
     pub seq: EventSeq,
     /// The delivery's destination if the job covers several destinations, otherwise 0.
     pub destination: DestinationNo,
-    /// Whether a recovery has finished the waiting deliveries, and is scanning the dead letters.
+    /// Whether a recovery has finished processing the waiting deliveries, and is now scanning the dead letters.
     pub at_dead_letters: bool,
 }
 
-/// What became of the deliveries that a job sent. The job's remaining deliveries have not been attempted yet.
+/// The outcomes of the deliveries that a job sent. A delivery that is in none of these counts has not been attempted
+/// yet.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct JobOutcome {
     /// Deliveries that succeeded.
@@ -122,9 +123,9 @@ pub enum Skip {
     Private,
     /// The payload was erased, or is being erased.
     Erased,
-    /// The event is past its expiry time or its retention.
+    /// The event has passed its expiry time or the end of its retention period.
     Expired,
-    /// The event has the maximum number of destinations.
+    /// The event already has the maximum number of destinations.
     TooManyDestinations,
 }
 
@@ -217,10 +218,10 @@ pub struct Job {
     /// Whether replayed deliveries run their destination's current transform instead of reusing the stored output of an
     /// earlier transform.
     pub retransform: bool,
-    /// Whether deliveries whose filter failed must pass their destination's current routes and filters.
+    /// Whether to run the destination's current routes and filters again for deliveries whose filter failed.
     pub refilter: bool,
-    /// What became of the deliveries that the job sent, or `None` if the job does not follow them.
+    /// The outcomes of the deliveries that the job sent, or `None` if the job does not track them.
     pub outcome: Option<JobOutcome>,
-    /// The events that a backfill has skipped, or `None` for any other kind of job.
+    /// The counts of the events that a backfill has skipped, or `None` for any other kind of job.
     pub skipped: Option<Skipped>,
 }

@@ -12,15 +12,16 @@ pub const EVENT_TYPE_SEGMENTS_MAX: usize = 16;
 pub const EVENT_TYPES_MAX: usize = 2000;
 /// Maximum bytes in the description of an event type. Descriptions in OpenAPI documents can have several paragraphs.
 pub const EVENT_TYPE_DESCRIPTION_BYTES_MAX: usize = 8 * 1024;
-/// Maximum bytes in the schema of an event type. With its example, a type must fit in one log entry.
+/// Maximum bytes in the schema of an event type. The schema and the example must fit in one log entry together.
 pub const EVENT_TYPE_SCHEMA_BYTES_MAX: usize = 512 * 1024;
-/// Maximum bytes in the example of an event type, which equals the default limit of a payload.
+/// Maximum bytes in the example of an event type. This equals the default size limit of a payload.
 pub const EVENT_TYPE_EXAMPLE_BYTES_MAX: usize = PAYLOAD_BYTES_DEFAULT;
 /// Maximum bytes in a document from which event types are imported. Large OpenAPI documents have several MB.
 pub const IMPORT_BYTES_MAX: usize = 32 * 1024 * 1024;
-/// The number of a tenant's newest events whose types are offered in addition to the catalogue.
+/// How many of a tenant's newest events are read to find event types to offer in addition to those in the catalogue.
 pub const RECENT_TYPES_EVENTS: usize = 1000;
-/// Maximum stored bytes of the events that are examined for their types. The store loads each event's whole row.
+/// Maximum total stored bytes of the events that are read to find their types. The limit is needed because the store
+/// loads each event's whole row.
 pub const RECENT_TYPES_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Maximum bytes in a content type, which is sent as an HTTP header.
 pub const CONTENT_TYPE_BYTES_MAX: usize = 256;
@@ -255,7 +256,7 @@ pub const LIST_READS_MAX: usize = 1024;
 pub const PAGE_MAX: usize = 1000;
 /// Maximum event type patterns in a list's filter. Each is matched against every event that is read.
 pub const LIST_PATTERNS_MAX: usize = 32;
-/// Maximum bytes of a search query. It fits the longest attribute with its name.
+/// Maximum bytes in a search query. This is enough for the longest attribute value together with its name.
 pub const SEARCH_QUERY_BYTES_MAX: usize = 1024;
 /// Maximum tenants that are probed to find an event by its id alone. Only the tenants of the event's partition are
 /// probed, so this is enough for a cluster with a million tenants.

@@ -2,7 +2,7 @@
 
 /// The maximum length of the product's name, in characters. It must fit in the portal's header.
 pub const NAME_CHARS_MAX: usize = 64;
-/// The maximum size of a logo. The image is part of a log entry, and must fit in a form of the console.
+/// The maximum size of a logo. The image must fit in a log entry and in a form submission to the console.
 pub const LOGO_BYTES_MAX: usize = 64 * 1024;
 
 /// The portal's settings.
@@ -10,7 +10,7 @@ pub const LOGO_BYTES_MAX: usize = 64 * 1024;
 pub struct PortalSettings {
     /// The product's name, or empty.
     pub name: String,
-    /// The description of the product's logo. The image is stored separately, because every page reads the settings.
+    /// The metadata of the product's logo. The image is stored separately, because every page reads the settings.
     pub logo: Option<Logo>,
     /// The accent color as `#rrggbb`, or empty for the default.
     pub accent: String,
@@ -22,7 +22,7 @@ pub struct PortalSettings {
     pub filters: bool,
     /// Whether customers can add and change transforms.
     pub transforms: bool,
-    /// The version, which is 1 for the defaults.
+    /// The version of the settings. The default settings have version 1.
     pub version: u64,
 }
 

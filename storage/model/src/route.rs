@@ -62,8 +62,8 @@ impl FromStr for Pattern {
         {
             return Err(InvalidId {
                 kind: "event type pattern",
-                rule: "1 to 16 dot-separated segments, each a name, * (one segment) or ** (any number of \
-                    segments), up to 256 bytes in total",
+                rule: "1 to 16 dot-separated segments, up to 256 bytes in total, where each segment is a name, * (one \
+                     segment) or ** (any number of segments)",
                 value: text.chars().take(80).collect(),
             });
         }
@@ -77,8 +77,8 @@ impl fmt::Display for Pattern {
     }
 }
 
-/// The patterns of a route, of which there is at least one. As a string, they are separated by commas, so a single
-/// pattern has the same stored form in every data format.
+/// A route's patterns. The list is never empty. Its string form joins the patterns with commas, so a single pattern is
+/// stored the same way in every data format.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Patterns(Vec<Pattern>);
 
@@ -139,7 +139,8 @@ pub struct Route {
     pub patterns: Patterns,
     /// Whether the route is switched off, so that it sends no events.
     pub disabled: bool,
-    /// A JavaScript expression that must be true for the event, or empty.
+    /// The route's filter, a JavaScript expression that must be true for an event to be selected. Empty if there is no
+    /// filter.
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationNo,

@@ -1,11 +1,11 @@
-//! Interprets the text that people type or paste to find an event. Every text has a meaning, so parsing never fails.
+//! Interprets the text that people type or paste to find an event. Any input is a valid search, so parsing never fails.
 
 use crate::event::Event;
 use crate::ids::{AttemptId, DeliveryId, EventId};
 use crate::limits;
 use crate::route::Pattern;
 
-/// The prefix of each id that leads to an event, and the number of characters after the prefix.
+/// The prefix of each kind of id that identifies an event, and the number of characters after the prefix.
 const ID_FORMS: [(&str, usize); 3] = [("evt_", 23), ("dlv_", 26), ("att_", 52)];
 
 /// What a search looks for.
@@ -21,7 +21,7 @@ pub enum Query {
     Text {
         /// The text, without surrounding spaces and quotes.
         text: String,
-        /// The words of the text as patterns of event types. Empty unless every word is a valid pattern.
+        /// Each word of the text, parsed as an event type pattern. Empty unless every word is a valid pattern.
         patterns: Vec<Pattern>,
     },
 }
@@ -75,8 +75,8 @@ impl Query {
     }
 }
 
-/// Returns the event that the id of an event, a delivery or an attempt in `text` refers to. Pasted ids are often
-/// untidy, so the id may be in upper case, be broken by spaces, or be surrounded by other text.
+/// Finds an event, delivery or attempt id in `text`, and returns the event that it refers to. Pasted ids are often
+/// untidy, so the id may be uppercase, contain spaces, or be surrounded by other text.
 pub fn event_in(text: &str) -> Option<EventId> {
     if text.len() > limits::SEARCH_QUERY_BYTES_MAX {
         return None;
@@ -95,13 +95,13 @@ pub fn event_in(text: &str) -> Option<EventId> {
     })
 }
 
-/// Removes the `#` with which people write numbers such as order #17.
+/// Removes the `#` that people write before a number, as in "order #17".
 pub fn without_number_sign(text: &str) -> &str {
     let number = text.strip_prefix('#').map(str::trim_start);
     number.filter(|number| !number.is_empty()).unwrap_or(text)
 }
 
-/// Parses `name=value`. A text that only ends with `=`, as base64 does, is not an attribute.
+/// Parses `name=value`. A string that has `=` only at its end, such as padded base64, is not an attribute.
 fn attribute(text: &str) -> Option<(String, String)> {
     let (name, value) = text.split_once('=')?;
     let (name, value) = (name.trim(), unquoted(value));

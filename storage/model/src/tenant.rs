@@ -46,15 +46,15 @@ pub struct Tenant {
     pub recipients: Vec<String>,
     /// The display name and the labels.
     pub profile: Profile,
-    /// Whether the tenant is being removed with everything in it. It keeps its id until the removal is complete, but
-    /// accepts no events, destinations or API keys.
+    /// Whether the tenant and all its contents are being removed. The tenant keeps its id until the removal is
+    /// complete, but accepts no new events, destinations or API keys.
     pub deleting: bool,
 }
 
 /// The fields by which people recognize and find a tenant. A profile that is not empty needs data format 3.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Profile {
-    /// The name that people know the customer by, or empty.
+    /// The customer's human-readable name, or empty if it has none.
     pub display_name: String,
     /// Key-value labels for finding the tenant.
     pub labels: BTreeMap<String, String>,

@@ -142,7 +142,7 @@ impl RocksStore {
             let bytes = piece_bytes.to_string();
             self.db()
                 .set_options_cf(family(self.db(), of), &[("max_compaction_bytes", bytes.as_str())])
-                .map_err(store_error("tune the size of compactions"))
+                .map_err(store_error("set RocksDB's maximum compaction size"))
         };
         tune(PIECE_BYTES, blob_share)?;
         self.compact(of, None, BottommostLevelCompaction::ForceOptimized)?;
@@ -174,7 +174,7 @@ impl RocksStore {
             rows.next();
         }
         rows.status()
-            .map_err(read_error(self.db().path(), "measure the live rows"))?;
+            .map_err(read_error(self.db().path(), "measure the size of the live rows"))?;
         Ok(bytes)
     }
 

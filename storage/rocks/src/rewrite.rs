@@ -150,7 +150,7 @@ impl RocksStore {
         let options = [("blob_garbage_collection_age_cutoff", cutoff.as_str())];
         self.db()
             .set_options_cf(family(self.db(), Family::Events), &options)
-            .map_err(store_error("tune the collection of blob files"))
+            .map_err(store_error("configure the garbage collection of blob files"))
     }
 
     fn table_files(&self) -> Result<BTreeSet<PathBuf>, StoreError> {

@@ -93,7 +93,7 @@ impl RocksStore {
         let db = DB::open_cf_descriptors(&database, path, layout::families(options, &shared))
             .map_err(store_error(format!("open the state in {}", path.display())))?;
         db.set_options_cf(family(&db, Family::Queue), &QUEUE_DYNAMIC)
-            .map_err(store_error("tune the queue's column family"))?;
+            .map_err(store_error("set the options of the queue's column family"))?;
         let store = Self::of(db, shared);
         // Commits from before the store was opened may have deleted rows, so assume that every family has space to
         // reclaim.
@@ -191,7 +191,7 @@ impl RocksStore {
         options.disable_wal(true);
         self.db
             .write_opt(batch, &options)
-            .map_err(store_error("commit to the state"))?;
+            .map_err(store_error("commit changes to the state"))?;
         // Order: update the cache before any view can include this commit. Otherwise such a view could read outdated
         // rows from the cache.
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);

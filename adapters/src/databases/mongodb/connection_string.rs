@@ -177,7 +177,7 @@ impl Server {
             let name = name.to_ascii_lowercase();
             if !TXT_OPTIONS.contains(&name.as_str()) {
                 return Err(format!(
-                    "the TXT record of {domain} may set only authSource, replicaSet and loadBalanced"
+                    "the TXT record of {domain} may set only `authSource`, `replicaSet` and `loadBalanced`"
                 ));
             }
             resolved.options.entry(name).or_insert_with(|| value.to_owned());
@@ -222,8 +222,9 @@ fn options(query: &str) -> Result<BTreeMap<String, String>, String> {
         } else if !is_in(DRIVER_OPTIONS) && !is_in(SRV_OPTIONS) {
             let shown: String = given.chars().take(40).collect();
             return Err(format!(
-                "the option `{shown}` is not allowed; Pushrail uses authMechanism, authSource, directConnection, \
-                 loadBalanced, replicaSet, srvMaxHosts, srvServiceName, tls and tlsInsecure"
+                "the option `{shown}` is not allowed; Pushrail uses `authMechanism`, `authSource`, \
+                 `directConnection`, `loadBalanced`, `replicaSet`, `srvMaxHosts`, `srvServiceName`, `tls` and \
+                 `tlsInsecure`"
             ));
         }
         if name == "authmechanism" && !MECHANISMS.contains(&value.as_str()) {

@@ -64,8 +64,8 @@ const TOO_SLOW: &str = "the statement exceeded the server's time limit";
 const LOGIN: &str = "the server rejected the user, the password or the client's address";
 const EXPIRED: &str = "the user's password has expired";
 const CHARACTERS: &str =
-    "a value is not valid for its column; text in all languages needs `CHARACTER SET utf8mb4`";
-const GENERATED: &str = "`columns` names a generated column, which cannot be written";
+    "a value is not valid for its column; to store any Unicode text, the column needs `CHARACTER SET utf8mb4`";
+const GENERATED: &str = "the `columns` setting names a generated column, which cannot be written";
 
 /// The rules for MySQL's errors. There is no rule for SQLSTATE class 42 as a whole, because that class includes
 /// transient errors such as 1203 and 1461.
@@ -82,7 +82,7 @@ pub(super) const RULES: &[Rule] = &[
         "1129",
         "the server has blocked Pushrail's IP address after too many failed connections",
     ),
-    transient("1205", "the table or a row is locked"),
+    transient("1205", "the insert timed out because the table or a row is locked"),
     transient("1213", "the insert deadlocked with another transaction"),
     transient("1290", READ_ONLY),
     transient("1792", READ_ONLY),
@@ -92,7 +92,7 @@ pub(super) const RULES: &[Rule] = &[
     transient("1969", TOO_SLOW),
     transient("3024", TOO_SLOW),
     transient("3032", "the server is in offline mode"),
-    denied("1044", "the user may not use the database"),
+    denied("1044", "the user does not have permission to use the database"),
     denied("1045", LOGIN),
     denied("1130", LOGIN),
     denied("1698", LOGIN),
@@ -100,7 +100,7 @@ pub(super) const RULES: &[Rule] = &[
         "1142",
         "the user lacks `INSERT`, `SELECT` or `UPDATE` on the table, or the table does not exist",
     ),
-    denied("1143", "the user may not use a column that `columns` names"),
+    denied("1143", "the user does not have permission to use a column that is listed in the `columns` setting"),
     denied(
         "1227",
         "the database user lacks a privilege that the server requires",
@@ -121,11 +121,11 @@ pub(super) const RULES: &[Rule] = &[
     missing("1146", "the table does not exist"),
     missing("1103", "the table's name is not valid"),
     missing("1059", "the name of the table or of a column is too long"),
-    missing("1054", "the table lacks a column that `columns` names"),
+    missing("1054", "the table lacks a column that is listed in the `columns` setting"),
     missing("1110", "`columns` names a column twice"),
     missing(
         "1364",
-        "the table has a required column that `columns` does not name",
+        "the table has a required column that is not listed in the `columns` setting",
     ),
     missing("1471", "the view does not allow inserts"),
     missing("1906", GENERATED),

@@ -176,7 +176,8 @@ impl Server {
         };
         if matches!(error, Error::Driver(DriverError::NoClientSslFlagFromServer)) {
             message =
-                "the server does not offer TLS; `?ssl-mode=DISABLED` connects without encryption".to_owned();
+                "the server does not offer TLS; add `?ssl-mode=DISABLED` to the URL to connect without \
+                 encryption".to_owned();
         } else if fault == Fault::Tls && message.contains("certificate") {
             message = format!("{message}; {TLS_HINT}");
         }

@@ -83,7 +83,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Code("42703"),
         Cause::Missing,
-        "the table lacks a column that `columns` names",
+        "the table lacks a column that is listed in the `columns` setting",
     ),
     permanent(
         On::Code("42P10"),
@@ -93,7 +93,8 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Code("42501"),
         Cause::Auth,
-        "the user may not insert into the table, or may not read the column that stores the event's id",
+        "the user does not have permission to insert into the table, or to read the column that stores the \
+         event's id",
     ),
     permanent(On::Code("3D000"), Cause::Missing, "the database does not exist"),
     permanent(On::Code("3F000"), Cause::Missing, "the schema does not exist"),
@@ -105,7 +106,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Code(POOLER_DATABASE),
         Cause::Missing,
-        "the connection pooler does not know the database",
+        "the connection pooler does not recognize the database name",
     ),
     exhausted(
         On::Code(POOLER_FULL),
@@ -156,7 +157,8 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Codes("42"),
         Cause::Missing,
-        "the server rejected the `INSERT` statement; check that `table` and `columns` match the table",
+        "the server rejected the `INSERT` statement; check that the `table` and `columns` settings match the \
+         table",
     ),
     permanent(
         On::Codes("44"),

@@ -90,7 +90,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code(NO_TOPIC_YET),
         Class::Transient(Cause::Missing),
-        "the broker does not know the topic, possibly because the broker is starting",
+        "the broker does not know the topic, possibly because the broker is still starting",
     ),
     transient("LEADER_NOT_AVAILABLE", "the partition currently has no leader"),
     transient("NOT_LEADER_OR_FOLLOWER", "the partition's leader has changed"),

@@ -70,5 +70,5 @@ impl Login {
 fn key_pair(seed: &str) -> Result<Box<KeyPair>, String> {
     let pair = KeyPair::from_seed(seed.trim());
     pair.map(Box::new)
-        .map_err(|_| "must be the seed of a user's NKey: SU…".to_owned())
+        .map_err(|_| "must be the seed of a user's NKey, which begins with `SU`".to_owned())
 }

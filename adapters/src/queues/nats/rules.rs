@@ -57,7 +57,7 @@ pub(super) const RULES: &[Rule] = &[
         Cause::Missing,
         "the server has no stream for the subject, but it may be a leaf node that cannot reach the stream's cluster",
     ),
-    permanent(NO_STREAM, Cause::Missing, "no stream captures the subject"),
+    permanent(NO_STREAM, Cause::Missing, "no stream captures the subject; the subject must match one of a stream's subjects"),
     permanent("10059", Cause::Missing, "the stream does not exist"),
     permanent(
         NO_JETSTREAM,
@@ -78,7 +78,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         NOT_ALLOWED,
         Cause::Auth,
-        "the user may not publish to the subject, or may not subscribe to `_INBOX.>`",
+        "the user does not have permission to publish to the subject, or to subscribe to `_INBOX.>`",
     ),
     permanent(
         TOO_LARGE_FOR_STREAM,

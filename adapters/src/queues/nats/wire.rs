@@ -191,7 +191,7 @@ impl Connection {
             // batch.
             if limit > 0 && bytes > limit {
                 let detail =
-                    format!("the message has {bytes} bytes with its headers, and the limit is {limit}");
+                    format!("the message is {bytes} bytes including its headers, and the limit is {limit} bytes");
                 responses.insert(index, Response::rejected(TOO_LARGE, detail));
                 continue;
             }

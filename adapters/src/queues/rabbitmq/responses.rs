@@ -61,7 +61,8 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         "403",
         Cause::Auth,
-        "the server rejected the credential, or the user may not use the virtual host or write to the exchange",
+        "the server rejected the credential, or the user does not have permission to use the virtual host or to \
+         write to the exchange",
     ),
     permanent(
         "311",
@@ -114,7 +115,7 @@ pub(super) fn read(messages: &[Message], confirmed: &[Result<Confirmation, Error
     let results = results.map(|(message, one)| match (returned.get(&message.id), one, closed) {
         (Some(returned), ..) => rejected(
             returned.reply_code.to_string(),
-            format!("the server returned the message: {}", returned.reply_text),
+            format!("the server returned the message undelivered: {}", returned.reply_text),
         ),
         (None, Ok(Confirmation::Nack(_)), _) => rejected(
             NACK.to_owned(),

@@ -69,7 +69,8 @@ const fn expired(code: &'static str) -> Rule {
     rule(
         On::Code(code),
         Class::Transient(Cause::Auth),
-        "the session token has expired; rotate the credential, unless it uses a role",
+        "the session token has expired; rotate the credential, unless the destination uses an IAM role, whose \
+         tokens Pushrail renews automatically",
     )
 }
 

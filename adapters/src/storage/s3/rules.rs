@@ -78,7 +78,7 @@ pub(super) const RULES: &[Rule] = &[
     transient(
         "RequestTimeTooSkewed",
         Cause::Server,
-        "the store's clock differs from this cluster's",
+        "the store's clock differs too much from Pushrail's clock",
     ),
     transient(
         "ExpiredToken",

@@ -130,16 +130,16 @@ pub(super) const RULES: &[Rule] = &[
         Cause::Missing,
         "the request's URL has a ClickHouse setting that the server does not recognize",
     ),
-    permanent("164", Cause::Auth, "the user is read-only"),
+    permanent("164", Cause::Auth, "the user is read-only and cannot insert rows"),
     permanent("192", Cause::Auth, "the user does not exist"),
     permanent("193", Cause::Auth, "the password is wrong"),
-    permanent("194", Cause::Auth, "the user needs a password"),
+    permanent("194", Cause::Auth, "the user needs a password, but none was sent"),
     permanent(
         "195",
         Cause::Auth,
-        "the user may not connect from Pushrail's address",
+        "the user is not allowed to connect from Pushrail's address",
     ),
-    permanent("291", Cause::Auth, "the user may not use the database"),
+    permanent("291", Cause::Auth, "the user does not have permission to use the database"),
     permanent(
         "452",
         Cause::Auth,
@@ -148,7 +148,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         ACCESS_DENIED,
         Cause::Auth,
-        "the user may not insert into the table",
+        "the user does not have permission to insert into the table",
     ),
     permanent("516", Cause::Auth, "the user or the password is wrong"),
     permanent(
@@ -166,7 +166,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent("27", Cause::Rejected, "a value does not fit its column"),
     permanent("38", Cause::Rejected, "a value is not a valid date"),
     permanent("41", Cause::Rejected, "a value is not a valid time"),
-    permanent("53", Cause::Rejected, "a value does not have its column's type"),
+    permanent("53", Cause::Rejected, "a value's type does not match its column's type"),
     permanent(
         "69",
         Cause::Rejected,

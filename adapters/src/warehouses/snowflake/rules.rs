@@ -67,7 +67,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         "002003",
         Cause::Missing,
-        "the database, schema or table does not exist, or the role may not see it",
+        "the database, schema or table does not exist, or the role does not have permission to see it",
     ),
     permanent(
         "002023",
@@ -77,17 +77,18 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         "002043",
         Cause::Missing,
-        "a Snowflake object, such as the database or warehouse, does not exist, or the role may not use it",
+        "a Snowflake object, such as the database or warehouse, does not exist, or the role does not have \
+         permission to use it",
     ),
     permanent(
         "390201",
         Cause::Missing,
-        "the warehouse does not exist, or the role may not use it",
+        "the warehouse does not exist, or the role does not have permission to use it",
     ),
     permanent(
         "003001",
         Cause::Auth,
-        "the role may not insert into the table or select from it",
+        "the role does not have permission to insert into the table or to select from it",
     ),
     permanent("390100", Cause::Auth, "the user does not exist"),
     permanent(

@@ -34,7 +34,8 @@ fn requests_are_those_of_the_golden_file() {
     assert_eq!(kept, made, "look at the difference, then UPDATE=1");
 }
 
-/// Reads the custom headers into an outline: `headers` are those of the settings, and `hidden` those of the credential.
+/// Builds an `Outline` with custom headers. In `given`, `headers` holds the headers from the settings, and `hidden`
+/// holds those from the credential.
 fn outline(url: &str, given: &str) -> Outline {
     let headers = |name: &str| {
         let json = given.lines().find_map(|line| line.strip_prefix(name));

@@ -169,7 +169,7 @@ calls! {
     /// Counts the events that a backfill would send and skip.
     count_backfill = DeliveriesClient.count_backfill(CountBackfillRequest) -> CountBackfillResponse,
         |_| Repeat::Read;
-    /// Starts a job that sends stored events to a destination that did not have them.
+    /// Starts a job that sends stored events to a destination to which they were not routed.
     backfill_deliveries = DeliveriesClient.backfill(BackfillDeliveriesRequest) -> BackfillDeliveriesResponse,
         |request| named(&mut request.request_id);
     /// Starts a job that replays the events of a time range.

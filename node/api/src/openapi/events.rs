@@ -22,9 +22,9 @@ pub(super) fn payload(receipt: &Json) -> Json {
             query("type", limited("event_type"), "The event's type, such as order.paid."),
             query("ordering_key", limited("ordering_key"),
                   "Events with the same key reach each destination in the order in which they were accepted."),
-            query("time", time(), "When the event happened. Defaults to when it is accepted."),
+            query("time", time(), "The time at which the event happened. The default is the time at which Pushrail accepts the event."),
             query("deliver_at", time(), "The earliest time at which to send the event, up to 30 days in the future."),
-            query("expires_at", time(), "The time after which no attempt starts, except in a replay."),
+            query("expires_at", time(), "The time after which no attempt starts. A replay still sends the event after this time."),
             {
                 "name": "attribute", "in": "query", "style": "deepObject", "explode": true,
                 "description": "Name-value pairs that describe the event, such as `attribute[source]=shop`. \
@@ -64,12 +64,12 @@ pub(super) fn lines() -> Json {
         "operationId": "Publisher_PublishLines",
         "tags": ["Publisher"],
         "summary": "Publishes a batch of events, one JSON object per line",
-        "description": "A batch can have up to 500 events and 4 MiB. Each event needs `type`, and exactly one of \
-                        `data` (any JSON), `text` and `base64`. The optional fields are `content_type`, \
-                        `idempotency_key`, `attributes`, `ordering_key`, `time`, `deliver_at` and `expires_at`. If \
-                        any line cannot be parsed, nothing is published. With the `Idempotency-Key` header, each \
-                        event without its own key gets the header's value followed by its line number, so the whole \
-                        batch is safe to retry. The resulting keys must not exceed 256 bytes.",
+        "description": "A batch can have up to 500 events and 4 MiB. Each event needs `type`, and exactly one of `data` (any \
+             JSON), `text` and `base64`. The optional fields are `content_type`, `idempotency_key`, `attributes`, \
+             `ordering_key`, `time`, `deliver_at` and `expires_at`. If any line cannot be parsed, nothing is \
+             published. To make the whole batch safe to retry, send the `Idempotency-Key` header. Each event that \
+             has no key of its own then gets a key that consists of the header's value and the event's line number. \
+             The resulting keys must not exceed 256 bytes.",
         "parameters": [tenant(), idempotency_key(IDEMPOTENCY_KEY_BYTES_MAX)],
         "requestBody": { "required": true, "content": content(events) },
         "responses": responses,

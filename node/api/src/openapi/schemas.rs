@@ -42,7 +42,7 @@ pub(super) fn limited(name: &str) -> Json {
         "idempotency_key" => ("^.{0,256}$", "order-17-paid"),
         "settings" => return json!({ "type": "object", "examples": [{ "url": "https://example.com/hook" }] }),
         "schema" => return json!({ "type": "object" }),
-        "example" => return json!({ "description": "Any JSON value. A string is read as JSON text." }),
+        "example" => return json!({ "description": "Any JSON value. If you pass a string, its content is parsed as JSON." }),
         "credential" => return json!({ "type": "object" }),
         _ => return json!({ "type": "string" }),
     };
@@ -156,7 +156,8 @@ impl Schemas {
                     properties.insert(field.name().to_owned(), schema);
                     if let Some(name) = object_name(&field).filter(|_| side == Side::Answer) {
                         let what = format!(
-                            "`{}` as an object. Null if it is empty or encrypted.",
+                            "The value of `{}` as a JSON object. It is null if that value is empty or \
+                             encrypted.",
                             field.name()
                         );
                         properties.insert(name, json!({ "type": ["object", "null"], "description": what }));

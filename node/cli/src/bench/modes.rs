@@ -30,7 +30,7 @@ pub(super) enum Mode {
     DeliverBatches,
     /// Deliver a backlog
     Drain,
-    /// Publish at a steady rate, and measure the time from the call to the receiver
+    /// Publish at a steady rate, and measure how long each event takes to reach the receiver
     Latency,
 }
 
@@ -38,7 +38,7 @@ impl Mode {
     /// Returns the mode's name on the command line.
     pub(super) fn name(self) -> String {
         self.to_possible_value()
-            .expect("no mode is hidden")
+            .expect("no benchmark mode should be hidden from the command line")
             .get_name()
             .to_owned()
     }

@@ -98,7 +98,7 @@ impl Receiver {
         let files = getrlimit(Resource::Nofile);
         let current = files.maximum;
         setrlimit(Resource::Nofile, Rlimit { current, ..files })
-            .map_err(failed("raise the limit of open files"))?;
+            .map_err(failed("raise the limit on the number of open files"))?;
         let listener = listen(address).map_err(failed(&tried))?;
         let tls = uses_tls.then(|| tls(address)).transpose();
         let (acceptor, certificate) = tls.map_err(failed("create the receiver's certificate"))?.unzip();

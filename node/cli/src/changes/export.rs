@@ -97,7 +97,7 @@ impl Exported for Change {
             self.api_key.clone(),
             self.event.clone(),
             number(self.version),
-            // Columns are never added, so an event type's name precedes its fields.
+            // The export's set of columns is fixed, so the event type's name shares a column with the changed fields.
             match self.event_type.as_str() {
                 "" => fields(self),
                 name => format!("{name}, {}", fields(self)),

@@ -38,7 +38,7 @@ pub(super) fn run(session: &Session, verify: &Verify) -> Result<(), CliError> {
 /// The part of a tenant's hash chain that has been verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct Chain {
-    /// The number of changes from before data format 2, which have no hash.
+    /// The number of changes that were made before the cluster used data format 2. They have no hash.
     unchecked: u64,
     /// The sequence number of the tenant's first change in the file.
     first: u64,
@@ -116,7 +116,7 @@ fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
     match chain.last {
         0 if chain.unchecked > 0 && line.number > 1 => {
             return Err(format!(
-                "is number {}, but the changes before it are missing their hashes",
+                "is change number {}, but the changes before it are missing their hashes",
                 line.number
             ));
         }
@@ -138,7 +138,7 @@ fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
         }
         _ if line.previous != chain.hash => {
             return Err(
-                "does not contain the hash of the previous change: one of the two was replaced".to_owned(),
+                "does not contain the hash of the previous change: one of the two changes was replaced".to_owned(),
             );
         }
         _ => {}
@@ -161,7 +161,8 @@ fn output(chains: &BTreeMap<String, Chain>) -> Output {
         if chain.unchecked > 0 {
             let unchecked = chain.unchecked;
             text.push_str(&format!(
-                "{name}: changes from before data format 2, which cannot be verified: {unchecked}\n"
+                "{name}: number of changes that cannot be verified because they were recorded before data \
+                 format 2: {unchecked}\n"
             ));
         }
         if chain.last > 0 {

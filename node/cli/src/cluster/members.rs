@@ -221,7 +221,7 @@ fn joining(joins: u64, member: Option<&Member>, committed: u64) -> Option<String
             ..
         }) => Some(format!("node {joins} is joining: {}", copied(*copying))),
         Some(member) if member.last_seen.is_some() => Some(format!(
-            "node {joins} is catching up: {} of {committed} entries",
+            "node {joins} is catching up: {} of {committed} log entries applied",
             member.applied_index.min(committed)
         )),
         Some(_) | None => Some(format!("node {joins} is joining: no response yet")),

@@ -14,10 +14,11 @@ use crate::table::{pairs, table};
 /// The options for resuming a restored cluster.
 #[derive(Debug, Args)]
 pub struct Resume {
-    /// Only show what would be sent
+    /// Show what would be sent, without resuming the cluster
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
-    /// Confirm that the old cluster is permanently shut down, and resume. This cannot be undone
+    /// Confirm that the cluster from which the backup was taken is permanently shut down, and resume this cluster. This
+    /// cannot be undone
     #[arg(long)]
     yes: bool,
 }

@@ -60,11 +60,11 @@ pub(super) async fn run(session: &Session, args: Verify) -> Result<(), CliError>
     let (wrong, exit) = match outcome {
         VerificationOutcome::Agreed => return Ok(()),
         VerificationOutcome::Diverged => (
-            "a node differs from the majority and is shutting down",
+            "the state of a node differs from the majority, and that node is shutting down",
             Exit::Failed,
         ),
         VerificationOutcome::NoMajority => (
-            "the states differ and no majority agrees; all nodes keep running",
+            "the nodes' states differ and no majority agrees; all nodes keep running",
             Exit::Failed,
         ),
         VerificationOutcome::Incomplete | VerificationOutcome::Running | VerificationOutcome::Unspecified => {

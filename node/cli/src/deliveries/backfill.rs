@@ -1,4 +1,5 @@
-//! `pushrail deliveries backfill`: sends stored events to a destination that did not have them, or only counts them.
+//! `pushrail deliveries backfill`: sends stored events to a destination to which they were not routed, or only counts
+//! those events.
 
 use std::time::Duration;
 
@@ -44,7 +45,7 @@ pub(crate) struct Backfill {
         value_parser = number(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: u32,
-    /// Wait until each delivery has been attempted, and fail unless all of them arrived
+    /// Wait until each delivery has been attempted, and exit with an error unless all of them succeeded
     #[arg(long)]
     wait: bool,
     #[command(flatten)]
@@ -123,7 +124,7 @@ fn render(counted: &CountBackfillResponse, rate_limit: u32) -> String {
     if counted.filter_failed > 0 {
         let failed = counted.filter_failed;
         text.push_str(&format!(
-            "a filter fails on {failed}, which would become dead letters\n"
+            "a filter fails on {failed} of the events, so their deliveries would become dead letters\n"
         ));
     }
     let takes = times::length(Duration::from_secs(counted.to_send.div_ceil(rate_limit.into())));

@@ -32,7 +32,7 @@ pub(crate) struct Recover {
     /// Maximum number of events per second [default: as fast as the destination allows]
     #[arg(long, value_name = "EVENTS", value_parser = number(1, limits::JOB_RATE_MAX))]
     rate_limit: Option<u32>,
-    /// Wait until each delivery has been attempted, and fail unless all of them arrived
+    /// Wait until each delivery has been attempted, and exit with an error unless all of them succeeded
     #[arg(long)]
     wait: bool,
     #[command(flatten)]

@@ -32,7 +32,7 @@ pub(crate) struct Replay {
     failed: bool,
     #[command(flatten)]
     rerun: Rerun,
-    /// Count the deliveries and chart when their events were accepted, without sending anything
+    /// Count the deliveries and show a chart of when their events were accepted, without sending anything
     #[arg(long, conflicts_with_all = ["wait", "request_id"])]
     dry_run: bool,
     /// Maximum number of events per second
@@ -43,7 +43,7 @@ pub(crate) struct Replay {
         value_parser = number(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: u32,
-    /// Wait until each delivery has been attempted, and fail unless all of them arrived
+    /// Wait until each delivery has been attempted, and exit with an error unless all of them succeeded
     #[arg(long)]
     wait: bool,
     #[command(flatten)]

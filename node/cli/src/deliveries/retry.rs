@@ -15,7 +15,8 @@ use crate::session::Session;
 pub(crate) struct Retry {
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Delivery IDs (dlv_…), or - to read them from stdin, one per line, as `deliveries list --all -o name` prints them
+    /// Delivery IDs (dlv_…), or - to read them from stdin, one per line. `deliveries list --all -o name` prints IDs in
+    /// this form
     #[arg(value_name = "DELIVERY", value_parser = text)]
     deliveries: Vec<String>,
     /// Retry all of a destination's deliveries that are waiting for a retry, in a background job
@@ -33,7 +34,7 @@ pub(crate) struct Retry {
         value_parser = number(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: Option<u32>,
-    /// Wait until each delivery has been attempted, and fail unless all of them arrived
+    /// Wait until each delivery has been attempted, and exit with an error unless all of them succeeded
     #[arg(long, requires = "all", conflicts_with = "deliveries")]
     wait: bool,
     #[command(flatten)]

@@ -55,7 +55,8 @@ pub(crate) struct Rotate {
     /// that a new signing secret is generated
     #[arg(long, value_name = "FILE")]
     credential_file: Option<PathBuf>,
-    /// File with only the new `secret`, such as whsec_…, or - for stdin. The other fields keep their values
+    /// File that contains only the new value of the credential's `secret` field, such as whsec_…, or - for stdin. The
+    /// credential's other fields keep their values
     #[arg(long, value_name = "FILE", conflicts_with = "credential_file")]
     secret_file: Option<PathBuf>,
     /// How long webhooks are signed with both the new and the previous secret, at most 7d [default: 24h]

@@ -33,10 +33,10 @@ pub(crate) struct Create {
     /// Send a test event with these settings, and do not create the destination
     #[arg(long)]
     pub(super) test_only: bool,
-    /// With --test-only: type of the test event [default: pushrail.test]
+    /// Event type of the test event. Requires --test-only [default: pushrail.test]
     #[arg(long, value_name = "TYPE", requires = "test_only", value_parser = text)]
     pub(super) test_type: Option<String>,
-    /// With --test-type: send that type's example from the catalogue as the payload
+    /// Use the event type's example from the catalogue as the test event's payload. Requires --test-type
     #[arg(long, requires = "test_type")]
     pub(super) example: bool,
     /// Event types to send, such as order.paid, 'order.*', or '**' for all. Repeat the flag, or separate several

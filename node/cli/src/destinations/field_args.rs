@@ -29,18 +29,19 @@ use crate::times;
 /// The flags that `destinations create` and `destinations update` share.
 #[derive(Debug, Args)]
 pub(super) struct FieldArgs {
-    /// Maximum number of concurrent requests, from 1 to 256. For Snowflake, the default is 2, and setting 16 also
-    /// selects that default [new destinations: 16]
+    /// Maximum number of concurrent requests, from 1 to 256. The default for a new destination is 16. For Snowflake,
+    /// the default is 2, and the value 16 is also treated as 2
     #[arg(long, value_name = "NUMBER", value_parser = number(1, limits::DESTINATION_CONCURRENCY_MAX))]
     concurrency: Option<u32>,
     /// Maximum number of events per second, on average. 0 means no limit, unless the destination type has its own
     #[arg(long, value_name = "NUMBER", value_parser = number(0, limits::DESTINATION_RATE_MAX))]
     rate_limit: Option<u32>,
-    /// Whether a dead letter blocks later events with the same ordering key until it is replayed or discarded [new
-    /// destinations: false]
+    /// Whether a dead letter blocks later events with the same ordering key until it is replayed or discarded. The
+    /// default for a new destination is false
     #[arg(long, value_name = "BOOL")]
     hold_behind_dead: Option<bool>,
-    /// Disable the destination when every attempt has failed for this long: 1h to 30d, or never [new destinations: 5d]
+    /// Disable the destination when every attempt has failed for this long: 1h to 30d, or never. The default for a new
+    /// destination is 5d
     #[arg(long, value_name = "DURATION", value_parser = span_or_never)]
     disable_after: Option<Duration>,
     #[command(flatten)]

@@ -24,23 +24,23 @@ pub(super) struct Retry {
         conflicts_with_all = ["retry_first", "retry_factor", "retry_cap", "retries"]
     )]
     retry_waits: Option<Delays>,
-    /// Delay before the first retry [new destinations: 5s]
+    /// Delay before the first retry. The default for a new destination is 5s
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     retry_first: Option<Duration>,
-    /// Factor by which each delay grows [new destinations: 4]
+    /// Factor by which each delay grows. The default for a new destination is 4
     #[arg(long, value_name = "NUMBER", value_parser = number(1, u32::MAX))]
     retry_factor: Option<u32>,
-    /// Maximum delay between attempts [new destinations: 6h]
+    /// Maximum delay between attempts. The default for a new destination is 6h
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     retry_cap: Option<Duration>,
-    /// Number of retries after the first attempt [new destinations: 10]
+    /// Number of retries after the first attempt. The default for a new destination is 10
     #[arg(long, value_name = "NUMBER", value_parser = number(0, limits::RETRIES_MAX))]
     retries: Option<u32>,
-    /// How long to keep retrying, counted from when the first attempt is due [new destinations: 24h]
+    /// How long to keep retrying, counted from when the first attempt is due. The default for a new destination is 24h
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     retry_window: Option<Duration>,
-    /// Minimum delay after a timeout or an overload response such as 429 or 503, unless it has a Retry-After header
-    /// [new destinations: 60s]
+    /// Minimum delay after a timeout or an overload response such as 429 or 503. It does not apply if the response has
+    /// a Retry-After header. The default for a new destination is 60s
     #[arg(long, value_name = "DURATION", value_parser = times::span)]
     retry_floor: Option<Duration>,
 }

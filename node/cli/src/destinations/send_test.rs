@@ -26,10 +26,10 @@ pub(crate) struct SendTest {
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
-    /// Type of the test event, in case the topic, table or queue depends on it [default: pushrail.test]
+    /// Event type of the test event. Set it if the topic, table or queue depends on the type [default: pushrail.test]
     #[arg(long = "type", value_name = "TYPE", value_parser = text)]
     event_type: Option<String>,
-    /// With --type: send that type's example from the catalogue as the payload
+    /// Use the event type's example from the catalogue as the payload. Requires --type
     #[arg(long, requires = "event_type")]
     example: bool,
 }
@@ -38,7 +38,8 @@ pub(crate) struct SendTest {
 pub(super) async fn run(session: &Session, trial: SendTest) -> Result<(), CliError> {
     let tried = || format!("test destination {}", trial.destination);
     if trial.example {
-        // A node without a catalogue would ignore the field `example` and send a placeholder, but it rejects this call.
+        // A node that predates the event type catalogue would ignore the `example` field and send a placeholder
+        // payload. Such a node rejects the following call, so the command fails instead.
         let probe = session.client.list_event_types(ListEventTypesRequest {
             tenant: trial.tenant.tenant.clone(),
             brief: true,
@@ -82,7 +83,7 @@ pub(super) async fn draft(session: &Session, create: &Create) -> Result<(), CliE
     Ok(())
 }
 
-/// Prints a test's result, and fails if the test did.
+/// Prints a test's result, and returns an error if the test failed.
 fn report(session: &Session, answer: &TestDestinationResponse, tried: String) -> Result<(), CliError> {
     session.show(&Output {
         text: in_words(answer),

@@ -1,4 +1,4 @@
-//! The flags that give the settings and the credential of a destination that does not exist yet.
+//! The flags that specify the settings and the credential of a destination that does not exist yet.
 
 use std::path::PathBuf;
 
@@ -25,7 +25,7 @@ pub(crate) struct SettingArgs {
     /// File with the credential as a JSON object, or - for stdin [default: generated, if the type supports that]
     #[arg(long, value_name = "FILE")]
     credential_file: Option<PathBuf>,
-    /// File with only the credential's `secret`, such as whsec_…, or - for stdin
+    /// File that contains only the value of the credential's `secret` field, such as whsec_…, or - for stdin
     #[arg(long, value_name = "FILE", conflicts_with = "credential_file")]
     secret_file: Option<PathBuf>,
 }

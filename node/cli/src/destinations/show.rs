@@ -62,7 +62,8 @@ impl Detailed for Destination {
             ),
             DestinationState::Active if self.probing => {
                 format!(
-                    "{state}, but recent attempts failed: probing with one event at a time until one succeeds"
+                    "{state}, but recent attempts failed: probing the receiver with one event at a time until \
+                     an attempt succeeds"
                 )
             }
             DestinationState::Active | DestinationState::Removed | DestinationState::Unspecified => state,

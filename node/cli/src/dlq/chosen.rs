@@ -139,7 +139,8 @@ impl ChosenLetters {
         if bytes > most {
             let calls = format::count(last + 1, "call", "calls");
             let wrong = format!(
-                "--request-id is {} bytes long, but the limit for {calls} is {}; nothing was sent",
+                "--request-id is {} bytes long, but the limit for a command that needs {calls} is {}; nothing \
+                 was sent",
                 order.id.len(),
                 most - (bytes - order.id.len())
             );

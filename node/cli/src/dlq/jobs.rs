@@ -245,7 +245,7 @@ fn about(job: &DeadLetterJob, times: &Times) -> String {
         until => times.moment(until),
     };
     let which = if job.kind() == DeadLetterJobKind::Backfill {
-        "events that the destination did not have"
+        "events that had not been routed to the destination"
     } else if job.failed_only {
         "failed deliveries"
     } else {

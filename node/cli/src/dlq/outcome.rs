@@ -5,7 +5,7 @@ use pushrail_api::v1::{CountReplayRequest, DeadLetterJob, DeadLetterJobKind, Job
 use crate::error::{CliError, Exit};
 use crate::session::Session;
 
-/// Describes how many deliveries arrived, failed again and still wait.
+/// Describes how many deliveries succeeded, how many failed again, and how many are still waiting.
 pub(super) fn describe(outcome: JobOutcome) -> String {
     let failed = match (outcome.failed, outcome.retrying) {
         (0, 0) => "0 failed".to_owned(),
@@ -28,7 +28,7 @@ pub(super) fn failures(job: &DeadLetterJob) -> u64 {
     job.outcome.map_or(0, |outcome| outcome.failed + outcome.retrying)
 }
 
-/// Returns the error for a job whose deliveries failed, or that the command has stopped waiting for.
+/// Returns the error to report if some of a job's deliveries failed, or if the command stopped waiting for the job.
 pub(super) fn incomplete(job: &DeadLetterJob) -> CliError {
     let outcome = job.outcome.unwrap_or_default();
     let (id, tenant) = (&job.job, &job.tenant);
@@ -56,7 +56,7 @@ pub(super) fn incomplete(job: &DeadLetterJob) -> CliError {
     }
 }
 
-/// If a job is a replay or a retry that selected nothing, says why and what to do instead.
+/// If a replay or retry job selected no deliveries, prints the reason and what to do instead.
 pub(super) async fn explain_empty(session: &Session, job: &DeadLetterJob) {
     if job.total != Some(0) {
         return;
@@ -105,7 +105,7 @@ fn why_empty(request: &CountReplayRequest, found: ReplayPart) -> String {
     let flags = flags(&request.tenant, &request.destination);
     if found.scheduled > 0 {
         return format!(
-            "a replay skips deliveries that are still waiting ({}); to send them now, run: \
+            "a replay skips deliveries that are still waiting ({} in this time range); to send them now, run: \
              pushrail deliveries recover {flags}",
             found.scheduled
         );
@@ -120,10 +120,11 @@ fn why_empty(request: &CountReplayRequest, found: ReplayPart) -> String {
     ) {
         (0, "") => "no event in this time range was routed to an active destination".to_owned(),
         (0, name) => format!("no event in this time range was routed to {name}"),
-        _ => "the deliveries in this time range are discarded, erased or private".to_owned(),
+        _ => "the deliveries in this time range are discarded, erased or private, so they cannot be replayed".to_owned(),
     };
     format!(
-        "{why}; to send events that a destination never had, run: pushrail deliveries backfill {flags} --since TIME"
+        "{why}; to send events that were never routed to a destination, run: pushrail deliveries backfill \
+         {flags} --since TIME"
     )
 }
 

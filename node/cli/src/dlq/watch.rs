@@ -19,10 +19,11 @@ use crate::session::{Session, Trying as _};
 const LOOK_EVERY: Duration = Duration::from_millis(500);
 /// If a job makes no progress for this many polls, the command checks whether the job or its destination is paused.
 const LOOKS_STILL: u32 = 4;
-/// The wait ends after this many polls without progress, if something is paused or failing.
+/// The wait ends after this many polls without progress if the job is blocked, for example by a pause or by failing
+/// deliveries.
 const LOOKS_BLOCKED_MAX: u32 = 20;
-/// After a job has ended, the wait ends after this many polls in which none of its deliveries was attempted. This is
-/// longer than an attempt takes by default.
+/// After a job has ended, the wait ends after this many polls in which none of its deliveries was attempted. Together,
+/// these polls take longer than an attempt's default timeout.
 const LOOKS_PENDING_MAX: u32 = 120;
 /// The number of consecutive polls that may fail. This many polls take longer than a leader election.
 const LOOKS_FAILED_MAX: u32 = 20;
@@ -124,7 +125,7 @@ pub(super) async fn held(session: &Session, job: &DeadLetterJob) -> Option<Strin
     ))
 }
 
-/// Whether a job that makes no progress is waiting for someone to resume something, or for a receiver to recover.
+/// Whether a job that makes no progress is blocked by a pause or by a failing receiver.
 async fn is_blocked(session: &Session, job: &DeadLetterJob) -> bool {
     if outcome::failures(job) > 0 || job.state() == DeadLetterJobState::Paused {
         return true;
@@ -162,7 +163,8 @@ fn is_over(job: &DeadLetterJob) -> bool {
     )
 }
 
-/// Polls a job until it is settled. `look` returns the job, and whether to stop waiting for it.
+/// Polls a job until it is cancelled, or is done and has no pending deliveries. `look` fetches the job, and also
+/// returns whether to stop waiting early.
 async fn look_until_ended<F>(
     mut job: DeadLetterJob,
     every: Duration,
@@ -213,8 +215,8 @@ pub(super) fn check_job(job: &DeadLetterJob) -> Result<(), CliError> {
     Err(error.exiting(exit).helping(&list))
 }
 
-/// Returns an error unless the job has ended and all its deliveries have arrived. Deliveries that only wait for a
-/// destination that `is_held` are no error, because queueing them is all that a job can do there.
+/// Returns an error unless the job has ended and all its deliveries have succeeded. If `is_held` is true, the
+/// destination is paused or disabled. Waiting deliveries are then not an error, because the job can only queue them.
 pub(super) fn check_outcome(job: &DeadLetterJob, is_held: bool) -> Result<(), CliError> {
     match outcome::failures(job) == 0 && (is_settled(job) || (is_over(job) && is_held)) {
         true => Ok(()),

@@ -84,13 +84,13 @@ async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatus
         }
         if !first.cluster.is_empty() && status.cluster != first.cluster {
             report.error(
-                format!("node {node} in --server belongs to another cluster, {}", status.cluster),
-                "list the nodes of only one cluster. After a restore, permanently shut down the old cluster before \
-                 you resume the new one",
+                format!("node {node} in --server belongs to another cluster, whose ID is {}", status.cluster),
+                "list the nodes of only one cluster in --server. After a restore, permanently shut down the old \
+                 cluster before you resume the new one",
             );
         } else if status.locked_destinations > 0 {
             report.error(
-                format!("destinations whose credentials node {node} cannot decrypt: {}", status.locked_destinations),
+                format!("number of destinations whose credentials node {node} cannot decrypt: {}", status.locked_destinations),
                 "add the missing key to credentials.keys_file, and restart the node; if the key is lost, rotate the \
                  credentials of those destinations",
             );
@@ -102,8 +102,8 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
     if status.leader_node == 0 {
         report.error(
             "no leader has a majority, so no events are accepted or delivered",
-            "start a majority of the nodes, and check that they can reach each other. If they are permanently lost, \
-             stop this node and run `pushrail cluster restore` on its data directory",
+            "start a majority of the nodes, and check that they can reach each other. If a majority is \
+             permanently lost, stop this node and run `pushrail cluster restore` on its data directory",
         );
     }
     if !status.clocks_apart.is_empty() {
@@ -120,7 +120,7 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
     }
     if status.awaits_resume {
         report.warning(
-            "the cluster was restored, and neither accepts nor delivers events",
+            "the cluster was restored from a backup, and neither accepts nor delivers events",
             "run `pushrail cluster resume`, unless you are only testing the restore",
         );
     } else if status.shards_unowned > 0 {
@@ -129,12 +129,12 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
                 1 => "1 shard has no owner, so its deliveries are waiting".to_owned(),
                 shards => format!("{shards} shards have no owner, so their deliveries are waiting"),
             },
-            "wait a few seconds for a leader to assign them",
+            "wait a few seconds for a leader to assign an owner to every shard",
         );
     }
     if status.members.iter().filter(|member| !member.joining).count() < 3 {
         report.warning(
-            "the cluster has fewer than three voters, so it stops if one fails",
+            "the cluster has fewer than three voters, so it stops working if one of them fails",
             "add nodes with `pushrail cluster add`",
         );
     }
@@ -182,12 +182,12 @@ fn member(report: &mut Report, member: &Member) {
         );
     } else if member.live == Some(true) && member.lag_entries > LAG_ENTRIES_MAX {
         report.warning(
-            format!("node {node} is {} entries behind", member.lag_entries),
+            format!("node {node} is {} entries behind in the Raft log", member.lag_entries),
             "if this persists, check its disk, its load and its network",
         );
     } else if member.live == Some(true) && member.lease_remaining.is_none() {
         report.warning(
-            format!("node {node} has no lease, so it is not delivering"),
+            format!("node {node} has no lease from the leader, so it is not delivering events"),
             "if this persists, check that the leader can reach its peer address",
         );
     }
@@ -220,7 +220,7 @@ fn verification(report: &mut Report, latest: &GetVerificationResponse) {
     for member in latest.digests.iter().filter(|member| member.differs) {
         report.error(
             format!(
-                "the state of node {} differed from the majority at index {}",
+                "the state of node {} differed from the majority at log index {}",
                 member.node, latest.index
             ),
             "move its data directory aside, start the node on an empty one, and run `pushrail cluster verify`",
@@ -228,9 +228,9 @@ fn verification(report: &mut Report, latest: &GetVerificationResponse) {
     }
     if latest.outcome() == VerificationOutcome::NoMajority {
         report.error(
-            format!("the nodes' states differed at index {}, and no majority agreed", latest.index),
-            "start all nodes, and run `pushrail cluster verify`. If that finds no majority either, take a backup from \
-             each node, and restore the one that you trust",
+            format!("the nodes' states differed at log index {}, and no majority agreed", latest.index),
+            "start all nodes, and run `pushrail cluster verify`. If that finds no majority either, take a \
+             backup from each node, and restore the backup of the node whose data you trust",
         );
     }
 }

@@ -45,18 +45,21 @@ impl Help {
         }
         if with(TlsProblem::UnknownAuthority).is_some() {
             return Self::Command(
-                "the same command with --ca-file PATH, using the CA that signed the nodes' certificates"
+                "the same command with --ca-file PATH, where PATH is the certificate of the CA that signed the \
+                 nodes' certificates"
                     .to_owned(),
             );
         }
         if with(TlsProblem::OtherName).is_some() {
             return Self::Words(
-                "use a host name from the node's certificate in --server, or issue it a new certificate"
+                "in --server, use a host name from the node's certificate, or issue the node a new certificate \
+                 that covers this address"
                     .to_owned(),
             );
         }
         Self::Words(
-            "set --server or PUSHRAIL_SERVER to a running node; to start one, see `pushrail serve --help`"
+            "set --server or PUSHRAIL_SERVER to the address of a running node; to start a node, see `pushrail \
+             serve --help`"
                 .to_owned(),
         )
     }
@@ -64,7 +67,8 @@ impl Help {
     /// Suggests connecting with TLS.
     pub(super) fn use_tls(address: &str) -> Self {
         Self::Command(format!(
-            "the same command with --server https://{}, and with --ca-file PATH for a private CA",
+            "the same command with --server https://{}; add --ca-file PATH if a private CA signed the node's \
+             certificate",
             bare(address)
         ))
     }
@@ -108,8 +112,8 @@ impl Help {
             }
             "DEAD_LETTER_NOT_FOUND" => {
                 return Some(Self::Words(
-                    "it may have been replayed or discarded, or have expired (see `pushrail events explain <event>`); \
-                     if it is new, use --consistency linearizable"
+                    "the dead letter may have been replayed or discarded, or may have expired (see `pushrail \
+                     events explain <event>`); if it is new, use --consistency linearizable"
                         .to_owned(),
                 ));
             }

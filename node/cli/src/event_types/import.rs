@@ -19,7 +19,8 @@ const ANSWER_TIME: Duration = Duration::from_secs(120);
 /// The document to import.
 #[derive(Debug, Args)]
 pub(crate) struct Import {
-    /// A JSON or YAML file, or - for stdin: an OpenAPI document with webhooks, or a list named event_types
+    /// A JSON or YAML file, or - for stdin. It must contain either an OpenAPI document with webhooks, or a list named
+    /// `event_types`
     file: PathBuf,
     /// Show what would change, without saving anything
     #[arg(long)]
@@ -32,7 +33,7 @@ pub(super) async fn run(session: &Session, import: Import) -> Result<(), CliErro
     let document = input::read(&import.file)?;
     if document.len() > IMPORT_BYTES_MAX {
         let why = format!(
-            "it has {} bytes; the limit is {} MiB",
+            "the file has {} bytes; the limit is {} MiB",
             document.len(),
             IMPORT_BYTES_MAX >> 20
         );

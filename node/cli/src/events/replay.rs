@@ -82,7 +82,8 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
         .any(|result| result.outcome() == Outcome::Underway)
     {
         session.note(
-            "`underway` deliveries keep their schedule; to send one now: pushrail deliveries retry DELIVERY",
+            "deliveries marked `underway` keep their schedule; to send one now: pushrail deliveries retry \
+             DELIVERY",
         );
     }
     let help = format!(

@@ -75,7 +75,7 @@ pub(super) fn one_attempt(
         };
         lines.push(format!("{}{detail}", failure.why));
         if failure.disables_destination {
-            lines.push("this disabled the destination".to_owned());
+            lines.push("this failure disabled the destination".to_owned());
         }
         if attempt.excerpt_sealed {
             lines.push(format!("response: {sealed}"));
@@ -84,7 +84,7 @@ pub(super) fn one_attempt(
         }
     }
     if let Some(asked) = times::length_of(attempt.retry_after) {
-        lines.push(format!("the receiver asked to wait {}", times::length(asked)));
+        lines.push(format!("the receiver asked to wait {} before the next attempt", times::length(asked)));
     }
     if !attempt.effective {
         lines.push("this attempt was recorded too late to affect the delivery".to_owned());
@@ -120,7 +120,7 @@ fn refusal(refusal: &Refusal, delivery: &str) -> String {
         }
         false => {
             let first = refusal.first_delivery.parse::<DeliveryId>().ok();
-            first.map(|first| format!("; the response is recorded with {}", first.event))
+            first.map(|first| format!("; the response is recorded with event {}", first.event))
         }
     };
     format!(

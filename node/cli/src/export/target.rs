@@ -81,7 +81,7 @@ impl Target {
         }
         let length = file.metadata().map_err(failed(tried()))?.len();
         if length > 0 && !goes_on {
-            let wrong = "the file already exists and is not an interrupted export";
+            let wrong = "the file already exists, and is not the output of an interrupted export";
             return Err(CliError::failed(tried(), wrong)
                 .exiting(Exit::Conflict)
                 .advising("choose another file, or delete this one"));

@@ -40,7 +40,7 @@ const OWN_NETWORKS: [&str; 6] = [
 pub(super) struct Options<'a> {
     /// The file with the signing secret. If there is none, a secret is generated.
     pub(super) secret_file: Option<&'a Path>,
-    /// How long the receiver may take, if not as long as a real destination.
+    /// How long to wait for the receiver. `None` uses the same timeouts as a real destination.
     pub(super) timeout: Option<Duration>,
     /// Whether to trust any certificate of the receiver.
     pub(super) skips_verify: bool,
@@ -69,7 +69,8 @@ impl Forwarder {
         };
         let usual = NetConfig::default();
         let config = NetConfig {
-            // A receiver that is stopped at a breakpoint cannot complete a TLS handshake either.
+            // The timeout also applies to connecting, because a receiver that is stopped at a breakpoint cannot
+            // complete a TLS handshake.
             connect_timeout: options.timeout.unwrap_or(usual.connect_timeout),
             total_timeout: options.timeout.unwrap_or(usual.total_timeout),
             allowed_networks: OWN_NETWORKS
@@ -109,7 +110,7 @@ impl Forwarder {
     pub(super) async fn send(&self, event: &Event) -> TestDestinationResponse {
         let began = Instant::now();
         let reply = match event.payload_dropped {
-            None if event.sealed => Reply::failed(Fault::Unsendable, "the payload is sealed"),
+            None if event.sealed => Reply::failed(Fault::Unsendable, "the payload is sealed (encrypted), so it cannot be forwarded"),
             None => self.exchange(event).await,
             Some(_) => Reply::expired("the payload was erased, or deleted after its retention period"),
         };
@@ -160,7 +161,7 @@ fn now() -> Timestamp {
     Timestamp::ZERO.plus(Span::from_duration(since))
 }
 
-/// Returns the flag that would have prevented a failure, as a sentence.
+/// Returns a sentence that suggests the flag which would have prevented a failure.
 pub(super) fn advice(result: &TestDestinationResponse) -> Option<&'static str> {
     let cause = result.failure.as_ref()?.cause();
     if result.answer.is_some() {

@@ -15,10 +15,11 @@ pub(crate) struct DeleteArgs {
     /// The tenant's ID
     #[arg(value_parser = text)]
     tenant: String,
-    /// Also delete its API keys, routes and destinations, and cancel its jobs, scheduled deliveries and dead letters
+    /// Also delete the tenant's API keys, routes and destinations, and cancel its jobs, scheduled deliveries and dead
+    /// letters
     #[arg(long)]
     cascade: bool,
-    /// Also erase its stored payloads, which otherwise stay on disk until their retention period ends
+    /// Also erase the tenant's stored payloads, which otherwise stay on disk until their retention period ends
     #[arg(long, requires = "cascade")]
     erase_payloads: bool,
     #[command(flatten)]
@@ -54,7 +55,7 @@ pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliEr
         return Err(CliError::failed(format!("erase the payloads of {tenant}"), why));
     }
     if answer.running {
-        session.note("deleting; if you interrupt this command, the deletion continues in the background");
+        session.note("deleting the tenant; if you interrupt this command, the deletion continues in the background");
         while is_deleting(session, tenant).await? {
             tokio::time::sleep(LOOK_EVERY).await;
         }
@@ -65,8 +66,8 @@ pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliEr
     }
     removed(session, "tenant", tenant, &answer.token)?;
     session.note(&format!(
-        "its payloads stay on disk until their retention period ends; to erase them now, run `pushrail tenants \
-         expunge {tenant} --yes`"
+        "the tenant's payloads stay on disk until their retention period ends; to erase them now, run `pushrail \
+         tenants expunge {tenant} --yes`"
     ));
     Ok(())
 }

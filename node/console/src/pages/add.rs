@@ -28,10 +28,10 @@ const FILTER: &str = "subscription.filter";
 #[template(path = "console/add.html")]
 struct AddPage<'a> {
     href: String,
-    /// What the visitor prepares, such as "PostgreSQL" or "your endpoint".
+    /// The name of the system that the visitor has to prepare, such as "PostgreSQL" or "your endpoint".
     receiver: &'a str,
     steps: Steps,
-    /// The sections with the settings and the credential. `form` keeps the sections that choose the events.
+    /// The form sections for the settings and the credential. The sections for selecting events are in `form`.
     settings: Vec<Section>,
     form: Form,
     test_type: &'a str,
@@ -104,7 +104,7 @@ pub(super) async fn page(visit: &Visit, kind: &str) -> Outcome {
 fn form(visit: &Visit, kind: &Kind, known_types: Vec<EventType>) -> Form {
     let name = Field::new("destination", "Name", Control::Line)
         .required()
-        .hint("A name of your choice, with letters, digits, `-`, `_` and `.`");
+        .hint("A name of your choice. It can contain letters, digits, `-`, `_` and `.`");
     let (mut main, advanced) = kind_fields::by_importance(kind, "settings", &kind.settings);
     let (credential, optional) = kind_fields::by_importance(kind, "credential", &kind.credential);
     main.insert(0, name);
@@ -144,12 +144,12 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
         return Err(invalid(PATTERNS, "select at least one event type"));
     }
     let mut lead = match patterns.as_slice() {
-        all if all.iter().any(|pattern| pattern == "**") => "It will receive all new events.".to_owned(),
-        few if few.len() <= 5 => format!("It will receive new events of these types: {}.", few.join(", ")),
-        _ => "It will receive new events of the types that you selected.".to_owned(),
+        all if all.iter().any(|pattern| pattern == "**") => "The destination will receive all new events.".to_owned(),
+        few if few.len() <= 5 => format!("The destination will receive new events of these types: {}.", few.join(", ")),
+        _ => "The destination will receive new events of the types that you selected.".to_owned(),
     };
     if form.has(FILTER) {
-        lead.push_str(" Your filter applies to them.");
+        lead.push_str(" Only those that match your filter are sent.");
     }
     let request = CreateDestinationRequest {
         destination: form.text("destination"),
@@ -202,10 +202,12 @@ async fn create_in_two_steps(
             request_id: format!("{request_id}-route-{index}"),
             ..Default::default()
         };
-        // The next page is the only one that shows the generated secret, so an error must not replace it.
+        // Only the next page shows the generated secret, so report a failure on that page instead of returning an error
+        // page.
         if let Err(error) = visit.call(route).await {
             *lead = format!(
-                "It will not receive all the events that you selected, because a route could not be created: {}",
+                "The destination will not receive all the events that you selected, because a route could not \
+                 be created: {}",
                 error.message()
             );
             break;

@@ -1,4 +1,5 @@
-//! The page that counts and starts a backfill, which sends stored events to a destination that did not have them.
+//! The page that previews and starts a backfill. A backfill sends stored events to a destination to which they were not
+//! routed.
 
 use askama::Template;
 use pushrail_api::v1::{
@@ -14,7 +15,7 @@ use crate::view::table::Filters;
 use crate::view::{chart, words};
 use crate::visit::Visit;
 
-/// The maximum number of calls that count for one page view. Each takes up to half a second.
+/// The maximum number of API calls that one page view makes to count events. Each call takes up to half a second.
 const COUNT_PAGES_MAX: usize = 4;
 
 #[derive(Template)]

@@ -73,8 +73,8 @@ fn form(visit: &Visit, id: &str, kind: &Kind) -> Form {
         .folded("Advanced settings", more)
         .folded("Credential", credential)
         .section("Delivery", delivery);
-    form.lead = "If you change where a stored secret is sent, you must re-enter the secret under \
-                 Credential. Empty credential fields keep their current values."
+    form.lead = "If you change a setting that determines where a stored secret is sent, you must re-enter the secret under \
+         Credential. Empty credential fields keep their current values."
         .to_owned();
     if visit.offers_transforms() {
         form.trial = "Preview transform";

@@ -36,7 +36,8 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
     let (event, explained) = load(visit, id).await?;
     let forms = event_replay::forms(visit, &event, &explained).await?;
     let replay_all = match forms.len() {
-        // A delivery that needs a choice is replayed only by its own button.
+        // If a delivery's replay form has options, that delivery must be replayed with its own button, so do not offer
+        // to replay all.
         _ if !forms.iter().flatten().all(ReplayForm::is_plain) => None,
         1 => Some("Replay event".to_owned()),
         count => Some(format!("Replay to all {count} destinations")),
@@ -70,7 +71,7 @@ pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
         });
         let sent = sent.ok_or_else(|| Status::not_found("this event has no attempt with that ID"))?;
         let head = sent.complete_head().ok_or_else(|| {
-            Status::failed_precondition("the request of this attempt was not recorded, or cannot be shown")
+            Status::failed_precondition("the request that this attempt sent was not recorded, or cannot be shown")
         })?;
         let headers: Vec<_> = head.headers.clone().into_iter().collect();
         let body = sent.body.map_err(Status::failed_precondition)?;

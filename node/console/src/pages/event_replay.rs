@@ -1,4 +1,4 @@
-//! Decides which deliveries on an event's page get a replay button, and which choices each button comes with.
+//! Decides which deliveries on an event's page get a replay button, and which options are offered with each button.
 
 use pushrail_api::v1::next_step::Step;
 use pushrail_api::v1::{
@@ -14,8 +14,8 @@ use crate::visit::Visit;
 pub(super) struct ReplayForm {
     pub(super) destination: String,
     pub(super) choices: ReplayChoices,
-    /// The field that the form always sets, or empty. A delivery that a script cancelled can be replayed only by
-    /// running that script again.
+    /// The name of the option that the form always submits, or empty if there is none. It is needed for a delivery that
+    /// a script cancelled, which can be replayed only by running that script again.
     pub(super) required: &'static str,
 }
 

@@ -1,4 +1,5 @@
-//! The event types that a tenant can subscribe to, and the page of one type with its example and schema.
+//! The page that lists the event types to which a tenant can subscribe, and the page that shows one type with its
+//! example and schema.
 
 use askama::Template;
 use axum::response::{IntoResponse as _, Redirect};
@@ -18,7 +19,7 @@ const COLUMNS: &[(&str, &str)] = &[
     ("Description", "soft below"),
     ("Details", "soft tight"),
 ];
-/// The maximum number of bytes of a description that a row shows.
+/// The maximum length, in bytes, of the description that is shown in a table row.
 const SUMMARY_BYTES_MAX: usize = 160;
 
 #[derive(Template)]
@@ -121,7 +122,7 @@ pub(super) async fn show(visit: &Visit, name: &str) -> Outcome {
     frame::page(name, &page)
 }
 
-/// Makes the browser submit the same form to the chosen destination's page, which sends the test and shows its result.
+/// Redirects the form submission to the selected destination's page, which sends the test event and shows the result.
 pub(super) async fn send_test(visit: &Visit) -> Outcome {
     let id = visit.params.get("destination").parse::<DestinationId>();
     let id = id.map_err(|_| invalid("destination", "must be the name of a destination"))?;

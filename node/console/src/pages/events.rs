@@ -1,4 +1,4 @@
-//! The list of waiting deliveries, and the example command of empty lists.
+//! The page that lists waiting deliveries, and the example publish command that is shown when a list is empty.
 
 use pushrail_api::v1::{DeliveryState, ListDeliveriesRequest};
 

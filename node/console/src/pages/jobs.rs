@@ -40,7 +40,7 @@ struct JobPage<'a> {
     refreshes: bool,
     outcome: Vec<(&'static str, String)>,
     has_failures: bool,
-    /// Why the job had nothing to send, or empty if it had something.
+    /// Why the job had nothing to send. Empty if the job selected any deliveries.
     why_empty: &'static str,
     skipped: Vec<(String, String)>,
     live: String,
@@ -175,7 +175,7 @@ fn progress(job: &DeadLetterJob) -> String {
     )
 }
 
-/// Returns what became of the job's deliveries, as labels with counts.
+/// Returns the number of the job's deliveries with each outcome, as pairs of a label and a count.
 fn outcome(job: &DeadLetterJob) -> Vec<(&'static str, String)> {
     let Some(counts) = job.outcome else {
         return Vec::new();
@@ -206,9 +206,9 @@ fn why_empty(job: &DeadLetterJob) -> &'static str {
         DeadLetterJobKind::Replay => "There were no matching dead letters.",
         DeadLetterJobKind::Retry if job.outcome.is_some() => "No delivery was waiting for a retry.",
         DeadLetterJobKind::Retry => {
-            "No delivery was waiting for a later retry. Any that were due are being sent."
+            "No delivery was waiting for a later retry. Deliveries that were already due are being sent."
         }
-        DeadLetterJobKind::Recover => "Nothing was waiting, and there were no dead letters.",
+        DeadLetterJobKind::Recover => "No deliveries were waiting, and there were no dead letters.",
         DeadLetterJobKind::Backfill | DeadLetterJobKind::Discard | DeadLetterJobKind::Unspecified => "",
     }
 }

@@ -156,7 +156,8 @@ async fn attempts(visit: &Visit) -> Result<ListAttemptsResponse, Status> {
         Ok(status @ 100..600) => request.status = status,
         Ok(_) | Err(_) => request.event_type = params.text("q"),
     }
-    // A search that is not an event type matches no attempt. Other errors must not look like an empty list.
+    // Search text that is not a valid event type cannot match any attempt. Check for this case here instead of ignoring
+    // the API's errors, so that other errors do not look like an empty list.
     if !request.event_type.is_empty() && request.event_type.parse::<EventType>().is_err() {
         return Ok(ListAttemptsResponse::default());
     }

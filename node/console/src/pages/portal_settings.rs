@@ -35,7 +35,7 @@ struct SettingsPage<'a> {
     logo_bytes_max: usize,
     themes: Vec<Choice>,
     kinds: Vec<Choice>,
-    /// The saved name, logo and accent, which the preview shows.
+    /// The saved name, logo and accent color, which are shown in the preview.
     name: &'a str,
     logo: Option<String>,
     accent: Option<String>,
@@ -123,7 +123,7 @@ async fn save(visit: &Visit, kinds: &[String]) -> Result<String, Status> {
     let chosen = kinds.iter().filter(|kind| form.has(&field_of(kind)));
     let chosen: Vec<String> = chosen.cloned().collect();
     if chosen.is_empty() {
-        return Err(invalid("destination types", "select at least one"));
+        return Err(invalid("destination types", "select at least one type"));
     }
     let logo = STANDARD.decode(form.get("logo"));
     let logo = logo.map_err(|_| invalid("logo", "could not be read; choose the file again"))?;
@@ -149,7 +149,7 @@ async fn save(visit: &Visit, kinds: &[String]) -> Result<String, Status> {
 fn explain(refusal: &Status) -> String {
     let violations = failure::violations(refusal);
     if refusal.code() == Code::Aborted {
-        return "Nothing was saved because someone else made a change after you opened this page. Open it again."
+        return "Nothing was saved because someone else made a change after you opened this page. Open the page again."
             .to_owned();
     }
     if violations.is_empty() {

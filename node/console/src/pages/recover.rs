@@ -1,4 +1,5 @@
-//! The page for catching up after an outage. It shows what a destination has missed, and one button sends all of it.
+//! The page for catching up after an outage. It shows the deliveries that a destination has missed, and has one button
+//! that sends them all.
 
 use askama::Template;
 use pushrail_api::random_id;
@@ -42,7 +43,8 @@ struct RecoverPage<'a> {
     request_id: String,
 }
 
-/// Shows the destination that the URL selects. Without one, lists the destinations that have something to recover.
+/// Shows the recovery page for the destination in the URL. If the URL has no destination, lists the destinations that
+/// need recovery.
 pub(super) async fn show(visit: &Visit) -> Outcome {
     if visit.params.has("destination") {
         let (destination, _) = destination::load(visit, visit.params.get("destination")).await?;
@@ -70,7 +72,7 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
         title: "Recover",
         warning: match is_complete {
             true => String::new(),
-            false => "Only the first 1,000 destinations were checked. To recover another one, open its page."
+            false => "Only the first 1,000 destinations were checked. To recover any other destination, open its page."
                 .to_owned(),
         },
         table,

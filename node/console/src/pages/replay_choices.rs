@@ -1,5 +1,5 @@
-//! The two choices of a form that replays deliveries: running the current filters, and running the current transform.
-//! Each is offered only where it can make a difference. The form's fields are `refilter` and `retransform`.
+//! The two options of a replay form: running the current filters (`refilter`) and running the current transform
+//! (`retransform`). Each option is offered only where it can change the result.
 
 use std::collections::BTreeMap;
 
@@ -20,7 +20,7 @@ const CHANGE_PAGES_MAX: usize = 3;
 #[derive(Default, Template)]
 #[template(path = "console/parts/replay_choices.html")]
 pub(super) struct ReplayChoices {
-    /// Whether to offer the current filters. The box is initially ticked.
+    /// Whether to offer to run the current filters. The checkbox is initially ticked.
     pub(super) refilter: bool,
     /// Whether to offer the current transform.
     pub(super) retransform: bool,
@@ -52,7 +52,8 @@ pub(super) fn can_refilter(visit: &Visit) -> bool {
     visit.console.backend.data_format() >= THIRD
 }
 
-/// Whether a route has a filter, or a script caused dead letters. The latter covers a filter that has been removed.
+/// Whether a filter may have failed: either a route has a filter, or a script caused dead letters. The second condition
+/// detects a filter that has since been removed.
 async fn may_have_failed_filters(visit: &Visit, destination: &str) -> Result<bool, Status> {
     let causes = dead_letters::causes(visit, destination).await?;
     if causes.iter().any(|one| one.cause() == Cause::Script) {
@@ -73,7 +74,7 @@ async fn may_have_failed_filters(visit: &Visit, destination: &str) -> Result<boo
 pub(super) struct TransformChanges {
     /// The time of each destination's latest change.
     pub(super) latest: BTreeMap<String, Option<Timestamp>>,
-    /// Whether the change log was too long to search completely, so that any transform may have changed.
+    /// Whether the change log was too long to search completely. In that case, any transform may have changed.
     pub(super) is_partial: bool,
 }
 

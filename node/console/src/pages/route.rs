@@ -158,11 +158,12 @@ async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
         values.set("version", route.version);
     }
     let filter = Field::new("filter", "Filter", Control::Lines)
-        .hint("A JavaScript condition, such as `data.total > 100`. An event is sent only if it is true.");
+        .hint("A JavaScript condition, such as `data.total > 100`. An event is sent only if the condition is true.");
     let mut fields = vec![event_types(visit, PATTERNS).await?];
     fields.extend(visit.offers_filters().then_some(filter));
     if has_lists(visit) && !route.route.is_empty() {
-        let hint = "While the route is off, it sends no new events. They are not sent later either.";
+        let hint = "While the route is off, it sends no new events. Events that are published in that time are not sent \
+             when you switch it back on.";
         fields.push(Field::new("disabled", "Switch this route off", Control::Check).hint(hint));
     }
     let mut form = form.section("", fields).hidden("version", values.get("version"));
@@ -181,7 +182,7 @@ async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
     form.page(&values, refusal)
 }
 
-/// Returns the submitted patterns. Those that the route already has keep their order.
+/// Returns the submitted patterns. The route's existing patterns come first, in their original order.
 fn submitted_patterns(visit: &Visit, present: &Route) -> Result<Vec<String>, Status> {
     let mut patterns = type_picker::chosen(&visit.params, PATTERNS);
     if patterns.is_empty() {

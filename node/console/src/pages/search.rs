@@ -22,9 +22,9 @@ use crate::visit::{Visit, base_of};
 
 /// The number of events on a page.
 const ROWS: u32 = 50;
-/// How long one page keeps scanning for matches before it offers to continue.
+/// How long one page view scans for matches before it stops and offers to continue the search.
 const SCAN_TIME: Duration = Duration::from_secs(1);
-/// The maximum number of indexed searches that complete an unfinished scan.
+/// The maximum number of indexed searches that are run to supplement an unfinished scan.
 const INDEXED_QUERIES_MAX: usize = 4;
 
 const COLUMNS: &[(&str, &str)] = &[
@@ -41,7 +41,7 @@ const OUTCOMES: [(&str, &str); 5] = [
     ("failed", "Failed"),
     ("unrouted", "No matching route"),
 ];
-/// The values and labels of the time filter. Each value is a duration that ends now.
+/// The values and labels of the time filter. Each value is the length of a period that ends now.
 const RANGES: [(&str, &str); 5] = [
     ("", "Any time"),
     ("1h", "Last hour"),
@@ -61,9 +61,9 @@ struct EventsPage<'a> {
     selects: [(&'static str, &'static str, [SelectOption; 5]); 2],
     /// Why the search was rejected. Empty if it ran.
     problem: String,
-    /// How far back the search has come, if it ended before the page was full.
+    /// How far back in time the scan got, if it stopped before the page was full.
     searched_to: Option<Time>,
-    /// The indexed searches whose matches were added from beyond `searched_to`.
+    /// The indexed searches that were run to add matches older than `searched_to`.
     indexed: String,
     table: Table,
 }
@@ -73,7 +73,8 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
         return frame::redirect(&page);
     }
     let mut params = visit.params.clone();
-    // Links from earlier versions select unrouted events with a parameter of their own.
+    // Links from earlier versions select unrouted events with the `unrouted` parameter. Convert it to the `outcome`
+    // filter.
     if params.has("unrouted") {
         params.set("outcome", "unrouted");
     }
@@ -81,7 +82,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     let filters = ["q", "outcome", "range", "since", "until"];
     let table = Table::new(COLUMNS, found.events.iter().map(|event| row(visit, event)));
     let table = match Query::parse(params.get("q")) {
-        Some(Query::Event(_)) => table.empty("No event has this ID. It may be too old to be stored."),
+        Some(Query::Event(_)) => table.empty("No event has this ID. If the event is old, it may have been deleted after its retention period."),
         Some(_) | None if filters.iter().any(|name| params.has(name)) => table.empty(
             "No events match. Search for a value such as an order number or an email address, an event type such as \
              order.*, or an event ID. Payloads are not searched.",
@@ -129,8 +130,11 @@ pub(super) async fn event_page(visit: &Visit) -> Result<Option<String>, Status> 
     }
 }
 
-/// For a page whose own search found nothing, returns the event search if that is likely what the visitor meant. A
-/// status code or a dotted event type is the page's own kind of search, so it leads there only if some event matches.
+/// Returns the URL of the event search for the same text, if that is probably what the visitor meant. A page calls this
+/// when its own search finds nothing.
+///
+/// A status code or a dotted event type is a normal search on the calling page. For such text, the URL is returned only
+/// if the event search may find it somewhere other than in an event's type.
 pub(super) async fn instead(visit: &Visit) -> Result<Option<String>, Status> {
     let query = visit.params.text("q");
     if query.is_empty() {
@@ -152,7 +156,7 @@ pub(super) async fn instead(visit: &Visit) -> Result<Option<String>, Status> {
     Ok(Some(visit.list("events", &[("q", &query)])))
 }
 
-/// Turns the rejection of a search or a filter into an empty list and a sentence that explains it.
+/// If the API rejected a search or a filter, returns an empty list and a sentence that explains the rejection.
 pub(super) fn explained<T: Default>(result: Result<T, Status>) -> Result<(T, String), Status> {
     let error = match result {
         Ok(found) => return Ok((found, String::new())),
@@ -165,7 +169,8 @@ pub(super) fn explained<T: Default>(result: Result<T, Status>) -> Result<(T, Str
     }
 }
 
-/// Scans until the page is full or its time is up. If the scan is unfinished, adds the matches that the index has.
+/// Scans events until the page is full or `SCAN_TIME` has passed. If the scan is unfinished, also adds the matches from
+/// indexed searches.
 async fn search(visit: &Visit, params: &mut Params) -> Result<ListEventsResponse, Status> {
     let request = request(params)?;
     let (begun, mut found) = (Instant::now(), visit.call(request.clone()).await?);
@@ -198,8 +203,9 @@ async fn search(visit: &Visit, params: &mut Params) -> Result<ListEventsResponse
     Ok(found)
 }
 
-/// Builds the request of the first call. A page token is valid only for the same filter, so the start of a relative
-/// time range is stored in `params`, from which the link to the next page is built.
+/// Builds the request for the first call of a search. A page token is valid only with an unchanged filter, so a
+/// relative time range is converted to a fixed start time. That time is stored in `params`, from which the link to the
+/// next page is built.
 fn request(params: &mut Params) -> Result<ListEventsRequest, Status> {
     if let Some(range) = params.duration("range")?.filter(|_| !params.has("start")) {
         let range = Duration::try_from(range).unwrap_or_default();
@@ -211,7 +217,7 @@ fn request(params: &mut Params) -> Result<ListEventsRequest, Status> {
         name => EventOutcome::from_str_name(&format!("EVENT_OUTCOME_{}", name.to_uppercase())),
     };
     let outcome =
-        outcome.ok_or_else(|| invalid("outcome", "must be delivered, waiting, failed or unrouted"))?;
+        outcome.ok_or_else(|| invalid("outcome", "must be `delivered`, `waiting`, `failed` or `unrouted`"))?;
     let (since, until) = (moment(params, "since")?, moment(params, "until")?);
     if let (Some(since), Some(until)) = (&since, &until)
         && convert::moment_of(since) >= convert::moment_of(until)

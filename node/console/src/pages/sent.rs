@@ -1,5 +1,5 @@
-//! Presents the request that an attempt sent, using the attempt's record, the event and the transform's result. The
-//! functions are pure. Signatures and secret headers are not recorded, so they are missing.
+//! Reconstructs the request that an attempt sent, from the attempt's record, the event and the transform's result.
+//! Signatures and secret headers are not recorded, so they are not shown. The functions have no side effects.
 
 use pushrail_api::v1::request_head::Gap;
 use pushrail_api::v1::{Attempt, Event, ExplainedDelivery, RequestHead};
@@ -46,8 +46,8 @@ impl<'a> Sent<'a> {
         }
     }
 
-    /// Returns the head of a webhook's request, if all of it is known. Other destination types do not send the payload
-    /// itself as the request body, so their requests cannot be repeated.
+    /// Returns the method, URL and headers of a webhook's request, if all of them are known. Returns `None` for other
+    /// destination types. Their request body is not the payload itself, so their requests cannot be reproduced.
     pub(super) fn complete_head(&self) -> Option<&'a RequestHead> {
         self.head
             .filter(|head| !head.method.is_empty() && head.gap() == Gap::Unspecified)
@@ -73,8 +73,8 @@ impl<'a> Sent<'a> {
 pub(super) fn request_line(head: &RequestHead) -> String {
     let url = match head.gap() {
         _ if !head.url.is_empty() => head.url.as_str(),
-        Gap::Sealed => "(the transform's URL is encrypted)",
-        Gap::Erased => "(the transform's URL was deleted with the payload)",
+        Gap::Sealed => "(the URL set by the transform is encrypted)",
+        Gap::Erased => "(the URL set by the transform was deleted with the payload)",
         Gap::TooLarge | Gap::Unspecified => "(the URL is not available on this page)",
     };
     match head.method.as_str() {
@@ -99,8 +99,8 @@ pub(super) fn payload(event: &Event) -> Result<&[u8], String> {
     }
 }
 
-/// Returns the text that is shown instead of encrypted content. It gives the command that decrypts the content with the
-/// tenant's private key, except in the portal, whose events name no tenant.
+/// Returns the text that is shown instead of encrypted content. The text includes the command that decrypts the content
+/// with the tenant's private key. In the portal, where events have no tenant field, the command is omitted.
 pub(super) fn sealed(verb: &str, event: &Event) -> String {
     if event.tenant.is_empty() {
         return "This content is encrypted. It can be read only with your private key.".to_owned();

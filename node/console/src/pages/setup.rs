@@ -50,7 +50,7 @@ pub(super) async fn steps(visit: &Visit, kind: &str, form: &Params) -> Result<St
             steps: answer.steps,
             has_example: !answer.warnings.is_empty(),
         },
-        // The form has a value that is too long, or an invalid event type.
+        // The form has a value that is too long, or an invalid event type. Show the steps with example values instead.
         Err(_) => Steps {
             steps: visit.call(blank).await?.steps,
             has_example: true,
@@ -58,7 +58,7 @@ pub(super) async fn steps(visit: &Visit, kind: &str, form: &Params) -> Result<St
     })
 }
 
-/// Responds with only the steps, which `add.js` requests while the visitor types.
+/// Responds with only the HTML of the steps. `add.js` requests this fragment while the visitor types.
 pub(super) async fn fragment(visit: &Visit, kind: &str) -> Outcome {
     let steps = steps(visit, kind, &visit.params).await?;
     Ok(Reply::Bare(Html(steps.to_string()).into_response()))

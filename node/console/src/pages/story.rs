@@ -97,7 +97,7 @@ pub(super) fn stops(
 
 fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
     let title = match story.deliveries.len() {
-        0 if story.decisions.is_empty() => "Not routed: no routes existed when it was published".to_owned(),
+        0 if story.decisions.is_empty() => "Not routed: no routes existed when the event was published".to_owned(),
         0 => "Not routed: no route matched".to_owned(),
         count => format!(
             "Routed to {}",
@@ -149,7 +149,7 @@ fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
         };
         stop.lines.push(match decision.backfill_job.as_str() {
             "" => line,
-            job => format!("{line} (added later by the backfill {job})"),
+            job => format!("{line} (added later by the backfill job {job})"),
         });
     }
     stop
@@ -176,12 +176,12 @@ fn attempt(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> St
         attempt
             .exchange
             .as_ref()
-            .map(|batch| format!("Sent in a batch of {}.", batch.events)),
+            .map(|batch| format!("Sent in a batch of {} events.", batch.events)),
     );
     said.extend(
         attempt
             .retry_after
-            .map(|wait| format!("The receiver requested a delay of {}.", words::length(Some(wait)))),
+            .map(|wait| format!("The receiver requested a delay of {} before the next attempt.", words::length(Some(wait)))),
     );
     said.extend((!attempt.transformed_by.is_empty()).then(|| "The payload was transformed.".to_owned()));
     let sent = Sent::of(event, delivery, attempt);
@@ -237,7 +237,7 @@ fn next(explained: &ExplainedDelivery) -> Option<Stop> {
         Step::Delivered(end) => Stop::new(
             end.at,
             says(Shape::Delivered, "delivered"),
-            "Its attempts are no longer stored.",
+            "This delivery's attempts are no longer stored.",
         ),
         Step::Attempt(next) if next.retry == 0 => {
             Stop::new(next.due, says(Shape::Waiting, "first attempt"), &next.locked).ahead()

@@ -15,17 +15,18 @@ const WHITE: Color = Color([255; 3]);
 /// The darkest background of the light theme, and the lightest of the dark theme.
 const LIGHT_BACKGROUND: Color = Color([0xf3, 0xf5, 0xf7]);
 const DARK_BACKGROUND: Color = Color([0x1a, 0x23, 0x2c]);
-/// The contrast that links get. It exceeds 4.5, because some backgrounds are tinted with the accent.
+/// The target contrast for links. It is higher than 4.5 because some backgrounds are tinted with the accent color.
 const LINK_CONTRAST: f64 = 5.3;
 const CONTRAST_MIN: f64 = 4.5;
 
-/// Returns the URL of the style sheet for an accent from the portal's settings. `None` means the default colors.
+/// Returns the URL of the style sheet for the accent color in the portal's settings. Returns `None` if the default
+/// colors apply.
 pub(crate) fn href(accent: &str) -> Option<String> {
     let digits = accent.strip_prefix('#')?;
     Some(format!("/console/accents/{digits}.css"))
 }
 
-/// Serves the style sheet whose name is the accent, such as `0a7d55.css`.
+/// Serves the style sheet for the accent color in the file name, such as `0a7d55.css`.
 pub(crate) async fn style_sheet(Path(name): Path<String>) -> Response {
     let Some(accent) = name.strip_suffix(".css").and_then(Color::parse) else {
         return StatusCode::NOT_FOUND.into_response();
@@ -68,7 +69,8 @@ impl Color {
         )
     }
 
-    /// Returns the color of the label on a button of this color. Black is readable wherever white is not.
+    /// Returns the text color for a button of this color: white if it has enough contrast, otherwise black. Black is
+    /// readable wherever white is not.
     fn for_label(self) -> Self {
         match self.contrast(WHITE) >= CONTRAST_MIN {
             true => WHITE,

@@ -1,4 +1,5 @@
-//! The pages at the start and the end of a portal session: opening a link, a blocked cookie, and an ended session.
+//! The pages at the start and the end of a portal session. They open a portal link, report that the browser blocked the
+//! cookie, and report that the session has ended.
 //!
 //! Invariant: a return URL is used only if it comes from a token whose signature is valid.
 
@@ -36,7 +37,8 @@ pub(crate) fn enter(visit: &mut Visit) -> Outcome {
         return ended(visit, &[token]);
     };
     let base = base_of(opened.tenant.as_deref().unwrap_or_default());
-    // In a frame, the browser may drop the cookie without notice. The next request shows whether it did.
+    // In an iframe, the browser may silently drop the cookie. Redirect to a page that checks whether the cookie was
+    // stored.
     let destination = visit.header("sec-fetch-dest");
     let may_be_framed =
         destination == "iframe" || (destination.is_empty() && visit.header("accept").contains("text/html"));
@@ -103,14 +105,16 @@ pub(crate) fn ended(visit: &mut Visit, tokens: &[String]) -> Outcome {
     Ok(Reply::Bare(response))
 }
 
-/// Sends a visitor in a tab to the return URL. A frame cannot navigate its host without a click. A link from a
-/// tenant's own key needs a click too, or any tenant could use this site to redirect people to theirs.
+/// Redirects the visitor to the return URL if the portal is open in its own tab. An iframe cannot navigate the page
+/// that embeds it without a click. A link that was created with a tenant's own key also requires a click. Otherwise,
+/// any tenant could use this site to redirect people to a site of its choice.
 fn send_back(visit: &Visit, response: &mut Response) {
     let link = &visit.link;
     if link.return_url.is_empty() || !link.is_from_product || visit.header("sec-fetch-dest") == "iframe" {
         return;
     }
-    // A redirect would not work after a form, because the policy lets forms lead only to this site.
+    // Use the `Refresh` header. An HTTP redirect would be blocked after a form submission, because the content security
+    // policy lets forms lead only to this site.
     if let Ok(refresh) = HeaderValue::from_str(&format!("0; url={}", link.return_url)) {
         response.headers_mut().insert(REFRESH, refresh);
     }

@@ -35,7 +35,7 @@ const GROUPS: [[Tab; 3]; 2] = [
     ],
 ];
 
-/// Returns the first path segments of the pages that a portal link can open.
+/// Returns the first path segment of each page that can be a portal link's start page.
 pub fn start_pages() -> impl Iterator<Item = &'static str> {
     TABS.into_iter()
         .flat_map(|(_, page, others)| others.iter().copied().chain([page]))
@@ -73,7 +73,7 @@ pub(crate) async fn account(visit: &Visit) -> String {
     tenant.map(|tenant| tenant.display_name).unwrap_or_default()
 }
 
-/// Wraps a page's HTML in the layout. `note` confirms the last action.
+/// Wraps a page's HTML in the layout. `note` is a message that confirms the visitor's last action.
 pub(crate) fn render(
     visit: &Visit,
     settings: &PortalSettings,

@@ -1,6 +1,7 @@
-//! Serves the product's logo. It needs no session, because the page that reports an ended session shows it too.
+//! Serves the product's logo. No session is required, because the logo also appears on the page that says that a
+//! session has ended.
 //!
-//! Invariant: no script in a logo runs, even if its URL is opened directly.
+//! Invariant: a script embedded in a logo never runs, even if the logo's URL is opened directly.
 
 use axum::extract::{RawQuery, State};
 use axum::http::StatusCode;
@@ -10,8 +11,8 @@ use pushrail_api::v1::PortalSettings;
 
 use crate::Console;
 
-/// The policy of an SVG image that is opened as a document. `sandbox` disables script and gives the document an origin
-/// of its own, and the image can load nothing from elsewhere.
+/// The content security policy for an SVG logo that is opened as a document. `sandbox` disables scripts and gives the
+/// document a unique origin. The other directives prevent the image from loading external resources.
 const POLICY: &str =
     "sandbox; default-src 'none'; style-src 'unsafe-inline'; img-src data:; frame-ancestors 'none'";
 

@@ -1,5 +1,5 @@
-//! Adapts the API's responses to a customer before a portal page sees them, so that no page has to remember to hide
-//! Pushrail's name, node numbers, the names of staff, or advice for operators.
+//! Rewrites the API's responses for a customer before a portal page receives them. This hides Pushrail's name, node
+//! numbers, staff names and advice for operators in one place, so that individual pages do not have to.
 //!
 //! Invariant: payloads, settings and other text that users wrote are never changed.
 
@@ -41,7 +41,8 @@ const DETAIL_PHRASES: [(&str, &str); 5] = [
     ("; this is a bug in Pushrail", ""),
 ];
 
-/// Adapts a response. `request` is the encoded request, which contains the names that the customer entered.
+/// Rewrites a response for the portal. `request` is the encoded request, which contains the names that the customer
+/// entered.
 pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
     let words = Wording(visit);
     if let Some(list) = response.downcast_mut::<v1::ListKindsResponse>() {
@@ -50,7 +51,7 @@ pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
     } else if let Some(found) = response.downcast_mut::<v1::GetKindResponse>() {
         found.kind.iter_mut().for_each(|kind| words.kind(kind));
     } else if let Some(setup) = response.downcast_mut::<v1::SetupKindResponse>() {
-        // The steps must keep a name that the customer entered, even if it contains Pushrail's.
+        // The setup steps must keep any name that the customer entered, even if that name contains "pushrail".
         let is_entered = String::from_utf8_lossy(request)
             .to_lowercase()
             .contains("pushrail");
@@ -93,7 +94,8 @@ pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
     }
 }
 
-/// Adapts an error. Its code, reason and invalid fields stay, because pages act on them.
+/// Rewrites an error for the portal. The code, the reason and the list of invalid fields are kept, because pages depend
+/// on them.
 pub(crate) fn error(visit: &Visit, error: &Status) -> Status {
     let words = Wording(visit);
     let reason = failure::reason(error).unwrap_or_default();
@@ -104,7 +106,8 @@ pub(crate) fn error(visit: &Visit, error: &Status) -> Status {
     } else if matches!(code, Code::Unavailable | Code::Internal | Code::DataLoss)
         || is_any(&[reasons::CLUSTER_RESTORED, reasons::DISK_RESERVE])
     {
-        // A change can take effect although its request fails, and repeating a replay would send events twice.
+        // A change may have taken effect even though its request failed, and repeating a replay would send events
+        // twice. So ask the visitor to check before retrying.
         match visit.is_post() {
             true => "the service is temporarily unavailable. Before you try again, check whether your request took effect",
             false => "the service is temporarily unavailable. Reload the page in a moment",
@@ -139,15 +142,15 @@ fn anonymize(event: &mut v1::Event) {
     event.tenant.clear();
 }
 
-/// Adapts the detail of a failure, and keeps what the receiver said.
+/// Rewrites the detail of a failure for the portal. Any quoted response from the receiver is left unchanged.
 fn detail(text: &mut String) {
     for (phrase, replacement) in DETAIL_PHRASES {
         *text = text.replace(phrase, replacement);
     }
 }
 
-/// Replaces the operator's phrases and Pushrail's name. Text in backticks or double quotes is a name or a value that the
-/// customer may have entered, and is kept.
+/// Replaces Pushrail's name and the phrases that are meant for operators. Text in backticks or double quotes is kept,
+/// because it is a name or a value that the customer may have entered.
 fn reword(text: &str, product: &str) -> String {
     let mut reworded = String::new();
     let mut open_quote = None;
@@ -168,7 +171,7 @@ fn reword(text: &str, product: &str) -> String {
 struct Wording<'a>(&'a Visit);
 
 impl Wording<'_> {
-    /// Adapts a message or a description, and drops its clauses that recommend a command of the CLI.
+    /// Rewrites a message or a description for the portal, and removes any clause that recommends a CLI command.
     fn prose(&self, text: &mut String) {
         if let Some((advice, _)) = text.split_once("`pushrail ") {
             let end = advice.rfind([';', '.', ':']).unwrap_or(advice.len());
@@ -177,8 +180,8 @@ impl Wording<'_> {
         *text = reword(text, self.0.product());
     }
 
-    /// Replaces Pushrail's name in an example of a user name or a path with the product's, reduced to a form that
-    /// needs no quoting in SQL or in a shell.
+    /// Replaces "pushrail" with the product's name in an example user name or path. The product's name is simplified so
+    /// that it needs no quoting in SQL or in a shell.
     fn example(&self, text: &mut String) {
         let letters = self.0.product().chars().filter(char::is_ascii_alphanumeric);
         let mut name: String = letters.skip_while(char::is_ascii_digit).take(16).collect();
@@ -191,7 +194,8 @@ impl Wording<'_> {
             .replace("Pushrail", &name);
     }
 
-    /// Replaces the name of whoever made a change: the customer's own team, the receiver, the system, or the product.
+    /// Replaces the name of a change's author with one of four labels: the customer's own team, the receiver, the
+    /// system, or the product.
     fn actor(&self, name: &mut String) {
         let has_name = self
             .0
@@ -221,7 +225,8 @@ impl Wording<'_> {
         for field in fields {
             self.prose(&mut field.description);
             self.example(&mut field.example);
-            // A default cannot be renamed, because it is what the receiver gets.
+            // Hide a default that contains "pushrail". It cannot be reworded, because the receiver gets that exact
+            // value.
             if field.default_value.contains("pushrail") {
                 field.default_value.clear();
             }
@@ -277,7 +282,7 @@ impl Wording<'_> {
     }
 
     fn changes(&self, changes: &mut Vec<v1::Change>) {
-        // The tenant's own record has the product's notes, labels and quotas.
+        // Hide changes to the tenant itself, because they contain the product's internal notes, labels and quotas.
         let internal = [
             ChangeFact::TenantCreated,
             ChangeFact::TenantUpdated,

@@ -1,4 +1,5 @@
-//! The note that offers to send a destination's waiting deliveries now, and links to the page that recovers it.
+//! The notice about destinations with undelivered events. It offers to send a destination's waiting deliveries now, and
+//! links to the destination's recovery page.
 
 use askama::Template;
 use askama::filters::HtmlSafe;
@@ -8,17 +9,18 @@ use pushrail_api::v1::{Destination, DestinationState};
 use crate::view::words;
 use crate::visit::Visit;
 
-/// The maximum number of destinations in one note.
+/// The maximum number of destinations that the notice lists.
 const DESTINATIONS_MAX: usize = 5;
 
-/// One line for each destination that has undelivered events. It renders nothing if there are none.
+/// A notice with one line for each destination that has undelivered events. It renders nothing if there are no such
+/// destinations.
 #[derive(Default, Template)]
 #[template(path = "console/parts/backlog.html")]
 pub(crate) struct Backlog {
     lines: Vec<Line>,
     /// The URL that the forms are posted to.
     retry: String,
-    /// The URL of the list of all such destinations, or empty if all have a line.
+    /// The URL of the full list of destinations with undelivered events. Empty if the notice already shows them all.
     more: String,
 }
 
@@ -33,7 +35,7 @@ struct Line {
 impl HtmlSafe for Backlog {}
 
 impl Backlog {
-    /// Returns the note for these destinations, or only for the one that the URL selects.
+    /// Returns the notice for these destinations. If the URL selects a destination, the notice covers only that one.
     pub(crate) fn of(visit: &Visit, destinations: &[Destination]) -> Self {
         let chosen = visit.params.get("destination");
         let shown = destinations

@@ -96,7 +96,7 @@ impl Form {
         })
     }
 
-    /// Puts the values and errors into the fields, and returns the status of the page.
+    /// Fills the fields with their values and errors, and returns the page's HTTP status.
     pub(crate) fn fill(&mut self, values: &Params, refusal: Option<Status>) -> StatusCode {
         let violations = refusal.as_ref().map(failure::violations).unwrap_or_default();
         self.sections.retain(|section| !section.fields.is_empty());

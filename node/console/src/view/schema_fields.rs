@@ -9,11 +9,12 @@ use crate::view::table::{Cell, Row, Table};
 use crate::view::words;
 
 const COLUMNS: &[(&str, &str)] = &[("Field", "id"), ("Type", "soft"), ("Description", "soft below")];
-/// The number of fields after which no further object is opened. The full schema is shown below the table.
+/// Once this many fields have been found, no more nested objects are expanded. The full schema is shown below the
+/// table.
 const FIELDS_WANTED: usize = 60;
 /// The maximum number of fields in the table.
 const FIELDS_MAX: usize = 500;
-/// The maximum number of schemas that are combined for one field, which also ends a cycle of references.
+/// The maximum number of schemas that are combined for one field. This limit also stops circular references.
 const PARTS_MAX: usize = 16;
 /// The maximum number of bytes of a description or of a list of allowed values.
 const TEXT_BYTES_MAX: usize = 400;
@@ -27,7 +28,8 @@ pub(crate) fn table(schema: &Value) -> Table {
     )
 }
 
-/// Returns the type and the description of each field by its path. Outer fields are found first.
+/// Returns the type and the description of each field, keyed by the field's path. The schema is searched breadth first,
+/// so outer fields are found first.
 fn fields(root: &Value) -> BTreeMap<String, (String, String)> {
     let mut found = BTreeMap::new();
     let mut opened: Vec<&Value> = Vec::new();
@@ -37,7 +39,7 @@ fn fields(root: &Value) -> BTreeMap<String, (String, String)> {
             break;
         };
         for part in parts(root, schema) {
-            // Each object is opened once, so that a recursive schema does not repeat itself.
+            // Expand each object only once, so that the fields of a recursive schema are not listed repeatedly.
             if opened.iter().any(|seen| std::ptr::eq(*seen, part)) {
                 continue;
             }

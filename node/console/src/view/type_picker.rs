@@ -1,8 +1,8 @@
-//! A form control that selects event types: a checkbox for all events, one for each known type, and a line for any
-//! other patterns. It works without JavaScript, and `type-picker.js` adds a search box.
+//! A form control that selects event types. It has a checkbox for all events, a checkbox for each known type, and a
+//! text field for any other patterns. It works without JavaScript, and `type-picker.js` adds a search box.
 //!
 //! To use it, add [`field`] to a form and read the submitted patterns with [`chosen`]. To preselect patterns, set the
-//! form's value of the same name to a comma-separated list.
+//! form value with the field's name to a comma-separated list.
 
 use std::collections::BTreeSet;
 
@@ -24,7 +24,7 @@ pub(crate) fn field(name: &str, known: Vec<EventType>) -> Field {
         .hint("Separate patterns with commas. `order.*` matches `order.paid` and every other order event.")
 }
 
-/// Returns the patterns that were ticked or typed in the field `name`, each once.
+/// Returns the patterns that were ticked or typed in the field `name`, without duplicates.
 pub(crate) fn chosen(values: &Params, name: &str) -> Vec<String> {
     // Each checkbox has its own name, because `Params` keeps only one value for each name.
     let prefix = format!("{name}:");
@@ -66,7 +66,7 @@ pub(crate) struct TypeOption<'a> {
 }
 
 impl TypePicker {
-    /// Distributes a comma-separated list of patterns over the controls.
+    /// Converts a comma-separated list of patterns to the state of the checkboxes and the text field.
     pub(crate) fn selection(&self, list: &str) -> Selection<'_> {
         let mut rest: BTreeSet<&str> = split(list).collect();
         let is_all = rest.remove(ALL);

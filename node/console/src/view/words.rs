@@ -79,7 +79,8 @@ pub(crate) fn sentence(text: &str) -> String {
     format!("{}{end}", capital(text.trim_end_matches('.')))
 }
 
-/// Lists up to `shown_max` of `items`, which are the first of `total`, and counts the rest.
+/// Lists up to `shown_max` items, followed by the number of items that are not shown. `items` may be only the start of
+/// a longer list, whose length is `total`.
 pub(crate) fn first_of(items: &[String], shown_max: usize, total: usize) -> String {
     let shown = items.get(..shown_max).unwrap_or(items);
     match total.saturating_sub(shown.len()) {
@@ -139,7 +140,7 @@ pub(crate) fn death(reason: DeathReason) -> &'static str {
             "The failure is permanent, so the delivery will not be retried automatically."
         }
         DeathReason::AttemptsExhausted => "The last attempt that the retry policy allows has failed.",
-        DeathReason::WindowExhausted => "There was no time left to retry the delivery.",
+        DeathReason::WindowExhausted => "There was no time left to retry the delivery within the retry window.",
     }
 }
 

@@ -13,7 +13,7 @@ use crate::operations::error::ApiError;
 pub(crate) const GRPC_PREFIX_BYTES: usize = 5;
 /// The error for a request that does not fit in the caller's share of the node's memory.
 pub(crate) const BUSY: ApiError = ApiError::Busy {
-    with: "requests in flight (at most 128 MiB for one tenant or key)",
+    with: "requests in flight (the requests of one tenant or key can total at most 128 MiB)",
 };
 /// The longest time for which a client may send nothing in the middle of a body. The time limit for the whole body is
 /// this duration plus the time that the body would take at `BYTES_PER_SECOND_MIN`.

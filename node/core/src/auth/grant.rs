@@ -45,7 +45,7 @@ pub(crate) struct LinkOptions {
     pub(crate) start_page: String,
     pub(crate) hide_navigation: bool,
     pub(crate) return_url: String,
-    /// Whether the link was created with a key for all tenants, and not with a tenant's own key.
+    /// Whether the link was created with an API key for all tenants, rather than with a tenant's own key.
     pub(crate) is_from_product: bool,
 }
 
@@ -72,7 +72,7 @@ pub(super) enum Signer {
 impl Grant {
     /// Encodes the grant as a signed token.
     pub(super) fn sign(&self, key_hash: u128) -> String {
-        let claims = serde_json::to_vec(self).expect("strings and numbers serialize to JSON");
+        let claims = serde_json::to_vec(self).expect("strings and numbers should always serialize to JSON");
         let claims = URL_SAFE_NO_PAD.encode(claims);
         let signature = URL_SAFE_NO_PAD.encode(mac(key_hash, &claims).finalize().into_bytes());
         format!("{claims}.{signature}")
@@ -94,7 +94,7 @@ pub(super) fn is_signed(token: &str, key_hash: u128) -> bool {
 }
 
 fn mac(key_hash: u128, claims: &str) -> Hmac<Sha256> {
-    let mac = Hmac::<Sha256>::new_from_slice(&key_hash.to_be_bytes()).expect("HMAC accepts any key");
+    let mac = Hmac::<Sha256>::new_from_slice(&key_hash.to_be_bytes()).expect("HMAC should accept a key of any length");
     mac.chain_update("pushrail console 1\n").chain_update(claims)
 }
 

@@ -1,7 +1,7 @@
-//! Creates and verifies console sessions and portal links. No node stores them.
+//! Creates and verifies console sessions and portal links. Both are signed tokens, so nodes do not store them.
 //!
-//! Invariant: a sign-in never allows more than its API key does, and a portal session is valid only while its key may
-//! create links for its tenant. No grant allows an administrator-only operation.
+//! Invariant: a console session never has more permissions than its API key, and a portal session is valid only while
+//! its key may create links for its tenant. No session or link allows an administrator-only operation.
 
 use pushrail_api::v1::Access;
 use pushrail_machine::query::config;
@@ -82,8 +82,8 @@ impl Guard {
         ))
     }
 
-    /// Exchanges a link's token for a session and its token. If `in_tab` is true, the session is for a browser tab of
-    /// its own, where no embedding page provides the navigation.
+    /// Exchanges a link's token for a session, and returns the session's grant and token. If `in_tab` is true, the
+    /// session is for a separate browser tab, where there is no embedding page to provide the navigation.
     pub(crate) fn open_link(&self, token: &str, in_tab: bool) -> Result<(Grant, String), ApiError> {
         let (mut grant, maker) = self.verify(token)?;
         if grant.purpose != Purpose::Link

@@ -141,7 +141,7 @@ impl<'a> Identity<'a> {
     /// Parses the certificate chain from the first file and the private key from the second.
     fn read(files: &[NamedFile<'a>], contents: &[Vec<u8>]) -> Result<Self, CertificateError> {
         let ([file, key_file, ..], [chain, key, ..]) = (files, contents) else {
-            unreachable!("a certificate file is always configured with a key file")
+            unreachable!("a certificate file should always be configured together with a key file")
         };
         let key = PrivateKeyDer::from_pem_slice(key);
         Ok(Self {

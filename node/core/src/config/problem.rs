@@ -134,7 +134,7 @@ impl fmt::Display for Problem {
             ),
             Self::Set { place } => write!(
                 f,
-                "--set argument {place} is invalid: expected KEY=VALUE, such as delivery.concurrency=256"
+                "--set argument number {place} is invalid: expected KEY=VALUE, such as delivery.concurrency=256"
             ),
         }
     }

@@ -145,7 +145,7 @@ pub fn proxy() -> Rule<Option<Proxy>> {
 
 /// A tenant's id, or nothing.
 pub fn tenant_or_empty() -> Rule<Option<TenantId>> {
-    rule("a tenant id, or an empty value", |text| match text {
+    rule("a tenant ID, or an empty value", |text| match text {
         "" => Some(None),
         text => text.parse().ok().map(Some),
     })

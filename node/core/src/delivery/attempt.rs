@@ -111,7 +111,7 @@ pub(crate) async fn make(
         let mut filtered_out = Vec::new();
         if refilters {
             let node = (&context.replica, &context.scripts, context.keyring.as_ref());
-            // The future is boxed, so that it does not enlarge the task of every other attempt.
+            // Box the future, so that it does not increase the task size of attempts that run no filters.
             filtered_out = Box::pin(refilter::withheld(node, tenant, job.queue, &job.due)).await;
         }
         outgoing::make(&context.scripts, &context.keyring, tenant, &job.due, filtered_out).await

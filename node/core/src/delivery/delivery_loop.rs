@@ -62,7 +62,8 @@ pub(crate) struct DeliveryLoop {
     // When the loop last woke up after having nothing to start.
     idle_at: Instant,
     hurries: bool,
-    // Whether the cluster has reached data format 3. The format never decreases, so it is not read again afterwards.
+    // Whether the cluster has reached data format 3. The format never decreases, so it is not checked again once this
+    // is true.
     records_version: bool,
 }
 

@@ -43,7 +43,8 @@ impl Withheld {
         let ((class, cause), why, detail) = match self {
             Self::FilterFailed(detail) => (
                 script,
-                "a route's filter failed; a replay sends the event unchecked, unless you apply the current filters",
+                "a route's filter failed; a replay sends the event without filtering it, unless you apply the \
+                 current filters",
                 detail.as_str(),
             ),
             Self::Excluded => (script, "the current filters exclude the event", ""),
@@ -74,7 +75,7 @@ pub(super) fn runs_transform(due: &DueDelivery) -> bool {
 }
 
 /// Builds the content for each of a destination's deliveries, in order. `withheld` lists, by index, the deliveries that
-/// a replay's filters keep from being sent.
+/// must not be sent because of a replay's filters.
 pub(super) async fn make<'a>(
     scripts: &Scripts,
     keyring: &Keyring,

@@ -263,7 +263,7 @@ async fn record(
                     if let Response::Attempts(of_command) = response {
                         results.extend(of_command);
                     } else {
-                        warn!(?response, "attempts were not recorded");
+                        warn!(?response, "attempts were not recorded: the state machine returned an unexpected response");
                     }
                 }
                 if results.len() == attempts.len() {

@@ -1,7 +1,8 @@
-//! Runs a destination's current routes and filters on replayed deliveries whose filter failed at publishing.
+//! Runs a destination's current routes and filters on replayed deliveries whose filter failed when the event was
+//! published.
 //!
-//! The result is the one that publishing would give now. The event is sent if any route to the destination selects it.
-//! Otherwise, a filter that fails creates a dead letter, and without such a filter the event is excluded.
+//! The result is the same as if the event were published now. The event is sent if any route to the destination selects
+//! it. Otherwise, the delivery becomes a dead letter if a filter fails, and the event is excluded if no filter fails.
 
 use std::sync::Arc;
 
@@ -40,7 +41,7 @@ pub(super) async fn withheld(
         let Ok(Ok(routes)) = &routes else {
             withheld.push((
                 place,
-                Withheld::Unavailable("the routes cannot be read".to_owned()),
+                Withheld::Unavailable("the routes cannot be read, so the event cannot be checked against their filters".to_owned()),
             ));
             continue;
         };
@@ -69,7 +70,7 @@ pub(super) async fn withheld(
     withheld
 }
 
-/// Returns the routes to a destination that are switched on.
+/// Returns a destination's enabled routes.
 fn active_routes(view: &dyn Read, queue: QueueKey) -> Result<Vec<Route>, StoreError> {
     let Some(tenant) = config::tenant_by_number(view, queue.shard.partition(), queue.tenant)? else {
         return Ok(Vec::new());
@@ -79,7 +80,8 @@ fn active_routes(view: &dyn Read, queue: QueueKey) -> Result<Vec<Route>, StoreEr
     Ok(routes)
 }
 
-/// Whether a route matches an event's type. As at publishing, a notice matches only patterns that name notices.
+/// Whether a route matches an event's type. A notice (one of Pushrail's own events) matches only patterns that
+/// subscribe to notices explicitly, just as when it is published.
 fn has_type(route: &Route, event: &NewEvent) -> bool {
     let is_notice = event.is_notice();
     let matches = |pattern: &Pattern| {

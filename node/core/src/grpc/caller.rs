@@ -35,7 +35,7 @@ pub(super) fn actor<T>(operations: &Operations, request: &Request<T>) -> Result<
     })
 }
 
-/// Whether the caller may see the cluster itself, as every caller may if the node requires no keys.
+/// Whether the caller may see information about the cluster itself. This is always true if the node requires no keys.
 pub(super) fn operates<T>(request: &Request<T>) -> bool {
     request.extensions().get::<Caller>().is_none_or(Caller::operates)
 }

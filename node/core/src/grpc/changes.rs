@@ -46,7 +46,7 @@ impl changes_server::Changes for Changes {
 
 impl Changes {
     /// Returns a page of changes. A caller who is limited to `own_tenant` does not see the changes of deleted tenants
-    /// that had the same name. Only a caller who `operates` sees the changes to the cluster and its API keys.
+    /// that had the same name. Changes to the cluster and its API keys are included only if `operates` is true.
     async fn list_page(
         &self,
         request: ListChangesRequest,
@@ -196,7 +196,7 @@ fn changed_objects(change: &Change) -> (&str, &str) {
 /// (empty if none).
 fn cluster_objects(change: &Change) -> (u64, String) {
     let object = &change.details.object;
-    // Among the changes without a tenant, only those to the cluster's members have a node id as their object.
+    // A change without a tenant has a node id as its object only if it is a change to the cluster's membership.
     if matches!(
         change.details.action,
         Action::ApiKeyCreated | Action::ApiKeyRevoked

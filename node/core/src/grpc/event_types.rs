@@ -203,7 +203,7 @@ impl Page {
     }
 }
 
-/// Converts an event type to its message. A type that is not registered has the version 0.
+/// Converts an event type to the API's message type. An unregistered event type has version 0.
 fn message(name: String, registered: RegisteredType, documents: TypeDocuments) -> v1::EventType {
     let is_registered = registered.version > 0;
     v1::EventType {

@@ -98,10 +98,10 @@ impl events_server::Events for Events {
 
 impl Events {
     /// Returns the tenant and the event that a request names. If the request has no tenant, the event is looked up in
-    /// `own`, the only tenant that the caller may access, or otherwise in all tenants.
+    /// `own`, the tenant to which the caller is limited. If `own` is `None`, all tenants are searched.
     ///
-    /// Invariant: no other tenant is probed for a caller that is limited to one, so neither the response nor its timing
-    /// reveals whether another tenant has the event.
+    /// Invariant: if the caller is limited to one tenant, no other tenant is searched. Neither the response nor its
+    /// timing can therefore reveal whether another tenant has the event.
     async fn locate(
         &self,
         (tenant, event): (&str, &str),

@@ -51,7 +51,7 @@ impl Nodes {
         }
         Err(ApiError::invalid(
             "node",
-            format!("this is node {this}, not node {node}"),
+            format!("the request reached the wrong node: this is node {this}, not node {node}"),
         ))
     }
 

@@ -51,7 +51,7 @@ pub(super) async fn create(
         .filter(|origins| origins.len() <= ORIGINS_MAX)
         .ok_or_else(|| {
             let why = format!(
-                "must be at most {ORIGINS_MAX} origins without a path, such as https://app.example.com"
+                "must list at most {ORIGINS_MAX} origins, each without a path, such as https://app.example.com"
             );
             ApiError::invalid("embed_origins", why)
         })?;

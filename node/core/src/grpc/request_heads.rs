@@ -1,5 +1,5 @@
-//! Reconstructs the URL, method and headers of recorded attempts. They come from the settings that the destination had
-//! at the attempt's version, and from the stored result of its transform.
+//! Reconstructs the URL, method and headers of recorded attempts. They are derived from the version of the
+//! destination's settings that the attempt used, and from the stored result of the transform.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -23,7 +23,7 @@ const SHOWN_BYTES_MAX: usize = 384 * 1024;
 /// The maximum total size of the transform results that are read for one response.
 const READ_BYTES_MAX: usize = 32 * 1024 * 1024;
 
-/// Builds the requests for one response of the API. All attempts must belong to one tenant.
+/// Reconstructs the requests of the attempts that one API response lists. All attempts must belong to one tenant.
 pub(super) struct RequestHeads<'v> {
     view: &'v dyn Read,
     targets: HashMap<(DestinationNo, u64), Option<Target>>,
@@ -51,7 +51,8 @@ impl<'v> RequestHeads<'v> {
         }
     }
 
-    /// Returns the request of each of a delivery's attempts, with headers. The newest attempts get room first.
+    /// Returns the request of each of a delivery's attempts, with headers. If the size limit is reached, the newest
+    /// attempts have priority.
     pub(super) fn of_delivery(
         &mut self,
         records: &[AttemptRecord],

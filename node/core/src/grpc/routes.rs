@@ -170,7 +170,8 @@ impl Routes {
                 request.destination.is_empty() || route.destination_id.as_str() == request.destination
             })
             .collect();
-        // A warning quotes its pattern and a similar type, so a pattern can appear up to three times.
+        // Count each pattern three times: once for the route, and twice for a warning, which quotes the pattern and a
+        // similar event type.
         let size = |route: &route::Route| 2048 + route.filter.len() + 3 * route.patterns.to_string().len();
         let (routes, more) = fit_page(rest, page_request.rows, size);
         let mut check = self.operations.pattern_check(&tenant).await;
@@ -210,7 +211,7 @@ pub(super) async fn subscription(
     )
 }
 
-/// Converts one route, with the warnings about its patterns.
+/// Converts a route to the API's message type, and adds any warnings about its patterns.
 async fn checked(operations: &Operations, tenant: &str, route: &route::Route) -> Route {
     let mut check = match tenant.parse() {
         Ok(tenant) => operations.pattern_check(&tenant).await,

@@ -29,7 +29,7 @@ pub(super) fn object(body: &[u8]) -> Result<CloudEvent, Problem> {
     let members = json::length(body);
     if members > limits::JSON_MEMBERS_MAX {
         let why = format!(
-            "a CloudEvent can have at most {} attributes, got {members} fields",
+            "a CloudEvent can have at most {} attributes, but this one has {members} top-level fields",
             limits::TEXTS_MAX
         );
         return Err(Problem::invalid("", &why));

@@ -126,7 +126,8 @@ pub(super) fn plain(
     let mut event = NewEvent::default();
     let mut named = BTreeSet::new();
     for (name, value) in form_urlencoded::parse(query) {
-        // Attributes and the type have several spellings. Normalize them to detect duplicates.
+        // The parameters for attributes and for the event type have several spellings. Normalize the names to detect
+        // duplicates.
         let spelled = match attribute(&name) {
             Some(name) => format!("attribute[{name}]"),
             None if name == "event_type" => "type".to_owned(),
@@ -170,7 +171,8 @@ pub(super) fn plain(
     Ok(event)
 }
 
-/// Returns the name in `attribute[NAME]` or `attribute.NAME`. The plural, which searches use, is also accepted.
+/// Extracts the name from `attribute[NAME]` or `attribute.NAME`. The spelling `attributes`, which searches use, is also
+/// accepted.
 fn attribute(name: &str) -> Option<&str> {
     let rest = name.strip_prefix("attribute")?;
     let rest = rest.strip_prefix('s').unwrap_or(rest);

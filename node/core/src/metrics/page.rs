@@ -86,7 +86,7 @@ pub const ALL: &[Metric] = &[
         RETRIES_SCHEDULED_TOTAL,
         MetricType::Counter,
         &["kind"],
-        "Retries scheduled after failed attempts of this node.",
+        "Retries scheduled after attempts failed on this node.",
     ),
     metric(
         PUBLISH_ACKNOWLEDGED_TOTAL,
@@ -129,8 +129,8 @@ pub const ALL: &[Metric] = &[
         OLDEST_PENDING_AGE_SECONDS,
         MetricType::Gauge,
         &[],
-        "How long the oldest due delivery in this node's shards has been due. Excludes destinations that are paused or \
-         disabled, or whose credential this node cannot decrypt.",
+        "How long the most overdue delivery in this node's shards has been waiting since it became due. \
+         Excludes destinations that are paused or disabled, or whose credential this node cannot decrypt.",
     ),
     metric(
         DEAD_LETTERS,
@@ -180,22 +180,22 @@ pub const ALL: &[Metric] = &[
         raft::CLOCK_OFFSET_SECONDS,
         MetricType::Gauge,
         &["node"],
-        "How far a member's wall clock is ahead of the median of a majority's clocks. Reported by the leader; 0 on a \
-         former leader, and absent on a node that was never the leader.",
+        "How far a member's wall clock is ahead of the median clock of a majority of the nodes. Reported by the \
+         leader; 0 on a former leader, and absent on a node that was never the leader.",
     ),
     metric(
         raft::CLOCKS_APART,
         MetricType::Gauge,
         &[],
-        "1 if this node is the leader and rejects writes because its clock differs too much from a majority's, \
-         otherwise 0.",
+        "1 if this node is the leader and rejects writes because its clock differs too much from the clocks of \
+         a majority of the nodes, otherwise 0.",
     ),
     metric(
         raft::STATE_TIME_OFFSET_SECONDS,
         MetricType::Gauge,
         &[],
-        "How far the state's clock is ahead of the median of a majority's clocks. Reported by the leader; 0 on other \
-         nodes.",
+        "How far the replicated state's clock is ahead of the median clock of a majority of the nodes. Reported \
+         by the leader; 0 on other nodes.",
     ),
     metric(
         raft::RAFT_IS_LEADER,
@@ -263,7 +263,7 @@ pub const ALL: &[Metric] = &[
         raft::SCRUB_BYTES_TOTAL,
         MetricType::Counter,
         &[],
-        "Bytes of the state that the background scrub has read and verified.",
+        "Bytes of the state that the scrub (a background check for corruption) has read and verified.",
     ),
     metric(
         raft::SCRUB_ROUNDS_TOTAL,
@@ -332,9 +332,9 @@ pub const ALL: &[Metric] = &[
         CERTIFICATE_END_TIMESTAMP_SECONDS,
         MetricType::Gauge,
         &["kind"],
-        "When a certificate in use expires, as a Unix timestamp. `kind` is `client` (gRPC and HTTP ports), `peer` \
-         (peer port) or `peer_ca` (the CA certificate that expires first). Warnings are logged from 14 days before. \
-         Absent without TLS.",
+        "When a certificate in use expires, as a Unix timestamp. `kind` is `client` (gRPC and HTTP ports), \
+         `peer` (peer port) or `peer_ca` (the CA certificate that expires first). The node logs warnings during \
+         the last 14 days before expiry. Absent without TLS.",
     ),
     metric(
         raft::CONNECTIONS_CLOSED_TOTAL,
@@ -378,8 +378,8 @@ pub const ALL: &[Metric] = &[
         raft::STATE_VERIFIED_TIMESTAMP_SECONDS,
         MetricType::Gauge,
         &[],
-        "When this node's state last matched a majority's, as a Unix timestamp. 0 if that has not happened since the \
-         node started.",
+        "When this node's state last matched the state of a majority of the nodes, as a Unix timestamp. 0 if \
+         that has not happened since the node started.",
     ),
     metric(
         BACKUP_TIMESTAMP_SECONDS,

@@ -1,5 +1,5 @@
-//! Runs a destination's current routes and filters on stored events, with the result that publishing would give now.
-//! Counting a backfill and planning its steps both use this, so they agree.
+//! Runs a destination's current routes and filters on stored events, as if the events were published now. The same code
+//! counts a backfill and plans its steps, so the count matches what is sent.
 
 use std::time::{Duration, Instant};
 
@@ -21,14 +21,15 @@ use crate::operations::error::ApiError;
 use crate::operations::routing::{Filtered, Routing};
 use crate::transform;
 
-/// The number of events that are read and filtered at a time. The tenant's new events can wait behind their filters.
+/// The number of events that are read and filtered at a time. The tenant's newly published events may have to wait
+/// until these events have been filtered.
 const PIECE_EVENTS: usize = 64;
 
 /// The events to examine, and when to stop.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Search {
     pub(crate) destination: DestinationNo,
-    /// The first position, and the position after the last.
+    /// The log positions to search. The start is inclusive and the end is exclusive.
     pub(crate) range: (EventSeq, EventSeq),
     /// The maximum number of events to select.
     pub(crate) events_max: usize,
@@ -58,7 +59,7 @@ impl Search {
 /// The result of examining consecutive events.
 #[derive(Debug, Default)]
 pub(crate) struct Selection {
-    /// The revision of the routes that examined all of the events.
+    /// The routing revision with which all of the events were examined.
     pub(crate) revision: Option<LogIndex>,
     pub(crate) events: Vec<SelectedEvent>,
     pub(crate) skipped: Skipped,
@@ -69,7 +70,7 @@ pub(crate) struct Selection {
 }
 
 impl Operations {
-    /// Like [`Operations::select_backfill`], but for an API call, of which only a few may run filters at a time.
+    /// Like [`Operations::select_backfill`], but for an API call. Only a few such calls may run filters at a time.
     pub(crate) async fn count_backfill(
         &self,
         tenant: &TenantId,

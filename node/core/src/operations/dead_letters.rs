@@ -121,7 +121,7 @@ impl Operations {
         Ok(linearizable.await?.value)
     }
 
-    /// Starts a job. A job that sends deliveries follows them if the data format allows it.
+    /// Starts a job. A job that sends deliveries also tracks their outcomes, if the data format supports that.
     pub(crate) async fn start_job(
         &self,
         mut wish: StartJob,

@@ -43,18 +43,19 @@ const TRIES_MAX: usize = 5;
 /// The prefix of a test event's id. No real event's id has this prefix.
 const ID_PREFIX: &str = "test_";
 
-/// On whose behalf a test event is sent. The portal sets it as a request extension, so no external caller can.
+/// On whose behalf a test event is sent. The portal passes this value in a request extension, so an external caller
+/// cannot set it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum TestSender {
     #[default]
     Pushrail,
-    /// A product whose portal has its own name. The customer sees the event, so it names neither Pushrail nor the
-    /// tenant.
+    /// The product, if its portal has a custom name. The product's customer sees the test event, so the event mentions
+    /// neither Pushrail nor the tenant.
     Product,
 }
 
 impl TestSender {
-    /// Returns the type of a test event, unless the caller names one.
+    /// Returns the test event's default type, which is used if the caller specifies none.
     fn event_type(self) -> &'static str {
         match self {
             Self::Pushrail => "pushrail.test",
@@ -179,7 +180,7 @@ impl Operations {
         let replica = self.replica().clone();
         tokio::spawn(async move {
             if let Err(error) = replica.propose(command).await {
-                debug!(%error, "failed to notify the owner that a failing destination has recovered");
+                debug!(%error, "failed to notify the shard's owner that a failing destination has recovered");
             }
         });
     }

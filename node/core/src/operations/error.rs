@@ -154,7 +154,7 @@ pub(crate) enum ApiError {
     /// This node is at capacity, or the tenant has used up its share of this node's capacity. `with` names the resource
     /// whose limit was reached, such as "filters to evaluate".
     Busy { with: &'static str },
-    /// This node cannot run filters and transforms at the moment, through no fault of the script.
+    /// This node cannot run filters and transforms at the moment. The script itself is not the cause.
     ScriptsUnavailable { why: String },
     /// The tenant publishes more than its quota allows.
     OverQuota {
@@ -241,8 +241,8 @@ pub(super) fn describe_limit(what: &str, limit: u64) -> String {
         "routes of a tenant" => format!("a tenant can have at most {limit} routes"),
         "running jobs" => format!("a tenant can have at most {limit} running or paused jobs"),
         "earlier credentials of a destination that still count" => format!(
-            "a destination can have at most {limit} previous credentials that are still valid; wait for \
-             one to expire, or rotate with an overlap of 0"
+            "a destination can have at most {limit} previous credentials that are still valid; wait for one to \
+             expire, or rotate the credential with an `overlap` of 0"
         ),
         "dead letters that events may wait behind" => format!(
             "`hold_behind_dead` can only be turned off while the destination has at most {limit} dead \
@@ -299,7 +299,8 @@ impl From<&Rejection> for ApiError {
     }
 }
 
-/// Turns "1 routes" into "1 route". The state machine's own wording is stored, so it cannot be corrected there.
+/// Turns "1 routes" into "1 route". The state machine cannot make this correction, because its messages are stored in
+/// the state and must not change.
 fn with_singulars(counts: &str) -> String {
     let parts = counts.split(" and ").map(|part| match part.starts_with("1 ") {
         true => part.trim_end_matches('s'),

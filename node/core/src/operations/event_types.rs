@@ -56,7 +56,7 @@ impl Operations {
         let Some(name) = event_type else {
             return Err(ApiError::invalid(
                 "event_type",
-                "required in order to send an example",
+                "required in order to send an example event",
             ));
         };
         let wanted = name.clone();
@@ -126,7 +126,7 @@ impl Operations {
         self.change_catalogue(command, deadline).await
     }
 
-    /// Registers the type if the request's version is 0, and changes it otherwise.
+    /// Registers the event type if the request's version is 0, and otherwise updates it.
     async fn put_event_type(
         &self,
         mut validator: Validator,

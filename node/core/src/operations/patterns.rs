@@ -53,11 +53,11 @@ pub(super) fn parse(validator: &mut Validator, field: &str, entries: &[String]) 
     None
 }
 
-/// Parses the fields `pattern` and `patterns` of a request, and returns the patterns that the route is to have. Returns
-/// `None` if neither field is set, or after reporting an error.
+/// Parses the `pattern` and `patterns` fields of a request, and returns the route's new patterns. Returns `None` if
+/// neither field is set, or after reporting an error.
 ///
-/// `current` is the route's list if the request updates a route. A client that knows only `pattern` writes back the
-/// first pattern that it has read, which must not shorten the list.
+/// `current` is the route's existing list if the request is an update. A client that supports only `pattern` reads the
+/// route's first pattern and writes it back. Such an update must not remove the other patterns.
 pub(super) fn requested(
     validator: &mut Validator,
     pattern: Option<String>,
@@ -76,7 +76,8 @@ pub(super) fn requested(
         return single;
     }
     let list = parse(validator, "patterns", patterns)?;
-    // Such a client may also write back the whole route that it has read, with only `pattern` changed.
+    // A client that supports only `pattern` may also write back the whole route that it has read, with `pattern`
+    // changed and `patterns` unchanged. In that case, `pattern` takes precedence.
     if single.is_some() && Some(&list) == current {
         return single;
     }
@@ -84,15 +85,15 @@ pub(super) fn requested(
     {
         validator.reject(
             "pattern",
-            "differs from the first of `patterns`; set only one of the two fields",
+            "differs from the first entry of `patterns`; set only one of the two fields",
         );
     }
     Some(list)
 }
 
 impl Operations {
-    /// Reads the event types that a tenant is known to have. If they cannot be read, the check knows no types, because
-    /// a call must not fail for the sake of a warning.
+    /// Builds a check from the tenant's known event types. If they cannot be read, the check uses an empty list,
+    /// because a call must not fail only because its warnings are unavailable.
     pub(crate) async fn pattern_check(&self, tenant: &TenantId) -> PatternCheck {
         let known = self.query_tenant(Freshness::Local, tenant, known_types).await;
         PatternCheck::new(known.map(|known| known.value).unwrap_or_default())
@@ -129,7 +130,8 @@ impl PatternCheck {
             let why = "`*` matches only event types without a dot; use `**` for all events";
             return (!matches_all).then(|| why.to_owned());
         }
-        // A tenant that has no known types yet gives nothing to compare with, and notices are not in the catalogue.
+        // Do not warn if the tenant has no known types to compare with yet. Do not warn about patterns for notices
+        // either, because notices are not in the catalogue.
         if self.known.is_empty() || names_notices(pattern) || self.matches_any(pattern) {
             return None;
         }
@@ -159,7 +161,8 @@ impl PatternCheck {
     fn suggestion(&self, pattern: &Pattern) -> Option<String> {
         let text = pattern.as_str();
         let stem = text.strip_suffix(".*").unwrap_or(text);
-        // Only the names that sort next to the pattern are compared, so that the cost does not grow with the catalogue.
+        // Compare only the names that are closest to the pattern in sort order, so that the cost does not grow with the
+        // catalogue.
         let name: EventType = stem.parse().ok()?;
         let after = self.known.range(name.clone()..).take(8).map(EventType::as_str);
         let is_child = |known: &str| known.strip_prefix(stem).is_some_and(|rest| rest.starts_with('.'));

@@ -63,8 +63,8 @@ impl Operations {
         })
     }
 
-    /// Checks a filter unless it is the `saved` one, which may predate some of the checks. Forms change a script's line
-    /// endings and surrounding white space, so those differences do not count.
+    /// Checks a filter unless it equals the `saved` filter, which may predate some of the checks. The comparison
+    /// ignores line endings and surrounding whitespace, because HTML forms change them.
     pub(super) async fn check_changed_filter(
         &self,
         tenant: &TenantId,

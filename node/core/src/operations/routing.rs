@@ -37,7 +37,7 @@ pub(crate) struct Routing {
     /// The public keys to which private payloads are encrypted.
     pub(crate) recipients: Vec<String>,
     routes: Vec<Route>,
-    /// The index and the filter's source code of each route that has a filter and is switched on.
+    /// For each enabled route that has a filter, the route's index and the filter's source code.
     filters: Vec<(usize, Arc<str>)>,
 }
 
@@ -93,7 +93,7 @@ impl Routing {
 }
 
 /// Whether a pattern subscribes to notices, which are Pushrail's own events. A pattern that matches all events does not
-/// subscribe, because its route may have been created before notices existed.
+/// subscribe to them, because its route may have been created before notices existed.
 pub(crate) fn names_notices(pattern: &Pattern) -> bool {
     pattern.as_str().starts_with(NOTICES)
 }

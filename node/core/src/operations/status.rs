@@ -254,7 +254,7 @@ fn message(error: &ApiError) -> String {
         ApiError::MembersUnfit(unfit) => format!("the cluster was not formed: {}", each(unfit)),
         ApiError::MemberUnfit(unfit) => format!("nothing was changed: {}", each(unfit)),
         ApiError::QuorumAtRisk(silent) => format!(
-            "nothing was changed: the cluster would no longer have a reachable majority; {}",
+            "nothing was changed: the cluster would no longer have a reachable majority after this change; {}",
             each(silent)
         ),
         ApiError::MembersOutdated(unfit) => format!("the data format was not raised: {}", each(unfit)),
@@ -263,10 +263,10 @@ fn message(error: &ApiError) -> String {
         }
         ApiError::LastInService(unfit) => format!("no other node could take over: {}", each(unfit)),
         ApiError::FormatNeeded { needed, present } => format!(
-            "this request needs data format {needed}, but the cluster has format {present}; features that \
-             need a newer format include membership changes, state verification, destination types other \
-             than webhook, following attempts, and ids that are longer than 64 characters or contain \
-             characters other than a-z, 0-9 and -"
+            "this request needs data format {needed}, but the cluster has format {present}. These features, \
+             among others, need a newer format: membership changes; state verification; destination types other \
+             than webhook; following attempts; and ids that are longer than 64 characters or contain characters \
+             other than a-z, 0-9 and -"
         ),
         ApiError::FieldNeedsFormat {
             field,

@@ -47,8 +47,8 @@ pub(super) fn message(cause: Cause) -> String {
                 .to_owned()
         }
         Cause::Damage => format!("this node's data is damaged, exiting; {RECOVERY}"),
-        Cause::Parted => "this node's history differs from the other nodes', exiting; find out which data directory \
-             was replaced with an older copy; back up every directory before you empty any, because each may have \
+        Cause::Parted => "this node's history differs from the other nodes', exiting; find out which data directory was replaced \
+             with an older copy; back up every data directory before you empty any of them, because each may have \
              events that the others lack"
             .to_owned(),
         Cause::Outdated => format!("this node's data directory can no longer be used, exiting; {RECOVERY}"),

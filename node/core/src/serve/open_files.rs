@@ -26,8 +26,8 @@ pub fn raise_limit() {
         warn!(
             limit,
             wanted = WANTED,
-            "the open file limit is low; raise it with ulimit -n or LimitNOFILE, or connections can fail under load \
-             and the node exits if it cannot open a data file"
+            "the open file limit is low; raise it with `ulimit -n` or systemd's LimitNOFILE; otherwise \
+             connections can fail under load, and the node exits if it cannot open a data file"
         );
     }
 }

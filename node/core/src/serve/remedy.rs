@@ -19,7 +19,8 @@ pub(super) fn remedy(error: &ServeError) -> String {
         }
         ServeError::Replica(StartError::Directory { source, .. }) if is_of_the_disk(source) => DISK.to_owned(),
         ServeError::Replica(StartError::Directory { .. } | StartError::Refused { .. }) => {
-            "set data_dir to an empty directory for a new node, or to the node's previous directory for an existing one"
+            "set data_dir to an empty directory if this is a new node, or to the node's previous directory if \
+             it is an existing node"
                 .to_owned()
         }
         ServeError::Replica(StartError::Damaged { .. }) => {
@@ -39,7 +40,7 @@ pub(super) fn remedy(error: &ServeError) -> String {
             "see the preceding log lines for the cause".to_owned()
         }
         ServeError::Keyring(_) => {
-            "set credentials.keys_file to a file with one ID:KEY per line that the node's user can read"
+            "set credentials.keys_file to a file that the node's user can read and that has one ID:KEY per line"
                 .to_owned()
         }
         ServeError::Certificates(_) => {
@@ -75,7 +76,8 @@ fn listen(key: &str, source: &io::Error) -> String {
     let kind = source.kind();
     if kind == ErrorKind::AddrInUse {
         format!(
-            "another process is using this address, possibly this node; stop that process, or change {key}"
+            "another process is using this address, possibly another instance of this node; stop that process, \
+             or change {key}"
         )
     } else if kind == ErrorKind::AddrNotAvailable {
         format!("this address does not belong to this machine; set {key} to a local address")

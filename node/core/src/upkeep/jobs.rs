@@ -1,6 +1,8 @@
-//! Advances bulk jobs on deliveries, and builds the counts of dead letters by cause and the index of failed
-//! attempts. The task runs on the leader. Each job has one step in flight, and a step specifies its
-//! starting point, so a repeated step or a step from a previous leader has no effect.
+//! Advances bulk jobs on deliveries. It also builds the counts of dead letters by cause, and the index of failed
+//! attempts.
+//!
+//! The task runs on the leader, and each job has one step in flight at a time. A step specifies its starting point, so
+//! a repeated step or a step from a previous leader has no effect.
 
 mod backfill;
 mod pace;
@@ -56,7 +58,8 @@ pub(crate) async fn run(operations: Operations) -> String {
             memory = Memory::default();
             continue;
         };
-        // Order: check which backfills are busy before taking the view, so that it includes the others' last steps.
+        // Order: check which backfills are busy before taking the view, so that the view includes the last step of
+        // every backfill that is not busy.
         let busy = backfills.busy();
         let view = replica.view();
         // Query on a blocking thread. The rows are few and usually in memory, but the store may block.
@@ -113,7 +116,7 @@ struct Memory {
     last: Option<JobPlace>,
     /// The rate limiter of each job that has a rate limit.
     paces: HashMap<JobPlace, Pace>,
-    /// The backfills that may take a step now, each with the maximum number of events.
+    /// The backfills that may take a step now, each with the maximum number of events for that step.
     backfills: Vec<(JobPlace, usize)>,
 }
 
@@ -197,7 +200,8 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
     Ok(steps)
 }
 
-/// Whether a job is a backfill whose destination still exists. Once it is deleted, an ordinary step ends the job.
+/// Whether a job is a backfill whose destination still exists. If the destination has been deleted, an ordinary job
+/// step ends the backfill.
 fn is_backfilling(view: &dyn Read, of: (Partition, TenantNo), job: &Job) -> Result<bool, StoreError> {
     if job.kind != JobKind::Backfill {
         return Ok(false);

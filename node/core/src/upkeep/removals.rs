@@ -1,5 +1,5 @@
-//! Completes deletions in small steps: it cancels the deliveries of deleted destinations, one destination at a time,
-//! and deletes tenants with everything in them.
+//! Completes deletions in small steps. It cancels the deliveries of deleted destinations, one destination at a time,
+//! and it deletes tenants together with all their contents.
 
 use std::time::Duration;
 
@@ -29,7 +29,7 @@ pub(crate) async fn advance_tenants(replica: &Replica, term: u64) -> Result<(), 
         let Ok(proposed) = proposed.await else {
             break;
         };
-        // Wait until the step is applied, because the state determines the next one.
+        // Wait until the step is applied, because the next step is derived from the resulting state.
         replica.await_applied(proposed.index, APPLIED_WITHIN).await.ok();
     }
     Ok(())

@@ -1,4 +1,4 @@
-//! Tests which filters are rejected as mistakes, and fuzzes the search for them.
+//! Tests which filters are rejected as mistakes, and fuzzes the code that detects mistakes.
 
 use pushrail_fuzzer::Fuzzer;
 

@@ -198,7 +198,8 @@ impl BackupDir {
         let found = format!("{:032x}", hash.digest128());
         if found != file.checksum {
             return Err(BackupError::Damaged(format!(
-                "{} is damaged: its checksum is {found}",
+                "{} is damaged: its checksum is {found}, which does not match the checksum recorded for the \
+                 backup",
                 path.display()
             )));
         }
@@ -215,8 +216,8 @@ impl BackupDir {
             .map_err(|error| BackupError::Damaged(format!("{} is damaged: {error}", path.display())))?;
         if manifest.version > VERSION || manifest.state.format > NEWEST {
             return Err(BackupError::Refused(format!(
-                "{} has version {} and data format {}; this pushrail supports up to version {VERSION} and \
-                 data format {NEWEST}",
+                "{} has version {} and data format {}, but this pushrail supports only backups up to version \
+                 {VERSION} and data format {NEWEST}",
                 path.display(),
                 manifest.version,
                 manifest.state.format

@@ -109,8 +109,8 @@ fn unusable(report: &mut Report, error: &StartError) {
     let remedy = match error {
         StartError::Damaged { .. } => {
             "move this directory aside and start the node on an empty one; it will copy the data from the other \
-             nodes. If those nodes are lost, run `pushrail cluster restore` on a backup, or with --without-log on this \
-             directory if only its log is damaged"
+             nodes. If those nodes are lost, run `pushrail cluster restore` on a backup. If only the log is \
+             damaged, you can instead restore from this directory with --without-log"
         }
         StartError::Refused { .. } => {
             "set --data-dir to a backup or a stopped node's directory; to check a running node, use --server"

@@ -40,11 +40,12 @@ pub(super) struct RestoreArgs {
     /// File with the key ring that the new nodes will use. You can also set the keys in PUSHRAIL_CREDENTIALS__KEYS
     #[arg(long, value_name = "PATH", env = "PUSHRAIL_CREDENTIALS__KEYS_FILE")]
     keys_file: Option<PathBuf>,
-    /// Restore even if keys are missing from the key ring. Credentials and private events that were encrypted with them
-    /// cannot be used
+    /// Restore even if encryption keys are missing from the key ring. Credentials and private events that were
+    /// encrypted with the missing keys cannot be used
     #[arg(long)]
     without_keys: bool,
-    /// Restore only the state of a node whose log is damaged. Its most recent writes are lost
+    /// Restore from a node whose Raft log is damaged, using only its stored state. The node's most recent writes are
+    /// lost
     #[arg(long)]
     without_log: bool,
 }
@@ -90,8 +91,8 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
     })?;
     if !missing.is_empty() {
         session.warn(&format!(
-            "warning: credential keys are missing: {}. Destinations that need them receive nothing until you \
-             rotate their credentials, and private events that need them cannot be delivered",
+            "warning: credential keys are missing: {}. Destinations that need these keys receive nothing until \
+             you rotate their credentials. Private events that need these keys cannot be delivered",
             missing.join(", ")
         ));
     }
@@ -157,7 +158,7 @@ impl RestoreArgs {
             return Ok(missing);
         }
         let wrong = format!(
-            "credential keys are missing (id.fingerprint): {}",
+            "credential keys are missing (listed as id.fingerprint): {}",
             missing.join(", ")
         );
         let error = CliError::failed(self.tried(), wrong).exiting(Exit::Conflict);

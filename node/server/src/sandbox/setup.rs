@@ -149,7 +149,7 @@ fn destination(hooks: &str) -> CreateDestinationRequest {
             })),
             ..RetryPolicy::default()
         }),
-        description: "The page that shows what arrives".to_owned(),
+        description: "The sandbox's test receiver, whose page shows the requests that arrive".to_owned(),
         ..CreateDestinationRequest::default()
     }
 }

@@ -148,7 +148,7 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
                     "received a corrupt snapshot chunk"
                 );
                 if damaged > DAMAGED_MAX {
-                    return Err(Status::data_loss("received too many corrupt chunks"));
+                    return Err(Status::data_loss("received too many corrupt chunks of the snapshot"));
                 }
                 self.wish(Wish::Piece(range)).await?;
                 under_way.push_back(range);
@@ -177,7 +177,7 @@ pub(super) async fn next(
     let gone = || Status::unavailable("the node that sends the snapshot disconnected");
     let part = parts.next().await.ok_or_else(gone)??;
     part.part
-        .ok_or_else(|| Status::invalid_argument("received an empty message"))
+        .ok_or_else(|| Status::invalid_argument("received an empty message during the snapshot transfer"))
 }
 
 /// An open file, with the length and checksum of the data that an earlier transfer left in it.

@@ -1,6 +1,6 @@
-//! `AdvanceBackfill` runs one step of a backfill. It appends the job's destination to stored events, so the ids of the
-//! events and of their other deliveries stay the same. The step has no effect if the job's cursor has moved, or if the
-//! routes have changed since the leader selected the events.
+//! `AdvanceBackfill` runs one step of a backfill. It appends the job's destination to each selected event's list of
+//! destinations, so the ids of the events and of their other deliveries stay the same. The step has no effect if the
+//! job's cursor has moved, or if the routes have changed since the leader selected the events.
 
 use pushrail_model::delivery::{Content, DeliveryKey};
 use pushrail_model::event::Event;
@@ -37,7 +37,7 @@ pub struct AdvanceBackfill {
     pub last: bool,
     /// The revision of the tenant's routes that selected the events.
     pub routing_revision: LogIndex,
-    /// The events to send, oldest first, at most [`pushrail_model::limits::JOB_STEP_TAKEN_MAX`].
+    /// The events to send, oldest first. There are at most [`pushrail_model::limits::JOB_STEP_TAKEN_MAX`].
     pub events: Vec<SelectedEvent>,
     /// The other events between `from` and `to`.
     pub skipped: Skipped,
@@ -180,7 +180,8 @@ fn append(
     Ok(())
 }
 
-/// Records that the events up to `newest` may have more destinations than a `DropEvents` in flight lists.
+/// Records that a backfill may have added a destination to the events up to `newest`. A `DropEvents` command that is
+/// already in flight may not list that destination.
 fn tell_retention(
     context: &mut Context<'_, '_>,
     key: &BackfilledKey,

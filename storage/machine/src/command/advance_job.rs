@@ -114,7 +114,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
         job.passed += deliveries;
     }
     let step = match (job.kind, &job.window) {
-        // `AdvanceBackfill` takes a backfill's steps. This command only cancels it once its destination is removed.
+        // A backfill's steps are run by `AdvanceBackfill`. This command only cancels a backfill whose destination has
+        // been removed.
         (JobKind::Backfill, _) => return Ok(jobs::response(&job)),
         (JobKind::Retry, _) => waiting::look(context, &key, &job, bounds)?,
         (JobKind::Recover, _) if job.cursor.at_dead_letters => look(context.txn, &key, &job, bounds)?,

@@ -1,4 +1,4 @@
-//! `AdvanceTenantRemoval` runs one bounded step of removing a tenant with everything in it. A repeated command runs the
+//! `AdvanceTenantRemoval` runs one bounded step of removing a tenant and all its contents. A repeated command runs the
 //! next step. The change log records each removed object, attributed to the caller who started the removal.
 //!
 //! Order: API keys, jobs, routes and destinations are removed first. The erasure starts once `CancelDeliveries` has
@@ -22,7 +22,7 @@ use crate::store::StoreError;
 use crate::tables::removed::TenantRemoval;
 use crate::{jobs, tables};
 
-/// Runs one step of removing a tenant with everything in it.
+/// Runs one step of removing a tenant and all its contents.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AdvanceTenantRemoval {
     /// The tenant's partition.
@@ -94,7 +94,8 @@ fn revoke_keys(
     tenant: &Tenant,
     removal: &mut TenantRemoval,
 ) -> Result<(), StoreError> {
-    // Finding a tenant's keys reads all keys of the cluster, so later steps skip it.
+    // Finding a tenant's API keys requires reading all keys in the cluster, so skip this once the tenant's keys have
+    // been revoked.
     if removal.keys_revoked {
         return Ok(());
     }

@@ -172,8 +172,8 @@ fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliver
     Ok(found)
 }
 
-/// Returns the events' destinations. A backfill may have added one since the command was proposed, so the events that a
-/// backfill can have changed are read again. The command's list is complete for the others.
+/// Returns the events' destinations. A backfill may have added a destination since the command was proposed, so any
+/// event that a backfill could have changed is read again. For all other events, the command's list is complete.
 fn destinations(
     context: &Context<'_, '_>,
     command: &DropEvents,

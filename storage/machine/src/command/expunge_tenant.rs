@@ -48,7 +48,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeTenant) -> 
     Ok(begun)
 }
 
-/// Starts the erasure for each of `keys`, which are those of all tenants that have or had the command's tenant id.
+/// Starts an erasure for each of `keys`. There is one key for each current or removed tenant with the command's tenant
+/// id.
 pub(super) fn start(context: &mut Context<'_, '_>, keys: &[ExpungeKey], command: &ExpungeTenant) {
     let expunge = Expunge {
         request_id: command.request_id.clone(),

@@ -57,7 +57,8 @@ pub struct Subscription {
     pub route: RouteId,
     /// The event types that the route matches.
     pub patterns: Patterns,
-    /// A JavaScript expression that must be true for the event, or empty.
+    /// The route's filter, a JavaScript expression that must be true for an event to be selected. Empty if there is no
+    /// filter.
     pub filter: String,
 }
 

@@ -55,7 +55,7 @@ message!(
 );
 
 impl PutEventType {
-    /// Returns `present` with this command's fields, at the same version.
+    /// Returns `present` with this command's changes applied. The version is not incremented.
     pub fn over(&self, present: &RegisteredType) -> RegisteredType {
         let hashed = |given: Option<&str>, kept: &str| given.map_or_else(|| kept.to_owned(), hash);
         RegisteredType {
@@ -73,7 +73,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutEventType) -> R
     let (act, id) = match command.version {
         Some(0) => (Act::Create, command.request_id.as_str()),
         Some(_) => (Act::Update, command.request_id.as_str()),
-        // An import is idempotent by its content, so its result is not stored.
+        // Repeating an import changes nothing, so its result does not need to be stored under a request id.
         None => (Act::Update, ""),
     };
     let asked = Asked {

@@ -29,7 +29,8 @@ pub struct PutRoute {
     pub patterns: Patterns,
     /// Whether the route is switched off.
     pub disabled: bool,
-    /// A JavaScript expression that must be true for the event, or empty.
+    /// The route's filter, a JavaScript expression that must be true for an event to be selected. Empty if there is no
+    /// filter.
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationId,
@@ -101,7 +102,7 @@ pub(super) fn id_taken(
     Ok(exists.then(|| reject::already_exists("route", id)))
 }
 
-/// Returns a rejection if the tenant cannot have another route.
+/// Returns a rejection if the tenant has reached its limit of routes.
 pub(super) fn limit_reached(tenant: &Tenant) -> Option<Response> {
     let routes_max = u32::try_from(limits::ROUTES_PER_TENANT_MAX).unwrap_or(u32::MAX);
     (tenant.routes >= routes_max).then(|| reject::limit_reached("routes of a tenant", routes_max.into()))

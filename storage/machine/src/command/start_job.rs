@@ -48,9 +48,9 @@ pub struct StartJob {
     pub total: Option<u64>,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
-    /// Whether deliveries whose filter failed must pass their destination's current routes and filters.
+    /// Whether to run the destination's current routes and filters again for deliveries whose filter failed.
     pub refilter: bool,
-    /// Whether the job counts what becomes of the deliveries that it sends.
+    /// Whether the job tracks the outcomes of the deliveries that it sends.
     pub follow: bool,
 }
 
@@ -177,8 +177,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
     let (actor, request_id) = (command.actor.as_ref(), command.request_id.as_str());
     jobs::record(context, &key, &job, actor, request_id)?;
     context.tick();
-    // A backfill with nothing to send still runs, so that it reports why it skips each event. So does a recovery,
-    // because a delivery may have failed since the proposing node counted.
+    // A job with nothing to do ends immediately, with two exceptions. A backfill still runs, so that it reports why it
+    // skips each event. A recovery still runs because a delivery may have failed after the proposing node counted.
     if total == Some(0) && !matches!(job.kind, JobKind::Backfill | JobKind::Recover) {
         jobs::end(&mut job, JobState::Done, context.now, "");
         jobs::record(context, &key, &job, actor, request_id)?;

@@ -45,7 +45,7 @@ pub struct StartReplay {
     pub of: ReplayOf,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
-    /// Whether deliveries whose filter failed must pass their destination's current routes and filters.
+    /// Whether to run the destination's current routes and filters again for deliveries whose filter failed.
     pub refilter: bool,
     /// The key that decrypts a private event, if the caller supplied one. All listed deliveries then belong to that
     /// event.
@@ -216,7 +216,7 @@ pub(super) fn forget_transform(delivery: &mut Delivery) {
 }
 
 /// Sets whether the delivery's next run must pass the current filters. Without `refilter`, an excluded delivery stays
-/// excluded, and a scheduled one keeps the choice of the replay that scheduled it.
+/// excluded, and a scheduled delivery keeps the setting of the replay that scheduled it.
 pub(super) fn choose_filtering(delivery: &mut Delivery, refilter: bool) {
     let is_scheduled = matches!(delivery.state, DeliveryState::Scheduled { .. });
     if refilter {

@@ -1,6 +1,6 @@
-//! `StartTenantRemoval` starts removing a tenant with everything in it, and runs the first step. From then on, the
-//! tenant accepts no events, destinations or API keys. It keeps its id until the last step, so that a new tenant with
-//! the same id never shares its change log with an unfinished removal.
+//! `StartTenantRemoval` starts removing a tenant and all its contents, and runs the first step. From then on, the
+//! tenant accepts no new events, destinations or API keys. Its id stays reserved until the last step, so that a new
+//! tenant with the same id never shares its change log with an unfinished removal.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::ids::{DestinationNo, TenantId};
@@ -18,7 +18,7 @@ use crate::tables::requests::Led;
 use crate::tables::{self, names};
 use crate::{changes, reject};
 
-/// Starts removing a tenant with everything in it. [`crate::command::AdvanceTenantRemoval`] runs the remaining steps.
+/// Starts removing a tenant and all its contents. [`crate::command::AdvanceTenantRemoval`] runs the remaining steps.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StartTenantRemoval {
     /// The tenant's id.
@@ -53,7 +53,8 @@ pub(super) fn handle(
         act: Act::Remove,
         id: &command.request_id,
     };
-    // A request for an erasure must not be mistaken for the repeat of a removal that kept the payloads.
+    // Include `erase_payloads` in the hash, so that a request to erase payloads is not mistaken for a repeat of a
+    // removal that kept them.
     let content_hash = u128::from(command.erase_payloads);
     if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
         return Ok(answer);
@@ -69,7 +70,7 @@ pub(super) fn handle(
         partition: Partition::of(&tenant.id),
         tenant: tenant.number,
     };
-    // A second request joins the removal that is running, and can add the erasure to it.
+    // If a removal is already running, a second request joins it. That request can still add the erasure of payloads.
     let mut removal = tables::get(context.txn, &key)?.unwrap_or_else(|| TenantRemoval {
         request_id: command.request_id.clone(),
         actor: command.actor.clone(),

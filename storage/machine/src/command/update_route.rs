@@ -31,7 +31,8 @@ pub struct UpdateRoute {
     pub patterns: Patterns,
     /// Whether the route is switched off.
     pub disabled: bool,
-    /// A JavaScript expression that must be true for the event, or empty.
+    /// The route's filter, a JavaScript expression that must be true for an event to be selected. Empty if there is no
+    /// filter.
     pub filter: String,
     /// The route's destination.
     pub destination: DestinationId,

@@ -9,12 +9,13 @@ use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 use crate::tables::event_types::DOCUMENTS_TAG;
 
-/// Checks that the count is correct, and that each type has exactly the documents whose hashes it holds.
+/// Checks that the count of event types is correct, and that each type's stored schema and example match its recorded
+/// hashes.
 pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let types = all(read)?;
     let counts = tables::get(read, &TypeCountsKey {})?.unwrap_or_default();
     check.expect(usize::try_from(counts.registered) == Ok(types.len()), || {
-        format!("there are {} event types, but {counts:?}", types.len())
+        format!("there are {} event types, but the stored counters are {counts:?}", types.len())
     });
     let mut wanted: Vec<(EventType, String, String)> = Vec::new();
     for (name, registered) in types {

@@ -20,7 +20,7 @@ pub(super) fn outcomes(check: &mut Check, read: &dyn Read) -> Result<(), StoreEr
         };
         let is_scheduled = matches!(delivery.state, DeliveryState::Scheduled { .. });
         check.expect(is_scheduled, || {
-            format!("{key:?} has ended, but refers to {by:?}")
+            format!("the delivery {key:?} has ended, but still refers to the job that tracks it: {by:?}")
         });
         let job = JobKey {
             partition: key.partition,
@@ -37,14 +37,15 @@ pub(super) fn outcomes(check: &mut Check, read: &dyn Read) -> Result<(), StoreEr
         });
         let skips_add_up = job.skipped.is_none_or(|skipped| skipped.total() == job.passed);
         check.expect(adds_up && skips_add_up, || {
-            format!("{job:?} has these pending and retrying deliveries: {found:?}")
+            format!("the counters of {job:?} do not add up; its numbers of pending and retrying deliveries are \
+                 {found:?}")
         });
     }
     Ok(())
 }
 
-/// Checks that no event has a destination twice or too many destinations, and that retention knows about every event
-/// that a backfill has changed.
+/// Checks that no event has a duplicate destination or too many destinations. Also checks that the tenant's
+/// `Backfilled` position, which retention relies on, covers every event that a backfill has changed.
 pub(super) fn backfills(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     read.scan(EventKey::TABLE, KeyRange::prefix(&[]), &mut |key, value| {
         let key: EventKey = tables::key_of(key)?;
@@ -64,7 +65,7 @@ pub(super) fn backfills(check: &mut Check, read: &dyn Read) -> Result<(), StoreE
         let is_changed = new.decisions.iter().any(|decision| decision.backfill.is_some());
         check.expect(
             !is_changed || mark.is_some_and(|Backfilled(before)| key.seq < before),
-            || format!("{key:?} was backfilled, but the tenant's mark is {mark:?}"),
+            || format!("the event {key:?} was backfilled, but the tenant's `Backfilled` mark {mark:?} does not cover it"),
         );
         Ok(tables::more(true))
     })

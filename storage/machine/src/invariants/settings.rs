@@ -112,8 +112,8 @@ fn tenants(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     Ok(())
 }
 
-/// Checks that exactly the tenants that are being removed have a row with their progress, that no step skipped an
-/// object, and that no API key outlives its tenant.
+/// Checks that a tenant has a removal progress row if and only if it is being removed. Also checks that no step skipped
+/// an object, and that no API key outlives its tenant.
 fn tenant_removals(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let range = KeyRange::prefix(&[removals::TENANT_REMOVALS]);
     let running: BTreeMap<_, _> = crate::tables::rows::<TenantRemovalKey>(read, range, usize::MAX)?
@@ -125,7 +125,7 @@ fn tenant_removals(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
         let removal = running.get(&(key.partition, key.tenant));
         let fits = tenant.deleting == removal.is_some() && !(tenant.deleting && tenant.removed.is_some());
         check.expect(fits, || {
-            format!("{tenant:?} does not match its removal {removal:?}")
+            format!("the deletion state of {tenant:?} does not match its removal row {removal:?}")
         });
         if tenant.removed.is_none() && removal.is_none_or(|removal| !removal.keys_revoked) {
             may_have_keys.insert(tenant.id);
@@ -135,7 +135,7 @@ fn tenant_removals(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
         let removal = running.get(&(key.partition, key.tenant));
         let is_ahead = removal.is_none_or(|removal| key.destination >= removal.next_destination);
         check.expect(is_ahead || destination.is_removed(), || {
-            format!("the removal of its tenant skipped {key:?}")
+            format!("the destination {key:?} was skipped by the removal of its tenant")
         });
     }
     for key in api_keys::all(read)? {
@@ -168,7 +168,8 @@ pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
         let counts = crate::tables::get(read, &counts)?.unwrap_or_default();
         let through = (counts.scheduled, counts.dead) == (0, 0);
         check.expect(through || removals.contains(&removal), || {
-            format!("{key:?} was removed and still has open deliveries, but no `Removal` row to get them cancelled")
+            format!("{key:?} was removed and still has scheduled or dead deliveries, but has no `Removal` row to get \
+                 them cancelled")
         });
         removed.insert(removal);
     }
@@ -271,7 +272,8 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
             && (!destination.is_removed() || destination.version <= spent_of((key.partition, key.tenant)));
         check.expect(fits, || {
             format!(
-                "{key:?} has version {}: below its credential's version {}, or above `spent_version` after removal",
+                "{key:?} has version {}, which is below its credential's version {}, or is above its tenant's \
+                 `spent_version` although the destination was removed",
                 destination.version, destination.credential_version
             )
         });
@@ -315,7 +317,7 @@ pub(super) fn step(check: &mut Check, before: &dyn Read, after: &dyn Read) -> Re
         };
         let rises = if was == *is { *new >= old } else { *new > old };
         check.expect(rises, || {
-            format!("the version of {name:?} fell or was reused: {old} ({was:?}) became {new} ({is:?})")
+            format!("the version of {name:?} decreased or was reused: {old} ({was:?}) became {new} ({is:?})")
         });
     }
     Ok(())

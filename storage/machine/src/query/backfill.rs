@@ -16,14 +16,14 @@ use crate::tables::{self, events, more};
 /// Consecutive events of a tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidates {
-    /// Each event, with the reason why it cannot be backfilled regardless of the routes, if there is one.
+    /// The events. Each comes with a reason to skip it if it cannot be backfilled, regardless of the routes.
     pub events: Vec<(Event, Option<Skip>)>,
     /// Whether no event follows in the range.
     pub last: bool,
 }
 
-/// Returns up to `limit` events from the position `from` up to `end`, which is exclusive. It returns fewer if their
-/// payloads exceed [`limits::UPKEEP_BYTES_MAX`].
+/// Returns up to `limit` events between the positions `from` (inclusive) and `end` (exclusive). It returns fewer if
+/// their payloads exceed [`limits::UPKEEP_BYTES_MAX`].
 pub fn candidates(
     read: &dyn Read,
     tenant: &Tenant,

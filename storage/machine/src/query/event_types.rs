@@ -30,7 +30,7 @@ pub fn all(read: &dyn Read) -> Result<BTreeMap<EventType, RegisteredType>, Store
 
 /// Returns the schema and the example of a type. Both are empty if the type is not registered.
 pub fn documents(read: &dyn Read, name: &EventType) -> Result<TypeDocuments, StoreError> {
-    // A scan bypasses the store's row cache, from which large schemas would evict the rows that publishing needs.
+    // Use a scan to bypass the store's row cache. Otherwise, large schemas would evict the rows that publishing needs.
     let range = KeyRange {
         start: TypeDocumentsKey { name: name.clone() }.encode(),
         ..KeyRange::prefix(&[DOCUMENTS_TAG])

@@ -46,7 +46,7 @@ pub struct Filter {
     pub outcome: Option<Outcome>,
 }
 
-/// What has become of an event's deliveries. An event with several deliveries can be both waiting and failed.
+/// The combined outcome of an event's deliveries. An event with several deliveries can be both waiting and failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Outcome {
     /// At least one delivery succeeded, and none is waiting or has failed.

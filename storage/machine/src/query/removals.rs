@@ -20,7 +20,7 @@ pub fn steps(read: &dyn Read, limit: usize) -> Result<Vec<CancelDeliveries>, Sto
     Ok(steps.collect())
 }
 
-/// Returns the next step of the first removal of a tenant that can continue now, if there is one.
+/// Finds the first tenant removal that can continue now, and returns its next step.
 pub fn tenant_step(read: &dyn Read) -> Result<Option<AdvanceTenantRemoval>, StoreError> {
     let all = KeyRange::prefix(&[TENANT_REMOVALS]);
     for (key, removal) in tables::rows::<TenantRemovalKey>(read, all, usize::MAX)? {
@@ -35,7 +35,8 @@ pub fn tenant_step(read: &dyn Read) -> Result<Option<AdvanceTenantRemoval>, Stor
     Ok(None)
 }
 
-/// Whether a tenant's removal must wait, because its deliveries are still being cancelled or its payloads erased.
+/// Whether a tenant's removal must wait, because its deliveries are still being cancelled or its payloads are still
+/// being erased.
 pub(crate) fn is_waiting(read: &dyn Read, key: &TenantRemovalKey) -> Result<bool, StoreError> {
     let own = KeyRange::prefix(&prefix(&[&key.partition, &key.tenant]));
     let erasure = ExpungeKey {

@@ -16,7 +16,8 @@ pub(crate) const DOCUMENTS_TAG: u8 = 101;
 pub(crate) struct TypeCounts {
     /// The number of registered types.
     pub(crate) registered: u64,
-    /// The highest version of any removed type. A new type starts above it, so that a name never repeats a version.
+    /// The highest version of any removed event type. A new type starts at a higher version, so a reused name never
+    /// repeats a version.
     pub(crate) spent_version: u64,
 }
 

@@ -1,5 +1,6 @@
-//! The settings that destinations had before they were updated. An attempt records only its destination's version, and
-//! these rows give the URL of that version. They are written from data format 3 on, and deleted with the tenant.
+//! The settings that destinations had before they were updated. An attempt records only its destination's version, so
+//! these rows are needed to find the URL that the attempt used. They are written in data format 3 and later, and are
+//! deleted with the tenant.
 
 use bytes::Bytes;
 

@@ -1,5 +1,5 @@
 //! Tracks unfinished removals: destinations whose open deliveries are still being cancelled, and tenants that are being
-//! removed with everything in them.
+//! removed with all their contents.
 
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId};
@@ -70,7 +70,7 @@ impl Field<Option<proto::RemovalPlace>> for Reached {
     }
 }
 
-/// The progress of removing a tenant with everything in it.
+/// The progress of removing a tenant and all its contents.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct TenantRemoval {
     /// The id of the request that started the removal.

@@ -11,7 +11,7 @@ use crate::tables::Row;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct EventCursor(pub(crate) EventSeq);
 
-/// The position after a tenant's newest event that a backfill has added a destination to.
+/// The log position just after the newest event to which a backfill has added a destination, for one tenant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Backfilled(pub(crate) EventSeq);
 

@@ -25,7 +25,7 @@ use crate::samples;
 use crate::upkeep::run_upkeep;
 use crate::world::World;
 
-/// Returns the command that starts a job which follows its deliveries. A backfill covers all events.
+/// Returns a command that starts a job with outcome tracking. If the job is a backfill, it covers all events.
 pub(crate) fn start(tenant: &str, kind: JobKind, destination: &str) -> StartJob {
     let all = JobWindow {
         since: Timestamp::ZERO,
@@ -56,7 +56,8 @@ pub(crate) fn start(tenant: &str, kind: JobKind, destination: &str) -> StartJob 
     }
 }
 
-/// Returns a step that selects the job's next `limit` events without checking them, so that `apply` has to.
+/// Returns a step that selects the job's next `limit` events without checking whether they can be backfilled. This
+/// leaves the check to `apply`.
 pub(crate) fn step(world: &World, tenant: &Tenant, job: &Job, limit: usize) -> AdvanceBackfill {
     let range = (job.cursor.seq, job.window.unwrap().end);
     let found =

@@ -1,4 +1,4 @@
-//! Tests recoveries, and the counts of what becomes of a job's deliveries.
+//! Tests recoveries, and how a job counts the outcomes of its deliveries.
 
 use pushrail_machine::command::{AdvanceJob, Command, StartJob};
 use pushrail_model::delivery::DeliveryKey;

@@ -1,4 +1,4 @@
-//! Tests the removal of a tenant with everything in it.
+//! Tests removing a tenant and all its contents.
 
 use pushrail_machine::command::{Command, PutApiKey, StartTenantRemoval};
 use pushrail_machine::query::{self, api_keys, changes, config, expunges, removals};

@@ -275,7 +275,7 @@ pub(in crate::grpc) fn message(tenant: &TenantId, named: &NamedJob) -> DeadLette
     }
 }
 
-/// Converts the counts of the events that a backfill skips to a message.
+/// Converts a backfill's counts of skipped events to the API's message type.
 pub(in crate::grpc) fn skipped(counts: Skipped) -> v1::BackfillSkipped {
     v1::BackfillSkipped {
         already_routed: counts.already_routed,

@@ -1,4 +1,4 @@
-//! Counts and starts backfills, which send stored events to a destination that did not have them.
+//! Counts and starts backfills. A backfill sends stored events to a destination to which they were not routed.
 
 use std::time::Duration;
 

@@ -55,7 +55,7 @@ pub(super) async fn start(
     let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
     let (destination, waiting) = found.await?.value.ok_or_else(|| no_destination(id.as_str()))?;
     if destination.state == DestinationState::Paused && !request.resume {
-        let why = "required because the destination is paused; nothing can be sent until it is resumed";
+        let why = "required because the destination is paused, and nothing can be sent until it is resumed";
         return Err(ApiError::invalid("resume", why));
     }
 
@@ -74,10 +74,10 @@ pub(super) async fn start(
         refilter: request.refilter,
         follow: true,
     };
-    // Order: start the job first. Nothing changes if it is rejected, and its outcome includes the deliveries that are
-    // sent as soon as the destination is resumed.
+    // Order: start the job before resuming the destination. If the job is rejected, nothing has changed. The job's
+    // outcome also includes the deliveries that are sent as soon as the destination is resumed.
     let (job, mut token) = operations.start_job(wish, deadline).await?;
-    // A repeated request must not undo a pause or a disabling that happened after its job started.
+    // A repeated request must not resume a destination that was paused or disabled after the job started.
     let was_held = destination
         .held_since
         .is_some_and(|since| since <= job.job.started);

@@ -206,7 +206,7 @@ pub(super) fn span(
     now: Timestamp,
 ) -> Option<(Timestamp, Timestamp)> {
     let Some(given) = since else {
-        validator.reject("since", "required: the start of the time range");
+        validator.reject("since", "required: specify the start of the time range");
         return None;
     };
     let (since, until) = filter::span(Some(given), until);

@@ -26,7 +26,8 @@ pub(in crate::grpc) const ATTEMPTS_MAX: usize = 1000;
 const EXCERPTS_BYTES_WANTED: usize = 2 * 1024 * 1024;
 /// A receiver's response is never truncated to fewer than this many bytes.
 const EXCERPT_BYTES_MIN: usize = 1024;
-/// The maximum number of a route's patterns in a decision. An explanation has a decision for each route.
+/// The maximum number of a route's patterns that are shown in a routing decision. An explanation contains one decision
+/// for each route.
 const PATTERNS_SHOWN_MAX: usize = 5;
 
 /// The data from which an event's explanation is built.

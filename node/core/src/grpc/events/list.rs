@@ -147,7 +147,8 @@ fn query(typed: &str) -> Result<Option<Query>, ApiError> {
     Ok(Query::parse(typed))
 }
 
-/// Parses the outcome of deliveries. An unrouted event has no deliveries, so that outcome is a filter of its own.
+/// Parses the filter for the outcome of an event's deliveries. The outcome "unrouted" is handled by a separate filter,
+/// because an unrouted event has no deliveries.
 fn outcome(number: i32) -> Result<Option<Outcome>, ApiError> {
     match v1::EventOutcome::try_from(number) {
         Ok(v1::EventOutcome::Unspecified | v1::EventOutcome::Unrouted) => Ok(None),
@@ -199,7 +200,7 @@ fn after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
     let after: Option<EventId> = filter::named("after", id)?;
     match after {
         Some(id) if id.partition != Partition::of(tenant) => {
-            Err(ApiError::invalid("after", "must be an event of this tenant"))
+            Err(ApiError::invalid("after", "must be the ID of an event of this tenant"))
         }
         Some(id) => Ok(Some(id.seq)),
         None => Ok(None),
@@ -229,7 +230,8 @@ struct Found {
     end: End,
     /// The time at which the last event that this read examined was accepted. `None` if the read examined all events.
     reached: Option<Timestamp>,
-    /// The indexed searches that have matches for a bare value, if scanning for that value takes more pages.
+    /// The indexed searches that have matches for the search text. They are set only if the text names no field and the
+    /// scan needs more pages.
     indexed_queries: Vec<String>,
 }
 

@@ -1,4 +1,5 @@
-//! Tests a destination that has not been saved, with the validation of a new destination and the limits of any test.
+//! Tests a destination that has not been saved. It is validated like a new destination, and the test has the same
+//! limits as any other.
 //!
 //! Invariant: the test uses only the settings and the credential of its request, and never reads a stored destination.
 

@@ -1,7 +1,8 @@
-//! Validates the description, schema and example of an event type. The functions are pure, and an error is the reason.
+//! Validates the description, schema and example of an event type. The functions have no side effects. On failure, they
+//! return a string that says why the value is invalid.
 //!
-//! Invariant: a schema or example is stored without whitespace and with sorted keys, so that equal JSON values are equal
-//! strings however they were written.
+//! Invariant: a schema or example is stored without whitespace and with sorted keys, so that equal JSON values are
+//! equal strings however they were written.
 
 use pushrail_model::limits::{
     EVENT_TYPE_DESCRIPTION_BYTES_MAX, EVENT_TYPE_EXAMPLE_BYTES_MAX, EVENT_TYPE_SCHEMA_BYTES_MAX,
@@ -10,7 +11,8 @@ use serde_json::Value;
 
 use crate::operations::settings::validator::too_long;
 
-/// The maximum nesting of a schema or example. A list of event types adds three levels, and must remain importable.
+/// The maximum nesting depth of a schema or example. It leaves room for the three levels that a list of event types
+/// adds, so that such a list can still be imported.
 const DEPTH_MAX: usize = 60;
 
 /// The content of an event type in an imported document. An absent schema or example is empty.
@@ -34,7 +36,7 @@ impl Definition {
     }
 }
 
-/// Parses the JSON in a request's field. An empty field is null.
+/// Parses the JSON in a request's field. An empty field is parsed as JSON `null`.
 pub(super) fn parse(text: &str) -> Result<Value, String> {
     match text.trim() {
         "" => Ok(Value::Null),
@@ -50,7 +52,7 @@ pub(super) fn description(text: String) -> Result<String, String> {
     }
 }
 
-/// Returns the stored form of a schema, which is empty for null.
+/// Returns the stored form of a schema. JSON `null` is stored as an empty string.
 pub(super) fn schema(schema: &Value) -> Result<String, String> {
     match schema {
         Value::Null | Value::Bool(_) | Value::Object(_) => stored(schema, EVENT_TYPE_SCHEMA_BYTES_MAX),
@@ -60,7 +62,7 @@ pub(super) fn schema(schema: &Value) -> Result<String, String> {
     }
 }
 
-/// Returns the stored form of an example, which is empty for null.
+/// Returns the stored form of an example. JSON `null` is stored as an empty string.
 pub(super) fn example(example: &Value) -> Result<String, String> {
     stored(example, EVENT_TYPE_EXAMPLE_BYTES_MAX)
 }
@@ -78,12 +80,13 @@ fn stored(value: &Value, bytes_max: usize) -> Result<String, String> {
     if text.len() > bytes_max {
         return Err(too_long(&text, bytes_max));
     }
-    // The HTTP API and the console parse the stored text with the ordinary limits, so it must be within them.
+    // The HTTP API and the console later parse the stored text with the standard JSON limits, so check those limits
+    // now.
     pushrail_model::json::parse(&text).map_err(|error| format!("has {error}"))?;
     Ok(text)
 }
 
-/// Returns the levels of nesting. The parsers limit them, which bounds this recursion.
+/// Returns the nesting depth of a value. The recursion is bounded, because the parsers limit the depth.
 fn depth(value: &Value) -> usize {
     let inner = match value {
         Value::Array(items) => items.iter().map(depth).max(),

@@ -15,11 +15,13 @@ use crate::operations::event_types::openapi;
 /// The maximum number of values in a document, after YAML aliases are expanded. The limit bounds the memory that
 /// an import uses.
 const VALUES_MAX: usize = 1_000_000;
-/// The maximum nesting of a YAML document, whose parser needs much more stack for each level than that of JSON.
+/// The maximum nesting depth of a YAML document. The YAML parser needs much more stack for each level than the JSON
+/// parser.
 const YAML_DEPTH_MAX: usize = 64;
-/// The maximum total size of a document's schemas and examples. References can make it far larger than the document.
+/// The maximum total size of a document's schemas and examples. Resolving references can make them far larger than the
+/// document itself.
 const CONTENT_BYTES_MAX: usize = 64 * 1024 * 1024;
-/// The maximum number of characters of a document's own text that a result or an error repeats.
+/// The maximum number of characters that a result or an error quotes from the document.
 const QUOTED_CHARS_MAX: usize = 400;
 /// The fields of an entry in a plain list.
 const FIELDS: [&str; 6] = [
@@ -46,7 +48,8 @@ pub(super) fn read(document: Vec<u8>) -> Result<Entries, String> {
     let text = text::decode(document).map_err(|error| error.to_string())?;
     let root = parse(&text).map_err(|why| shortened(&why))?;
     if let Some(list) = root.get("event_types").unwrap_or(&root).as_array() {
-        // A tenant's list also has the types of its recent events, which must stay unregistered.
+        // A list that was exported for a tenant also contains the unregistered types of its recent events. Skip them,
+        // so that the import does not register them.
         let registered = list
             .iter()
             .enumerate()
@@ -111,7 +114,7 @@ fn parse(text: &str) -> Result<Value, String> {
 }
 
 fn parse_yaml(text: &str) -> Result<Value, String> {
-    // The parser counts keys as nodes, and the end of a mapping or sequence as an event. It charges an alias for
+    // The parser counts keys as nodes, and the end of a mapping or sequence as an event. For an alias, it counts
     // everything that the alias expands to.
     let budget = serde_saphyr::budget! {
         max_depth: YAML_DEPTH_MAX,
@@ -167,7 +170,8 @@ fn definition(fields: &Map<String, Value>) -> Result<Definition, String> {
     }
     let given = |name: &str| fields.get(name).filter(|value| !value.is_null());
     for name in ["schema", "example"] {
-        // Importing a brief list would otherwise delete the schemas and examples that the list omits.
+        // A brief list omits schemas and examples. Reject such an entry, because importing it would delete the stored
+        // schema or example.
         if given(name).is_none() && given(&format!("has_{name}")).is_some_and(|has| *has == true) {
             return Err(format!("{name}: missing although `has_{name}` is true"));
         }

@@ -1,5 +1,6 @@
-//! Imports event types from a document. Only the types that differ from the catalogue are proposed, each in its own
-//! command, because all of them together can exceed a log entry. Repeating an interrupted import completes it.
+//! Imports event types from a document. Only the types that differ from the catalogue are proposed. Each type gets its
+//! own command, because together they can exceed the size limit of a log entry. If an import is interrupted, running it
+//! again completes it.
 
 use std::sync::Arc;
 
@@ -22,7 +23,7 @@ use crate::operations::settings::ANSWER_WITHIN;
 
 /// The number of commands that are proposed at the same time. It is low, so that large schemas do not delay publishing.
 const COMMANDS_IN_FLIGHT: usize = 8;
-/// The error for an import that has waited for other imports until its deadline.
+/// The error for an import that reached its deadline while it was waiting for other imports.
 const BUSY: ApiError = ApiError::Busy {
     with: "imports in progress (one at a time)",
 };
@@ -95,7 +96,7 @@ impl Operations {
         })
     }
 
-    /// Proposes the commands in groups, and returns a token that includes all of them and `token`.
+    /// Proposes the commands in groups. Returns a consistency token that covers all of the commands as well as `token`.
     async fn propose_imports(
         &self,
         commands: Vec<Command>,
@@ -112,9 +113,11 @@ impl Operations {
             }
             let tokens = try_join_all(group).await.map_err(|error| {
                 if let ApiError::NotAccepted { why } | ApiError::Unknown { why } = &error {
-                    // Other commands may have been applied, so the import as a whole was not certainly rejected.
+                    // Other commands of this import may have been applied, so report the result as unknown instead of
+                    // rejected.
                     let why =
-                        format!("{why}; at least {saved} of {total} changes were saved, so import again");
+                        format!("{why}; at least {saved} of {total} changes were saved, so import again to save the \
+                             rest");
                     return ApiError::Unknown { why };
                 }
                 error

@@ -65,7 +65,8 @@ impl<'a> Reader<'a> {
         operation: &'a Value,
     ) -> Result<Definition, String> {
         let body = self.references.follow(&operation["requestBody"])?;
-        // Many webhooks can refer to the same objects, so everything that is read from them counts as work.
+        // Many webhooks can refer to the same objects, so everything that is read from those objects counts against the
+        // import's work limit.
         for object in [operation, item, body] {
             self.references.charge(&object["summary"])?;
             self.references.charge(&object["description"])?;
@@ -77,7 +78,7 @@ impl<'a> Reader<'a> {
         let media = content.and_then(json_media).unwrap_or(&Value::Null);
         let schema = self.references.bundle(&media["schema"])?;
         let example = self.example(name, media)?;
-        // A string in place of a structured example is the payload's text.
+        // If the example is a string that contains a JSON object or array, use the parsed value as the payload.
         let text = example
             .as_str()
             .and_then(|text| pushrail_model::json::parse(text).ok());
@@ -111,7 +112,8 @@ impl<'a> Reader<'a> {
                 }
             }
             if let Some(found) = found {
-                // An example is literal data, but many documents use a reference in its place.
+                // OpenAPI treats an example as literal data, but many documents put a reference there, so try to
+                // resolve it.
                 let found = self.references.follow(found).unwrap_or(found);
                 return self.references.charge(found).map(|()| found);
             }
@@ -134,7 +136,7 @@ fn json_media(content: &Map<String, Value>) -> Option<&Value> {
         .or_else(|| content.values().next())
 }
 
-/// Joins an object's summary and description as paragraphs, except one that only repeats the type's name.
+/// Joins an object's summary and description as paragraphs. Either is omitted if it only repeats the event type's name.
 fn description(event_type: &str, object: &Value) -> Option<String> {
     let texts = ["summary", "description"]
         .into_iter()

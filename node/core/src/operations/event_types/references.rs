@@ -9,17 +9,19 @@ use percent_encoding::percent_decode_str;
 use pushrail_model::limits::EVENT_TYPE_SCHEMA_BYTES_MAX;
 use serde_json::{Map, Value};
 
-/// The maximum number of references that may lead to each other before one leads to a value.
+/// The maximum length of a chain of references, in which each reference points to the next.
 const CHAIN_MAX: usize = 32;
-/// The maximum number of bytes that one import may visit, which bounds its time even if every webhook is skipped.
+/// The import's work limit: the maximum number of bytes that it may visit. This bounds the import's running time even
+/// if every webhook is skipped.
 const WORK_BYTES_MAX: usize = 256 * 1024 * 1024;
-/// The work that visiting a value is charged, in addition to the bytes of its text.
+/// The number of bytes that each visited value counts against the work limit, in addition to the length of its text.
 const VALUE_WORK_BYTES: usize = 8;
-/// The keywords whose value is data, in which a `$ref` is not a reference.
+/// The keywords whose value is literal data. A `$ref` inside such a value is not a reference.
 const DATA_KEYWORDS: [&str; 5] = ["const", "default", "enum", "example", "examples"];
 /// The keywords whose value maps names to schemas. These names are not keywords.
 const MAP_KEYWORDS: [&str; 3] = ["properties", "patternProperties", "dependentSchemas"];
-/// The keywords that are not copied. An id would change what `#` refers to, and definitions are copied on demand.
+/// The keywords that are not copied. `$id` would change what `#` refers to, and definitions are copied only when they
+/// are referenced.
 const DROPPED_KEYWORDS: [&str; 3] = ["$id", "$defs", "definitions"];
 
 /// Resolves references within one document.
@@ -55,7 +57,7 @@ impl<'a> References<'a> {
         while let Some(reference) = value["$ref"].as_str() {
             if chain.len() > CHAIN_MAX {
                 return Err(format!(
-                    "`{reference}` leads to itself, or through more than {CHAIN_MAX} references"
+                    "`{reference}` is part of a chain that is circular or has more than {CHAIN_MAX} references"
                 ));
             }
             value = self.target(reference)?;
@@ -67,7 +69,8 @@ impl<'a> References<'a> {
     /// Returns a copy of `schema` that contains everything that it refers to.
     pub(super) fn bundle(&mut self, mut schema: &'a Value) -> Result<Value, String> {
         let mut definitions = Definitions::default();
-        // A schema that is only a reference is replaced by its target, which then refers to itself as `#`.
+        // If the schema is only a reference, use its target as the root. Further references to that target then become
+        // `#`.
         let is_only_reference = schema.as_object().is_some_and(|members| members.len() == 1);
         if let Some(reference) = schema["$ref"].as_str().filter(|_| is_only_reference) {
             schema = self.target(reference)?;
@@ -77,7 +80,8 @@ impl<'a> References<'a> {
         let mut bundled = self.copy(schema, &mut definitions)?;
         let mut copied = Map::new();
         while let Some((name, target)) = definitions.pending.pop() {
-            // Work is charged at a few times the size of the text at most, so this schema is certainly too large.
+            // The work counted for a schema is at most a few times the size of its text, so a schema that exceeds this
+            // bound is certainly too large.
             if self.work_bytes - start > 2 * VALUE_WORK_BYTES * EVENT_TYPE_SCHEMA_BYTES_MAX {
                 return Err(format!(
                     "schema: has more than {EVENT_TYPE_SCHEMA_BYTES_MAX} bytes, which is the limit"
@@ -164,7 +168,8 @@ impl<'a> References<'a> {
         Ok(Value::Object(copy))
     }
 
-    /// Copies a map of schemas, or the `mapping` of a discriminator, whose values are references in plain strings.
+    /// Copies a map of schemas, or a discriminator's `mapping`. The values of a `mapping` are references that are
+    /// written as plain strings.
     fn copy_named(
         &mut self,
         named: &'a Map<String, Value>,

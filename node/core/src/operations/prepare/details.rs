@@ -18,7 +18,7 @@ pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldEr
     let key = &event.ordering_key;
     if key.len() > ORDERING_KEY_BYTES_MAX || key.chars().any(char::is_control) {
         let why = format!(
-            "must be at most {ORDERING_KEY_BYTES_MAX} bytes without control characters, got {} bytes",
+            "must be at most {ORDERING_KEY_BYTES_MAX} bytes and contain no control characters, got {} bytes",
             key.len()
         );
         errors.push(FieldError::new("ordering_key", why));

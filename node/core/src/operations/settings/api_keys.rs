@@ -110,7 +110,7 @@ impl Operations {
         Ok(proposed.token)
     }
 
-    /// Waits until each node has applied `index`, or has lost its lease and so accepts no keys.
+    /// Waits until each node has either applied `index` or lost its lease. A node without a lease accepts no API keys.
     pub(super) async fn fence_everywhere(&self, index: LogIndex, deadline: Instant) -> Result<(), ApiError> {
         let until = deadline.min(Instant::now() + FENCE_WITHIN);
         loop {
@@ -146,8 +146,8 @@ impl Operations {
     }
 }
 
-/// Returns the tenant that a new key is limited to. An empty `tenant` alone never widens a key to all tenants, because
-/// it may come from a variable that was not set.
+/// Returns the tenant that a new key is limited to. An empty `tenant` is not enough to create a key for all tenants,
+/// because the value may come from an unset variable.
 fn scope(validator: &mut Validator, role: Role, request: &CreateApiKeyRequest) -> Option<TenantId> {
     let (field, why) = match (role, request.tenant.as_str(), request.all_tenants) {
         (Role::Admin | Role::Operator | Role::Backend, "", _)

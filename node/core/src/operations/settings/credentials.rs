@@ -69,7 +69,8 @@ impl Operations {
         registry::format_3_field(spec).map_or(Ok(()), |field| self.require_third_format(field))
     }
 
-    /// Checks that the cluster has data format 3, which the request's value of `field` needs.
+    /// Checks that the cluster has reached data format 3. `field` is the request field whose value requires that
+    /// format.
     pub(super) fn require_third_format(&self, field: &'static str) -> Result<(), ApiError> {
         match query::format(&self.replica().view())? {
             present if present < THIRD => Err(ApiError::FieldNeedsFormat {

@@ -331,8 +331,9 @@ impl Operations {
     }
 }
 
-/// Builds the spec of a new destination from the caller's type, settings and credential. A user name and password in
-/// the URL are moved to `credential`, and the spec also has the credential fields that Pushrail generates.
+/// Builds the spec of a new destination from the type, settings and credential that the caller provided. If the URL
+/// contains a user name and password, they are moved to `credential`. The spec also includes the credential fields that
+/// Pushrail generates.
 pub(crate) fn given_spec(
     kind: &str,
     settings: &str,
@@ -367,7 +368,7 @@ fn as_kept(settings: &str) -> String {
     Settings::parse(settings.as_bytes()).map_or_else(|_| settings.to_owned(), |settings| settings.to_json())
 }
 
-/// Returns the settings with their choices in the letter case that is stored.
+/// Returns the settings with the value of each choice converted to the letter case in which it is stored.
 fn respelled(kind: &str, settings: Settings) -> Settings {
     match registry::adapter(kind) {
         Some(adapter) => settings.respelled(adapter.spec()),

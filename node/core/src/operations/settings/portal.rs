@@ -120,7 +120,8 @@ fn name(text: &str) -> Result<String, String> {
             "must be at most {NAME_CHARS_MAX} characters, got {length}"
         ));
     }
-    // The name is inserted into sentences, where these characters would reverse the text after it or start code.
+    // The name is inserted into sentences. There, a backtick would start a code span, and a bidirectional control
+    // character could reverse the text that follows.
     let disturbs = |one: char| matches!(one, '`' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     match name.contains(char::is_control) || name.contains(disturbs) {
         true => Err("must not contain control characters or backticks".to_owned()),

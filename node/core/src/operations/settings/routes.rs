@@ -93,8 +93,8 @@ impl Operations {
             move |view: &dyn Read, tenant: &Tenant| config::route(view, tenant, &id)
         };
         let mut route = self.present(&change, deadline, query).await?;
-        // A request for an older version is either a repeat or a conflict. The state machine responds to both without
-        // using the new values, so they are not compared with a route that the caller has not seen.
+        // A request for an older version is either a repeat or a conflict, and the state machine ignores the new values
+        // in both cases. So do not validate those values against the current route, which the caller has not seen.
         if request.version >= route.version {
             if has_patterns {
                 let mut validator = Validator::default();

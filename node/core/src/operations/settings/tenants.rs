@@ -69,7 +69,8 @@ impl Operations {
             request_id,
             actor: Some(actor),
         });
-        // The log decides which of several concurrent requests creates the tenant. Reading first would not.
+        // Propose without reading first. Only the order in the log can decide which of several concurrent requests
+        // creates the tenant.
         let proposed = self.propose(command, deadline).await?;
         let id_taken = Response::Rejected(Rejection::AlreadyExists {
             kind: "tenant".to_owned(),
@@ -152,7 +153,7 @@ impl Operations {
         Ok((self.tenant_after(&proposed, &id, deadline).await?, proposed.token))
     }
 
-    /// Deletes a tenant that is empty or, with `cascade`, starts deleting a tenant with everything in it.
+    /// Deletes an empty tenant. With `cascade`, starts deleting the tenant and everything in it.
     pub(crate) async fn delete_tenant(
         &self,
         request: DeleteTenantRequest,
@@ -218,7 +219,7 @@ impl Operations {
         })
     }
 
-    /// Returns `current` with the fields that a request sets.
+    /// Returns `current`, updated with the fields that the request sets.
     fn profile(
         &self,
         current: Profile,
@@ -237,7 +238,7 @@ impl Operations {
         Ok(profile)
     }
 
-    /// Reads the tenant because of which the creation in `proposed` was rejected.
+    /// Reads the existing tenant that caused the creation in `proposed` to be rejected.
     async fn existing_tenant(
         &self,
         proposed: &Proposed,

@@ -120,7 +120,7 @@ impl Validator {
         let after = self.span("disable_after", after)?;
         if after > Span::ZERO && !(limits::DISABLE_AFTER_MIN..=limits::DISABLE_AFTER_MAX).contains(&after) {
             let why = format!(
-                "must be between 1h and 30d, or 0 for never, got {}",
+                "must be between 1h and 30d, or 0 to never disable the destination, got {}",
                 show_duration(after.as_duration())
             );
             self.reject("disable_after", why);
@@ -200,13 +200,13 @@ impl Validator {
                 if waits.len() > max {
                     self.reject(
                         "retry.explicit.waits",
-                        format!("must have at most {max} waits, got {}", waits.len()),
+                        format!("must have at most {max} delays, got {}", waits.len()),
                     );
                 }
                 if let Some(wait) = waits.iter().find(|wait| !bound(**wait)) {
                     self.reject(
                         "retry.explicit.waits",
-                        format!("each wait must be at most 7 days, got {wait}"),
+                        format!("each delay must be at most 7 days, got {wait}"),
                     );
                 }
             }
@@ -286,7 +286,7 @@ pub(crate) fn check_texts(field: &str, texts: &BTreeMap<String, String>, errors:
             errors.push(FieldError::new(&place, why));
         } else if text.len() > TEXT_BYTES_MAX || text.chars().any(char::is_control) {
             let why = format!(
-                "must be at most {TEXT_BYTES_MAX} bytes without control characters, got {} bytes",
+                "must be at most {TEXT_BYTES_MAX} bytes and contain no control characters, got {} bytes",
                 text.len()
             );
             errors.push(FieldError::new(&place, why));

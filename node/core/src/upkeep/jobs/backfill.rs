@@ -1,5 +1,5 @@
-//! Plans and proposes the steps of backfills. Each step runs in its own task, because it evaluates a tenant's filters,
-//! which must not delay other jobs. A step that fails or has no effect is planned again in a later round.
+//! Plans and proposes the steps of backfills. Each step runs in its own task, so that evaluating a tenant's filters
+//! does not delay other jobs. A step that fails or has no effect is planned again in a later round.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -18,11 +18,12 @@ use crate::operations::Operations;
 use crate::operations::backfill::Search;
 use crate::operations::error::ApiError;
 
-/// How long a step searches for events to send. A backfill that skips most events therefore needs few log entries.
+/// How long one step searches for events to send. A step can scan many events in this time, so a backfill that skips
+/// most events needs few log entries.
 const SEARCH_WITHIN: Duration = Duration::from_millis(50);
 /// How long to wait for this node to apply a step.
 const APPLIED_WITHIN: Duration = Duration::from_secs(2);
-/// How long a backfill waits after its events could not be selected.
+/// How long a backfill waits before it tries again after selecting its events has failed.
 const REPLAN_AFTER: Duration = Duration::from_secs(5);
 
 /// The steps that are in flight. Dropping this stops them.

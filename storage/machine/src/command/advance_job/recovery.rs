@@ -1,5 +1,6 @@
-//! The parts that make a retry and a replay of dead letters into one job, a recovery. The job scans the waiting
-//! deliveries first, so it does not come across the dead letters that it has replayed.
+//! Implements a recovery, which is a single job that retries waiting deliveries and then replays dead letters. The
+//! waiting deliveries are scanned first, so that the scan does not encounter dead letters that the job itself has
+//! replayed.
 
 use pushrail_model::delivery::{DeliveryKey, NEVER};
 use pushrail_model::job::{Job, JobCursor, JobKind};
@@ -15,8 +16,8 @@ use crate::lifecycle;
 use crate::store::{KeyRange, StoreError};
 use crate::tables::{self, more};
 
-/// Completes a new recovery. The job follows the first deliveries that need no rescheduling, because they are already
-/// due or wait behind an ordering key.
+/// Finishes initializing a new recovery. The job starts tracking the outcomes of the first deliveries that need no
+/// rescheduling, because they are already due or are waiting behind an ordering key.
 pub(in crate::command) fn begin(
     context: &mut Context<'_, '_>,
     key: &JobKey,
@@ -35,8 +36,9 @@ pub(in crate::command) fn begin(
     Ok(())
 }
 
-/// Adds to a new job the first deliveries that are due before `later`, and for a recovery also those that wait behind
-/// an ordering key. No step reschedules them, but at a failing or disabled destination they are most of the backlog.
+/// Makes a new job track the first deliveries that are due before `later`. A recovery also tracks those that are
+/// waiting behind an ordering key. No step reschedules these deliveries, but they make up most of the backlog of a
+/// failing or disabled destination.
 pub(in crate::command) fn follow_queued(
     context: &mut Context<'_, '_>,
     key: &JobKey,
@@ -87,7 +89,7 @@ pub(in crate::command) fn follow_queued(
     Ok(())
 }
 
-/// Makes the job continue with the dead letters if `step` is the last one over the waiting deliveries.
+/// If `step` is the last step for the waiting deliveries, makes the job continue with the dead letters.
 pub(super) fn then_dead_letters(mut step: Step) -> Step {
     if step.last {
         step.last = false;

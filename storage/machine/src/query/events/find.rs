@@ -1,5 +1,5 @@
-//! Finds events from incomplete information, without an index of its own: the tenant that an event id belongs to, and
-//! the attributes under which a bare value is indexed.
+//! Finds events from incomplete information, without a dedicated index. It finds the tenant that an event id belongs
+//! to, and the attribute names under which a given value is indexed.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ use crate::query::page::Budget;
 use crate::store::{Direction, KeyRange, Read, StoreError};
 use crate::tables::{self, more};
 
-/// The maximum number of attribute names that are tried with a value. Each costs up to three index seeks.
+/// The maximum number of attribute names under which a value is looked up. Each name costs up to three index seeks.
 const NAMES_MAX: usize = 64;
 
 /// The result of looking for an event's tenant.
@@ -27,7 +27,7 @@ pub enum Holder {
     Tenant(TenantId),
     /// No tenant has the event, or its tenant was removed.
     Missing,
-    /// The event's partition has more tenants than may be probed, and none of the probed tenants has the event.
+    /// The search reached its limit without finding the event, because the event's partition has too many tenants.
     TooManyTenants,
 }
 
@@ -51,8 +51,9 @@ pub fn holder(read: &dyn Read, id: EventId) -> Result<Holder, StoreError> {
     Ok(holder)
 }
 
-/// Returns the queries, such as `order=17`, under which the search index has events for the bare value `text`. The
-/// index is keyed by name and value, so the value is tried with the attribute names of the tenant's newest events.
+/// Returns the queries, such as `order=17`, that match indexed events for `text`, a value without an attribute name.
+/// The search index is keyed by name and value, so the value is looked up under each attribute name of the tenant's
+/// newest events.
 pub fn indexed_queries(
     read: &dyn Read,
     of: (Partition, TenantNo),

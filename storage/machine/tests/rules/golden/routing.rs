@@ -1,4 +1,4 @@
-//! Golden files for what data format 3 adds to routes, replays and attempts.
+//! Golden files for the features that data format 3 adds to routes, replays and attempts.
 
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{Batch, Command, PutDestination, PutRoute, Subscription};
@@ -37,7 +37,7 @@ fn pattern_lists_subscriptions_and_refiltered_replays_keep_their_encoding() {
         assert_eq!(command.format(), THIRD, "{command:?}");
         world.run(command);
     }
-    // The event stores the decision of the disabled route.
+    // Publish an event, so that a routing decision for the disabled route is stored.
     publish(&mut world);
     let batches = world.entries.iter().flat_map(|entry| &entry.batches);
     let batch = Batch {

@@ -1,4 +1,4 @@
-//! Golden tests for what data format 3 adds to tenants and API keys.
+//! Golden tests for the features that data format 3 adds to tenants and API keys.
 
 use std::collections::BTreeMap;
 

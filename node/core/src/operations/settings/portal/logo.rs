@@ -1,13 +1,13 @@
 //! Determines the type of a logo from its content, and rejects anything that is not a plain image.
 //!
-//! The check for script gives the operator an early error. Visitors do not depend on it, because the console serves a
-//! logo with a policy under which no script runs.
+//! The check for scripts only gives the operator an early error. Visitors' safety does not depend on it, because the
+//! console serves the logo with a content security policy that blocks all scripts.
 
 use pushrail_machine::change_record::hex;
 use pushrail_model::portal::{LOGO_BYTES_MAX, Logo};
 use sha2::{Digest as _, Sha256};
 
-/// Lowercase markup with which an SVG image can run script, or hide it from this check.
+/// The markup, in lowercase, that lets an SVG image run a script or hide a script from this check.
 const ACTIVE: [&str; 6] = [
     "<script",
     ":script",
@@ -17,7 +17,7 @@ const ACTIVE: [&str; 6] = [
     "<?xml-stylesheet",
 ];
 
-/// Describes an image, or returns why it cannot be a logo.
+/// Returns an image's metadata, or the reason why the image cannot be used as a logo.
 pub(super) fn describe(image: &[u8]) -> Result<Logo, String> {
     let size = u32::try_from(image.len()).ok();
     let size = size.filter(|_| image.len() <= LOGO_BYTES_MAX);
@@ -48,7 +48,7 @@ fn check_svg(text: &str) -> Result<(), String> {
     let active = ACTIVE.into_iter().find(|markup| text.contains(*markup));
     if let Some(markup) = active.or_else(|| event_handler(&text)) {
         return Err(format!(
-            "must not contain script or embedded documents, but has `{markup}`; export a plain SVG or a PNG"
+            "must not contain scripts or embedded documents, but has `{markup}`; export a plain SVG or a PNG"
         ));
     }
     match text.contains("http://www.w3.org/2000/svg") {

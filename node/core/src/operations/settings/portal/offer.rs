@@ -1,7 +1,8 @@
-//! Rejects the calls of a portal session that use a destination type, a filter or a transform that the portal does not
-//! offer. A filter or transform that is already stored may be sent back unchanged, so its object can still be edited.
+//! Rejects a portal session's calls if they use a destination type, a filter or a transform that the portal does not
+//! offer. A stored filter or transform may be sent back unchanged, so that its route or destination can still be
+//! edited.
 //!
-//! Invariant: every method whose request can introduce one of the three is listed in `check`.
+//! Invariant: `check` lists every method whose request can set a destination type, a filter or a transform.
 
 use prost::Message;
 use pushrail_api::v1;
@@ -49,7 +50,7 @@ pub(crate) fn check(view: &dyn Read, tenant: &str, path: &str, request: &[u8]) -
 }
 
 fn decode<M: Message + Default>(request: &[u8]) -> Result<M, ApiError> {
-    M::decode(request).map_err(|_| ApiError::invalid("request", "is not a valid message of this method"))
+    M::decode(request).map_err(|_| ApiError::invalid("request", "is not a valid request message for this method"))
 }
 
 /// What the portal offers to one tenant.
@@ -82,7 +83,7 @@ impl<'a> Offer<'a> {
         }
     }
 
-    /// Checks the filter that a request gives to a route. `route` is empty for a new route.
+    /// Checks the filter that a request sets on a route. `route` is empty for a new route.
     fn filter(&self, field: &str, route: &str, filter: Option<&String>) -> Result<(), ApiError> {
         let Some(filter) = filter.filter(|_| !self.settings.filters) else {
             return Ok(());
@@ -97,12 +98,12 @@ impl<'a> Offer<'a> {
             true => Ok(()),
             false => Err(ApiError::invalid(
                 field,
-                "filters cannot be added or changed here",
+                "filters cannot be added or changed in this portal",
             )),
         }
     }
 
-    /// Checks the transform that a request gives to a destination. `destination` is empty for a new destination.
+    /// Checks the transform that a request sets on a destination. `destination` is empty for a new destination.
     fn transform(&self, destination: &str, transform: Option<&String>) -> Result<(), ApiError> {
         let Some(transform) = transform.filter(|_| !self.settings.transforms) else {
             return Ok(());
@@ -115,7 +116,7 @@ impl<'a> Offer<'a> {
             true => Ok(()),
             false => Err(ApiError::invalid(
                 "transform",
-                "transforms cannot be added or changed here",
+                "transforms cannot be added or changed in this portal",
             )),
         }
     }

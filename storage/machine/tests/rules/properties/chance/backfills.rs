@@ -1,4 +1,4 @@
-//! Mixes backfills, recoveries and jobs that follow their deliveries into the random commands.
+//! Adds backfills, recoveries and jobs with outcome tracking to the randomly generated commands.
 
 use pushrail_machine::command::{Command, RaiseFormat, StartJob};
 use pushrail_machine::{Applied, query};
@@ -10,7 +10,8 @@ use crate::properties::chance::{DESTINATIONS, Game, Op, TENANTS, of};
 use crate::world::World;
 use crate::{samples, upkeep};
 
-/// Like `play`, but in data format 3, and with one of this module's operations after every second operation.
+/// Like `chance::play`, but uses data format 3, and inserts one of this module's operations after every second
+/// operation.
 pub(crate) fn play(ops: &[Op]) -> (World, Vec<Applied>) {
     let mut game = Game::new();
     game.gathered
@@ -53,7 +54,8 @@ impl Game {
         self.signed(Command::StartJob(command), op);
     }
 
-    /// Proposes a step of a running backfill. It can be outdated by the gathered commands, and is sometimes repeated.
+    /// Proposes a step of a running backfill. Commands that are already queued may make the step outdated, and the step
+    /// is sometimes proposed twice.
     fn advance_backfill(&mut self, op: Op) {
         let mut running = query::jobs::running(&self.world.store, None, 32).unwrap();
         running.retain(|(_, _, job)| job.kind == JobKind::Backfill);
@@ -69,7 +71,8 @@ impl Game {
         self.gathered.push(command);
     }
 
-    /// Plans the deletions that will be due in two days, so that they are applied after later steps of backfills.
+    /// Plans the deletions that will be due in two days. They are applied later, so backfill steps can run between
+    /// their planning and their application.
     fn plan_upkeep(&mut self) {
         self.gathered.append(&mut self.proposed);
         let now = self.world.time;
