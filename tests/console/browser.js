@@ -91,7 +91,15 @@ export const sees = (page, text) => page.getByText(text).filter({ visible: true 
 /** Presses a button or a link, and waits for any resulting page to load. */
 export async function press(page, name) {
   const named = (role) => page.getByRole(role, { name, exact: true });
-  await named("button").or(named("link")).first().click();
+  const control = named("button").or(named("link")).first();
+  // Playwright waits for the navigation that a click starts only in the top frame, so the page reports it here.
+  await control.evaluate(() =>
+    window.navigation.addEventListener("navigate", ({ destination, downloadRequest }) => {
+      window.leaving = !destination.sameDocument && downloadRequest === null;
+    }),
+  );
+  await control.click();
+  if (page.parentFrame?.() && !page.isDetached()) await page.waitForFunction(() => !window.leaving);
   await page.waitForLoadState();
 }
 

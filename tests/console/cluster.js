@@ -114,6 +114,11 @@ export async function tenant(id, fields = {}) {
     key: (await api("api-keys", { api_key: id, role: "tenant", tenant: id })).secret,
     call,
     destination,
+    /** Changes some fields of a destination or a route. `path` is, for example, "routes/orders". */
+    async update(path, fields) {
+      const stored = await call(path);
+      return call(path, { version: (stored.route ?? stored.destination).version, ...fields }, "PATCH");
+    },
     /** Adds a webhook with a route. Its retries are not due until after the test has ended. */
     async webhook(name, status, route = {}) {
       const hook = await receiver(status);

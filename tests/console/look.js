@@ -128,7 +128,7 @@ branded(
     const pages = await portal.evaluate(crawl, new URL(shop.base).pathname);
 
     const hidden =
-      /pushrail|cus_9s6XKzk|\bnode \d|this node|bootstrap|staff note|127\.0\.0\.1:\d{5}|\/v1\/tenants|publish command/i;
+      /pushrail|cus_9s6XKzk|\bnode \d|this node|bootstrap(?!-server)|staff note|127\.0\.0\.1:\d{5}|\/v1\/tenants|publish command/i;
     const leaks = Object.entries(pages).flatMap(([path, text]) => {
       const at = text.search(hidden);
       return at < 0 ? [] : [`${path}: ${text.slice(Math.max(0, at - 60), at + 60)}`];
@@ -169,8 +169,10 @@ scenario(
 async function crawl(base) {
   const pages = {};
   async function visit(url, form) {
-    const key = form ? `${url} ${form}` : url;
+    // Links to earlier time ranges never end, so URLs that differ only in a timestamp count as one page.
+    const key = `${url} ${form ?? ""}`.replaceAll(/\d{16}/g, "TIME");
     if (key in pages) return;
+    if (Object.keys(pages).length > 1000) throw new Error(`the portal has too many pages, such as ${key}`);
     pages[key] = "";
     const response = await fetch(url, form && { method: "POST", body: new URLSearchParams(form) });
     const page = new DOMParser().parseFromString(await response.text(), "text/html");

@@ -10,7 +10,7 @@ const shows = (portal, name, count) =>
   portal.locator(".figures div", { hasText: new RegExp(`^${name}${count}$`) }).waitFor();
 
 scenario("a customer recovers an endpoint, and sees whether the events arrived", async (page) => {
-  const shop = await tenant("outage");
+  const shop = await tenant("recovering");
   const hook = await shop.webhook("shop", 401);
   await shop.publish("order.paid");
   await shop.counts("shop", "dead", 1);

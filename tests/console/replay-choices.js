@@ -11,17 +11,17 @@ const TRANSFORM = /Use the current transform/;
 scenario("a customer replays dead letters after fixing a filter and a transform", async (page) => {
   const shop = await tenant("refilter");
   const hook = await shop.webhook("shop", 400, { route: "vip", filter: "data.account.vip" });
-  await shop.call("destinations/shop", { transform: "({wrong: true})" }, "PATCH");
+  await shop.update("destinations/shop", { transform: "({wrong: true})" });
   await shop.publish("order.paid", '{"account": {"vip": true}}');
   const unwanted = await shop.publish("order.paid", "{}");
   await shop.counts("shop", "dead", 2);
-  await shop.call("routes/vip", { filter: "data.account?.vip" }, "PATCH");
+  await shop.update("routes/vip", { filter: "data.account?.vip" });
   const portal = await openPortal(page, shop);
 
   await portal.goto(`${shop.base}/dead-letters?destination=shop`);
   assert.ok(await portal.getByLabel(FILTERS).isChecked());
   assert.equal(await portal.getByLabel(TRANSFORM).count(), 0);
-  await shop.call("destinations/shop", { transform: "({right: true})" }, "PATCH");
+  await shop.update("destinations/shop", { transform: "({right: true})" });
   await portal.goto(`${shop.base}/replay?destination=shop`);
   await sees(portal, "2 failed deliveries selected");
   await inspectPortal(portal, "replay-choices");
@@ -44,11 +44,11 @@ scenario("a customer replays dead letters after fixing a filter and a transform"
 scenario("each delivery has its own replay button, and an attempt shows the URL that it used", async (page) => {
   const shop = await tenant("buttons");
   const [fine, broken, fixed] = [await shop.webhook("fine", 200), await shop.webhook("broken", 404), await receiver()];
-  await shop.call("destinations/broken", { transform: "data.total" }, "PATCH");
+  await shop.update("destinations/broken", { transform: "data.total" });
   const event = await shop.publish("order.paid");
   await shop.counts("fine", "delivered", 1);
   await shop.counts("broken", "dead", 1);
-  await shop.call("destinations/broken", { transform: "data", settings: { url: fixed.url } }, "PATCH");
+  await shop.update("destinations/broken", { transform: "data", settings: { url: fixed.url } });
   const portal = await openPortal(page, shop);
   await portal.goto(`${shop.base}/events/${event}`);
 
