@@ -22,16 +22,17 @@ const TABS: [Tab; 5] = [
     ),
 ];
 /// The groups of related pages. A group is shown below the main navigation while one of its pages is open.
-const GROUPS: [[Tab; 3]; 2] = [
-    [
+const GROUPS: [&[Tab]; 2] = [
+    &[
         ("Live", "live", &[]),
         ("Waiting", "waiting", &[]),
         ("Changes", "changes", &[]),
     ],
-    [
+    &[
         ("Overview", "recover", &[]),
         ("Dead letters", "dead-letters", &[]),
         ("Replay", "replay", &[]),
+        ("Backfill", "backfill", &[]),
     ],
 ];
 
@@ -89,7 +90,7 @@ pub(crate) fn render(
         href: format!("{base}/{}", tab.1),
         is_current: is_current(tab),
     };
-    let group = GROUPS.iter().find(|group| group.iter().any(is_current));
+    let group = GROUPS.into_iter().find(|group| group.iter().any(is_current));
     let theme = match visit.link.theme {
         Theme::Unspecified => settings.theme(),
         own @ (Theme::System | Theme::Light | Theme::Dark) => own,
