@@ -83,4 +83,9 @@ fn many_tenants_are_measured_over_tls_without_waiting_for_those_that_fail_or_han
         report["modes"][0]["node_cpu_ms_per_event"].as_f64() > Some(0.0),
         "{report}"
     );
+    // The backlog needs more connections than the warm-up opened, and they resume its TLS sessions.
+    assert!(
+        report["modes"][0]["tls_handshakes"]["resumed"].as_u64() > Some(0),
+        "{report}"
+    );
 }

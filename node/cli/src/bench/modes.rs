@@ -59,6 +59,7 @@ impl Run<'_> {
         let load = Load::new(self.client, self.tenants, self.receiver, self.options);
         self.prepare(mode, &load).await?;
         load.take_latencies();
+        self.receiver.take_handshakes();
         let (published, arrived) = (load.events(), self.receiver.arrived());
         let (began, cpu_before) = (Instant::now(), self.nodes.and_then(Nodes::cpu_time));
 
@@ -85,6 +86,7 @@ impl Run<'_> {
             cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes + cpu.benchmark)),
             node_cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes)),
             node_memory_bytes: self.nodes.and_then(Nodes::peak_memory_bytes),
+            tls_handshakes: self.receiver.take_handshakes(),
         };
         if self.nodes.is_none() {
             // The next benchmark mode uses the same cluster. Wait until this mode's backlog has been delivered, so that

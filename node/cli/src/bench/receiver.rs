@@ -13,11 +13,12 @@ use hyper::service::service_fn;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio_rustls::TlsAcceptor;
-use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::ring::{Ticketer, default_provider};
+use tokio_rustls::rustls::{HandshakeKind, ServerConfig};
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::bench::failed;
@@ -89,6 +90,14 @@ struct Arrivals {
     expected: usize,
     /// The time from each event's publish call to its arrival, in order of arrival.
     latencies: Vec<Duration>,
+    handshakes: Handshakes,
+}
+
+/// The number of TLS handshakes of each kind.
+#[derive(Clone, Copy, Default, Serialize)]
+pub(super) struct Handshakes {
+    full: usize,
+    resumed: usize,
 }
 
 impl Receiver {
@@ -139,6 +148,12 @@ impl Receiver {
     /// Returns the time from each event's publish call to its arrival, omitting the first `skipped` arrivals.
     pub(super) fn latencies(&self, skipped: usize) -> Vec<Duration> {
         lock(&self.arrivals).latencies[skipped..].to_vec()
+    }
+
+    /// Returns the number of TLS handshakes since the previous call, or `None` if the receiver does not use TLS.
+    pub(super) fn take_handshakes(&self) -> Option<Handshakes> {
+        let handshakes = std::mem::take(&mut lock(&self.arrivals).handshakes);
+        self.certificate.is_some().then_some(handshakes)
     }
 
     /// Waits until all published events have arrived.
@@ -194,10 +209,15 @@ async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, arrivals: Arc<M
         while connections.try_join_next().is_some() {}
         let (tls, arrivals) = (tls.clone(), Arc::clone(&arrivals));
         connections.spawn(async move {
-            match tls {
-                Some(tls) => serve(Box::new(Box::pin(tls.accept(stream)).await.ok()?), arrivals).await,
-                None => serve(stream, arrivals).await,
+            let Some(tls) = tls else {
+                return serve(stream, arrivals).await;
+            };
+            let stream = Box::new(Box::pin(tls.accept(stream)).await.ok()?);
+            match stream.get_ref().1.handshake_kind() {
+                Some(HandshakeKind::Resumed) => lock(&arrivals).handshakes.resumed += 1,
+                _ => lock(&arrivals).handshakes.full += 1,
             }
+            serve(stream, arrivals).await
         });
     }
 }

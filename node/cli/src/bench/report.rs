@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde::Serialize;
 
 use crate::bench::machine::Machine;
+use crate::bench::receiver::Handshakes;
 use crate::session::Output;
 use crate::table::table;
 
@@ -46,6 +47,7 @@ pub(super) struct Measured {
     pub(super) cpu_ms_per_event: Option<f64>,
     pub(super) node_cpu_ms_per_event: Option<f64>,
     pub(super) node_memory_bytes: Option<u64>,
+    pub(super) tls_handshakes: Option<Handshakes>,
 }
 
 /// Latencies in milliseconds.
