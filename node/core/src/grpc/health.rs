@@ -10,10 +10,12 @@ use pushrail_api::v1::cluster_server::ClusterServer;
 use pushrail_api::v1::dead_letters_server::DeadLettersServer;
 use pushrail_api::v1::deliveries_server::DeliveriesServer;
 use pushrail_api::v1::destinations_server::DestinationsServer;
+use pushrail_api::v1::event_types_server::EventTypesServer;
 use pushrail_api::v1::events_server::EventsServer;
 use pushrail_api::v1::kinds_server::KindsServer;
 use pushrail_api::v1::maintenance_server::MaintenanceServer;
 use pushrail_api::v1::nodes_server::NodesServer;
+use pushrail_api::v1::portal_server::PortalServer;
 use pushrail_api::v1::publisher_server::PublisherServer;
 use pushrail_api::v1::routes_server::RoutesServer;
 use pushrail_api::v1::stats_server::StatsServer;
@@ -25,8 +27,8 @@ use tonic_health::server::HealthReporter;
 use tracing::{info, warn};
 
 use crate::grpc::{
-    api_keys, attempts, changes, cluster, dead_letters, deliveries, destinations, events, kinds, maintenance,
-    nodes, publisher, routes, stats, tenants,
+    api_keys, attempts, changes, cluster, dead_letters, deliveries, destinations, event_types, events, kinds,
+    maintenance, nodes, portal, publisher, routes, stats, tenants,
 };
 use crate::readiness::Readiness;
 
@@ -46,7 +48,7 @@ enum Needs {
 
 /// Each service's name in health checks, and what the service needs in order to serve. The empty name stands for the
 /// whole node.
-const SERVICES: [(&str, Needs); 16] = [
+const SERVICES: [(&str, Needs); 18] = [
     ("", Needs::Quorum),
     (PublisherServer::<publisher::Publisher>::NAME, Needs::Quorum),
     (TenantsServer::<tenants::Tenants>::NAME, Needs::Quorum),
@@ -59,6 +61,8 @@ const SERVICES: [(&str, Needs); 16] = [
         DeadLettersServer::<dead_letters::DeadLetters>::NAME,
         Needs::Quorum,
     ),
+    (EventTypesServer::<event_types::EventTypes>::NAME, Needs::Quorum),
+    (PortalServer::<portal::Portal>::NAME, Needs::Quorum),
     (EventsServer::<events::Events>::NAME, Needs::State),
     (StatsServer::<stats::Stats>::NAME, Needs::State),
     (AttemptsServer::<attempts::Attempts>::NAME, Needs::State),
