@@ -387,7 +387,9 @@ impl Effects {
         match self {
             Self::None => "",
             Self::Disables => "disables the destination",
-            Self::Floors => "delays the retry by at least the minimum delay, unless the response specifies a delay",
+            Self::Floors => {
+                "delays the retry by at least the minimum delay, unless the response specifies a delay"
+            }
         }
     }
 }

@@ -309,7 +309,10 @@ fn duration(text: &str) -> Result<Duration, String> {
     length
         .filter(|seconds| (1..=86_400).contains(seconds))
         .map(Duration::from_secs)
-        .ok_or_else(|| "expected a whole number followed by s, m or h, such as 120s; the duration must be from 1s to 24h".to_owned())
+        .ok_or_else(|| {
+            "expected a whole number followed by s, m or h, such as 120s; the duration must be from 1s to 24h"
+                .to_owned()
+        })
 }
 
 #[cfg(test)]

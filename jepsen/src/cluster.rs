@@ -295,7 +295,9 @@ impl Cluster {
                 // directly to confirm that it is running.
                 for (id, member) in self.list() {
                     let shown = has_applied(&member.client, &status.applied).await;
-                    shown.map_err(|error| format!("node {id} failed to serve a read of the latest state: {error}"))?;
+                    shown.map_err(|error| {
+                        format!("node {id} failed to serve a read of the latest state: {error}")
+                    })?;
                 }
                 return Ok(Look::Done(Ok(())));
             }

@@ -45,7 +45,7 @@ where
 {
     let deadline = Instant::now() + within;
     let mut pauses = Pauses::default();
-    let mut saw = String::from("none, because the first check took too long");
+    let mut saw = String::from("no check has finished");
     loop {
         // The deadline also applies to a probe that hangs.
         let left = deadline.saturating_duration_since(Instant::now());

@@ -97,7 +97,9 @@ async fn wait(world: &World, time: Duration) -> Result<(), Unmet> {
             format!("waiting for deliveries to finish: {owed} pending, {taken} events accepted by receivers");
         if still > SAID_AFTER {
             let (still, most) = (still.as_secs(), patience.still.as_secs());
-            line.push_str(&format!("; no progress for {still} s, giving up after {most} s without progress"));
+            line.push_str(&format!(
+                "; no progress for {still} s, giving up after {most} s without progress"
+            ));
         }
         world.now_does(line);
         let missing = waiting

@@ -58,10 +58,13 @@ impl Port {
     /// # Panics
     /// Panics if the port is not a fixed one or is already reserved.
     pub fn exactly(number: u16) -> Self {
-        assert!(is_fixed(number), "port {number} is not a fixed port; only the ports in the test data saved from released versions can be \
-             reserved by number");
-        let held =
-            hold(number).unwrap_or_else(|error| panic!("port {number} is held by another test harness: {error}"));
+        assert!(
+            is_fixed(number),
+            "port {number} is not a fixed port; only the ports in the test data saved from released versions can be \
+             reserved by number"
+        );
+        let held = hold(number)
+            .unwrap_or_else(|error| panic!("port {number} is held by another test harness: {error}"));
         Self {
             number,
             _held: Some(held),

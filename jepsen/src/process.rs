@@ -82,12 +82,17 @@ impl Process {
     }
 
     fn child(&mut self) -> &mut Child {
-        self.child.as_mut().expect("the process should not be used after it has been detached")
+        self.child
+            .as_mut()
+            .expect("the process should not be used after it has been detached")
     }
 
     /// Returns the process ID.
     pub fn pid(&self) -> u32 {
-        self.child.as_ref().expect("the process should not be used after it has been detached").id()
+        self.child
+            .as_ref()
+            .expect("the process should not be used after it has been detached")
+            .id()
     }
 
     /// Sends SIGKILL and waits for the process to exit.
@@ -172,8 +177,10 @@ fn spawner(command: Command) -> io::Result<Child> {
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .send((command, reply))
-        .expect("the spawner thread is running");
-    answer.recv().expect("the thread that spawns processes should reply")
+        .expect("the thread that spawns processes should be running");
+    answer
+        .recv()
+        .expect("the thread that spawns processes should reply")
 }
 
 /// Returns the path of the `pushrail` binary. It is in the same directory as the running executable, or in the parent
@@ -182,7 +189,9 @@ fn spawner(command: Command) -> io::Result<Child> {
 /// # Panics
 /// Panics if the binary is missing. `tests/run` builds it.
 pub fn pushrail() -> PathBuf {
-    beside("pushrail").expect("the `pushrail` binary should be in the same directory as this program; `tests/run` builds it")
+    beside("pushrail").expect(
+        "the `pushrail` binary should be in the same directory as this program; `tests/run` builds it",
+    )
 }
 
 /// Looks for the binary `name` in the directory of the running executable. Also looks in the parent directory, which is

@@ -173,7 +173,12 @@ impl Adapter for Amplitude {
         };
         let url = endpoint::below(base, path);
         let key = HeaderValue::from_str(given.credential.text("api_key"));
-        let mut key = key.map_err(|_| vec![Invalid::new("credential.api_key", "must be visible ASCII characters only")])?;
+        let mut key = key.map_err(|_| {
+            vec![Invalid::new(
+                "credential.api_key",
+                "must be visible ASCII characters only",
+            )]
+        })?;
         key.set_sensitive(true);
         Ok(Arc::new(HttpLink {
             kind: Configured {

@@ -155,8 +155,12 @@ impl Adapter for Mixpanel {
         }
         let key = format!("{}:{}", credential.text("username"), credential.text("secret"));
         let authorization = HeaderValue::from_str(&format!("Basic {}", STANDARD.encode(key)));
-        let mut authorization =
-            authorization.map_err(|_| vec![Invalid::new("credential.secret", "must be visible ASCII characters only")])?;
+        let mut authorization = authorization.map_err(|_| {
+            vec![Invalid::new(
+                "credential.secret",
+                "must be visible ASCII characters only",
+            )]
+        })?;
         authorization.set_sensitive(true);
         Ok(Arc::new(HttpLink {
             kind: Configured {

@@ -109,8 +109,12 @@ impl Adapter for Segment {
         let url = endpoint::below(base, "v1/batch");
         let key = STANDARD.encode(format!("{}:", given.credential.text("write_key")));
         let authorization = HeaderValue::from_str(&format!("Basic {key}"));
-        let mut authorization =
-            authorization.map_err(|_| vec![Invalid::new("credential.write_key", "must be visible ASCII characters only")])?;
+        let mut authorization = authorization.map_err(|_| {
+            vec![Invalid::new(
+                "credential.write_key",
+                "must be visible ASCII characters only",
+            )]
+        })?;
         authorization.set_sensitive(true);
         Ok(Arc::new(HttpLink {
             kind: Configured {

@@ -41,7 +41,8 @@ pub(crate) const REGION: Text = Text {
     check: |text| {
         let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
         let fits = text.len() <= 256 && text.bytes().all(known);
-        let wrong = || "must be up to 256 letters, digits, `-`, `_`, `.` and `:`, such as eu-central-1".to_owned();
+        let wrong =
+            || "must be up to 256 letters, digits, `-`, `_`, `.` and `:`, such as eu-central-1".to_owned();
         fits.then_some(()).ok_or_else(wrong)
     },
 };

@@ -140,7 +140,9 @@ static SPEC: Spec = Spec {
 fn brokers(text: &str) -> Result<Vec<Broker>, String> {
     // Reject text that might contain a user name or password first, because the errors below quote the input.
     if text.contains(['@', '=']) {
-        return Err("must be hosts and ports only; put the user name and password in the credential".to_owned());
+        return Err(
+            "must be hosts and ports only; put the user name and password in the credential".to_owned(),
+        );
     }
     let brokers = text.split(',').map(str::trim).filter(|broker| !broker.is_empty());
     let brokers = brokers.map(|broker| {

@@ -76,7 +76,9 @@ static SPEC: Spec = Spec {
     ],
     neutral: &["content", "batch"],
     credential: &[
-        aws::access_key_id("The access key of an IAM user. The user needs only the `sqs:SendMessage` permission on the queue."),
+        aws::access_key_id(
+            "The access key of an IAM user. The user needs only the `sqs:SendMessage` permission on the queue.",
+        ),
         aws::SECRET_ACCESS_KEY,
         aws::SESSION_TOKEN,
     ],

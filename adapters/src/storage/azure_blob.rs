@@ -235,7 +235,9 @@ impl Account {
                 let (domain, port) = suffix.split_once(':').unwrap_or((suffix, "443"));
                 if endpoint::check_name(&format!("{name}.{domain}")).is_err() || port.parse::<u16>().is_err()
                 {
-                    return Err("`AccountName` and `EndpointSuffix` must be valid parts of a host name".to_owned());
+                    return Err(
+                        "`AccountName` and `EndpointSuffix` must be valid parts of a host name".to_owned(),
+                    );
                 }
                 format!("{protocol}://{name}.blob.{suffix}")
             }

@@ -48,8 +48,9 @@ pub(super) const KEY: Field = Field {
         check: |_| Ok(()),
     }),
     presence: Presence::Default(""),
-    docs: "The names of the objects. Date and hour are when the first event was accepted, in UTC. The default is \
-           `events/{date}/{digest}.ndjson.gz` or `events/{date}/{id}`.",
+    docs: "The template for object names. `{date}` and `{hour}` are the UTC date and hour at which the object's first \
+           event was accepted. The default is `events/{date}/{digest}.ndjson.gz` for batches and `events/{date}/{id}` \
+           for single events.",
     example: "pushrail/{date}/{digest}.ndjson.gz",
 };
 /// The setting for the size of a batch.

@@ -79,7 +79,8 @@ const PROJECT: Text = Text {
         let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
         let fits = text.len() <= 256 && text.bytes().all(known) && !text.starts_with('.');
         let wrong = || {
-            "must be a project ID of up to 256 letters, digits, `-`, `_`, `.` and `:`, such as acme-prod".to_owned()
+            "must be a project ID of up to 256 letters, digits, `-`, `_`, `.` and `:`, such as acme-prod"
+                .to_owned()
         };
         fits.then_some(()).ok_or_else(wrong)
     },

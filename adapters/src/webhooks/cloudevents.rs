@@ -139,7 +139,8 @@ static SPEC: Spec = Spec {
                 },
             }),
             presence: Presence::Default(""),
-            docs: "If set, requests are signed like those of a webhook.",
+            docs: "The signing secret. If it is set, Pushrail signs each request in the same way as for a `webhook` \
+                 destination.",
             example: "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
         },
         oauth::CLIENT_ID,

@@ -20,7 +20,10 @@ pub(crate) const TOTAL_BYTES_MAX: usize = 6 * 1024;
 const RESERVED: &[(&str, &str)] = &[
     ("accept-encoding", "Pushrail must be able to decode the response"),
     ("connection", CONNECTION),
-    ("content-encoding", "Pushrail sends the payload byte for byte, without encoding it"),
+    (
+        "content-encoding",
+        "Pushrail sends the payload byte for byte, without encoding it",
+    ),
     ("content-length", CONNECTION),
     ("content-type", "Pushrail sets it to the event's content type"),
     ("expect", CONNECTION),

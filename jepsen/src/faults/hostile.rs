@@ -47,7 +47,10 @@ impl Fault for Hostile {
         let servers = join_all(Behavior::HOSTILE.map(Server::start)).await;
         let servers: io::Result<Vec<Server>> = servers.into_iter().collect();
         let servers = servers.map_err(|error| Broken::Machine(format!("start a hostile server: {error}")))?;
-        let _under_way = world.begin_fault(self.name(), "hostile clients connect to all ports, and events are sent to 4 hostile servers");
+        let _under_way = world.begin_fault(
+            self.name(),
+            "hostile clients connect to all ports, and events are sent to 4 hostile servers",
+        );
         // Ignore errors, which are expected because other faults run at the same time. The checks at the end of the run
         // detect any harm.
         timeout(STEP_TIMEOUT, deliver_to(&client, &servers)).await.ok();

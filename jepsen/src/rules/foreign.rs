@@ -75,7 +75,8 @@ fn foreign(evidence: &Evidence<'_>, arrival: &Arrival) -> Option<String> {
             "{event} arrived at {destination} with the payload of another event"
         )),
         (false, false) => Some(format!(
-            "{event} arrived at {destination}, but its publisher was told that it was certainly not accepted"
+            "{event} arrived at {destination}, but its publisher was told that the event was certainly not \
+             accepted"
         )),
     }
 }

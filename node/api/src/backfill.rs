@@ -27,12 +27,18 @@ impl BackfillSkipped {
     pub fn reasons(self) -> Vec<(&'static str, u64)> {
         let all = [
             ("already routed to this destination", self.already_routed),
-            ("of an event type that the destination is not subscribed to", self.no_route),
+            (
+                "of an event type that the destination is not subscribed to",
+                self.no_route,
+            ),
             ("excluded by a filter", self.filtered),
             ("private", self.private),
             ("erased", self.erased),
             ("expired", self.expired),
-            ("already routed to the maximum number of destinations", self.too_many_destinations),
+            (
+                "already routed to the maximum number of destinations",
+                self.too_many_destinations,
+            ),
         ];
         all.into_iter().filter(|(_, count)| *count > 0).collect()
     }

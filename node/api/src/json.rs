@@ -18,8 +18,8 @@ use crate::{failure, v1};
 pub mod read;
 
 static CONTRACT: LazyLock<Contract> = LazyLock::new(|| {
-    let pool =
-        DescriptorPool::decode(crate::FILE_DESCRIPTOR_SET).expect("build.rs should have written a valid descriptor set");
+    let pool = DescriptorPool::decode(crate::FILE_DESCRIPTOR_SET)
+        .expect("build.rs should have written a valid descriptor set");
     let option = pool.get_extension_by_name("pushrail.v1.json");
     let object_option = pool.get_extension_by_name("pushrail.v1.json_object");
     Contract {

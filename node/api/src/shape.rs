@@ -45,7 +45,9 @@ fn count_fields(
         if *total > FIELDS_MAX {
             return Err(TooMany {
                 field: "request".to_owned(),
-                why: format!("has more than {FIELDS_MAX} fields and list entries in total, which exceeds the limit"),
+                why: format!(
+                    "has more than {FIELDS_MAX} fields and list entries in total, which exceeds the limit"
+                ),
             });
         }
         let Some(value) = take_value(number, wire_type, &mut message) else {

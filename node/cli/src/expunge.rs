@@ -54,7 +54,8 @@ pub(crate) async fn tenant(
         })
     };
     session.change(|| tried, request, begin).await?;
-    session.note("erasing the payloads; if you interrupt this command, the erasure continues in the background");
+    session
+        .note("erasing the payloads; if you interrupt this command, the erasure continues in the background");
     loop {
         let request = GetExpungeRequest {
             tenant: tenant.clone(),
@@ -67,7 +68,10 @@ pub(crate) async fn tenant(
             .trying(|| "check the progress of the erasure (it continues in the background)".to_owned())?;
         if !progress.running {
             return session.show(&Output {
-                text: format!("number of payloads of tenant {tenant} erased: {}\n{DISKS}", progress.events),
+                text: format!(
+                    "number of payloads of tenant {tenant} erased: {}\n{DISKS}",
+                    progress.events
+                ),
                 json: of(&progress),
                 names: vec![tenant],
             });

@@ -140,7 +140,9 @@ fn details(kind: &Kind) -> String {
             why.push_str("; disables the destination");
         }
         if rule.floors {
-            why.push_str("; the retry delay is at least --retry-floor, unless the response specifies a delay");
+            why.push_str(
+                "; the retry delay is at least --retry-floor, unless the response specifies a delay",
+            );
         }
         vec![
             rule.on.clone(),

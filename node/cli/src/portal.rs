@@ -133,7 +133,8 @@ async fn update(session: &Session, args: UpdateArgs) -> Result<(), CliError> {
     if let Some(size) = logo.as_ref().map(Vec::len)
         && !(1..=LOGO_BYTES_MAX).contains(&size)
     {
-        let why = format!("--logo must be an image of 1 to {LOGO_BYTES_MAX} bytes, but the file has {size} bytes");
+        let why =
+            format!("--logo must be an image of 1 to {LOGO_BYTES_MAX} bytes, but the file has {size} bytes");
         return Err(CliError::usage(tried, why));
     }
     let request = UpdatePortalSettingsRequest {

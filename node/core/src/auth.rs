@@ -279,8 +279,8 @@ impl Caller {
             return Ok(());
         };
         let tenants = method.tenants(request);
-        let tenants =
-            tenants.ok_or_else(|| ApiError::invalid("request", "is not a valid request message for this method"))?;
+        let tenants = tenants
+            .ok_or_else(|| ApiError::invalid("request", "is not a valid request message for this method"))?;
         let is_own =
             |named: &String| named == own.as_str() || (named.is_empty() && method.is_tenant_optional);
         match tenants.iter().all(is_own) {

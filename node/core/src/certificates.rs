@@ -92,7 +92,7 @@ impl CertificateError {
     fn untrusted(files: &[NamedFile<'_>], why: String) -> Self {
         let file = files
             .first()
-            .expect("the first file in the list is the certificate");
+            .expect("the list of files should start with the certificate");
         Self::Untrusted {
             key: file.key,
             path: file.path.to_owned(),
@@ -193,7 +193,10 @@ impl Certificates {
         // likely trust the same certificate authority as the peers do, so they would reject it too.
         let rejected = self.peer.as_ref().and_then(Watched::unused_certificate);
         let not_rejected = |_: &ClientSide, contents: &[Vec<u8>]| match contents.first() == rejected {
-            true => Err("it is the same as the new peer certificate, which is not in use because it was rejected".to_owned()),
+            true => Err(
+                "it is the same as the new peer certificate, which is not in use because it was rejected"
+                    .to_owned(),
+            ),
             false => Ok(()),
         };
         let client = self.client.as_mut().map(|files| files.look(not_rejected));

@@ -200,8 +200,10 @@ impl Delivery {
         match recorded {
             true => info!("all completed attempts are recorded"),
             false => {
-                warn!("failed to record completed attempts before shutting down; they will be retried, so receivers \
-                     may get duplicates");
+                warn!(
+                    "failed to record completed attempts before shutting down; they will be retried, so receivers \
+                     may get duplicates"
+                );
                 self.recorder.abort();
             }
         }

@@ -90,9 +90,9 @@ pub(crate) fn resolve(value: Value<'_>) -> Result<Value<'_>, Stop> {
         return Ok(value);
     };
     run_jobs(value.ctx());
-    Ok(promise
-        .result()
-        .ok_or(Stop::Refused("the script's promise never settles (it is neither resolved nor rejected)"))??)
+    Ok(promise.result().ok_or(Stop::Refused(
+        "the script's promise never settles (it is neither resolved nor rejected)",
+    ))??)
 }
 
 /// Runs all pending promise callbacks. It stops early only if the time limit has passed, in which case the runtime is

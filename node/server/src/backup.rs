@@ -125,5 +125,7 @@ fn check_name(name: &str) -> Result<(), BackupError> {
     if Path::new(name).file_name().is_some_and(|last| last == name) {
         return Ok(());
     }
-    Err(BackupError::Damaged(format!("`{name}` is not a plain file name: a file in a backup must be named without a directory")))
+    Err(BackupError::Damaged(format!(
+        "`{name}` is not a plain file name: a file in a backup must be named without a directory"
+    )))
 }

@@ -53,8 +53,9 @@ impl StateMachine {
             let scrub = Scrubber::start(state.clone(), options.scrub)?;
             Ok((Applier::start(state.clone(), persister)?, scrub))
         };
-        let (applier, scrub) = start()
-            .map_err(|error: io::Error| state::io_error("start a background thread for the state store".into(), error))?;
+        let (applier, scrub) = start().map_err(|error: io::Error| {
+            state::io_error("start a background thread for the state store".into(), error)
+        })?;
         let machine = Self {
             applier,
             state: state.clone(),

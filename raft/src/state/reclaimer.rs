@@ -123,7 +123,10 @@ impl Reclaimer {
         // Leave an eighth of the free space for the log and for flushes.
         let reclaimed = blocking(move || work(&store, effort, free_bytes - free_bytes / 8)).await?;
         if reclaimed == Reclaimed::NoRoom {
-            tracing::warn!(free_bytes, "not enough free disk space to compact deleted data, so its space cannot be reclaimed yet");
+            tracing::warn!(
+                free_bytes,
+                "not enough free disk space to compact deleted data, so its space cannot be reclaimed yet"
+            );
         }
         Ok(reclaimed)
     }

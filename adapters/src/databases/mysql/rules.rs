@@ -63,8 +63,7 @@ const READ_ONLY: &str = "the server is read-only, probably during a failover";
 const TOO_SLOW: &str = "the statement exceeded the server's time limit";
 const LOGIN: &str = "the server rejected the user, the password or the client's address";
 const EXPIRED: &str = "the user's password has expired";
-const CHARACTERS: &str =
-    "a value is not valid for its column; to store any Unicode text, the column needs `CHARACTER SET utf8mb4`";
+const CHARACTERS: &str = "a value is not valid for its column; to store any Unicode text, the column needs `CHARACTER SET utf8mb4`";
 const GENERATED: &str = "the `columns` setting names a generated column, which cannot be written";
 
 /// The rules for MySQL's errors. There is no rule for SQLSTATE class 42 as a whole, because that class includes
@@ -82,7 +81,10 @@ pub(super) const RULES: &[Rule] = &[
         "1129",
         "the server has blocked Pushrail's IP address after too many failed connections",
     ),
-    transient("1205", "the insert timed out because the table or a row is locked"),
+    transient(
+        "1205",
+        "the insert timed out because the table or a row is locked",
+    ),
     transient("1213", "the insert deadlocked with another transaction"),
     transient("1290", READ_ONLY),
     transient("1792", READ_ONLY),
@@ -100,7 +102,10 @@ pub(super) const RULES: &[Rule] = &[
         "1142",
         "the user lacks `INSERT`, `SELECT` or `UPDATE` on the table, or the table does not exist",
     ),
-    denied("1143", "the user does not have permission to use a column that is listed in the `columns` setting"),
+    denied(
+        "1143",
+        "the user does not have permission to use a column that is listed in the `columns` setting",
+    ),
     denied(
         "1227",
         "the database user lacks a privilege that the server requires",
@@ -121,7 +126,10 @@ pub(super) const RULES: &[Rule] = &[
     missing("1146", "the table does not exist"),
     missing("1103", "the table's name is not valid"),
     missing("1059", "the name of the table or of a column is too long"),
-    missing("1054", "the table lacks a column that is listed in the `columns` setting"),
+    missing(
+        "1054",
+        "the table lacks a column that is listed in the `columns` setting",
+    ),
     missing("1110", "`columns` names a column twice"),
     missing(
         "1364",

@@ -27,8 +27,8 @@ const SESSION: &str = "SET NAMES utf8mb4, SESSION autocommit = 1, time_zone = '+
 /// use that word, but it quotes the expected host name. Expecting this fake name therefore puts the word into the
 /// message. rustls checks the name last, so the issuer and dates are still verified.
 const ANY_NAME: &str = "NotValidForName.invalid";
-const TLS_HINT: &str = "for a certificate that the server generated itself, set `ca_certificate` to its ca.pem and add \
-                        `?ssl-mode=VERIFY_CA` to the URL; `ssl-mode=REQUIRED` skips verification";
+const TLS_HINT: &str = "if the server generated its own certificate, set `ca_certificate` to the contents of the server's ca.pem and \
+     add `?ssl-mode=VERIFY_CA` to the URL; `ssl-mode=REQUIRED` skips verification";
 /// How many characters of a table's name to search for in `SHOW PROCESSLIST`, which shows only the start of a
 /// statement.
 const TABLE_PREFIX_CHARACTERS: usize = 40;
@@ -177,7 +177,8 @@ impl Server {
         if matches!(error, Error::Driver(DriverError::NoClientSslFlagFromServer)) {
             message =
                 "the server does not offer TLS; add `?ssl-mode=DISABLED` to the URL to connect without \
-                 encryption".to_owned();
+                 encryption"
+                    .to_owned();
         } else if fault == Fault::Tls && message.contains("certificate") {
             message = format!("{message}; {TLS_HINT}");
         }

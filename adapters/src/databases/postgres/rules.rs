@@ -120,7 +120,7 @@ pub(super) const RULES: &[Rule] = &[
     transient(On::Codes("40"), "the insert conflicted with another transaction"),
     exhausted(
         On::Codes("53"),
-        "the server has no connections, memory or disk space left",
+        "the server has run out of connections, memory or disk space",
     ),
     transient(
         On::Codes("55"),

@@ -62,9 +62,10 @@ pub(super) fn stream_names(status: u16, body: &[u8]) -> Response {
         (None, Some(_)) if status != 503 && streams == 0 => {
             Response::rejected(NO_STREAM, "the server lists no stream for the subject")
         }
-        (None, Some(_)) if streams > 0 => {
-            Response::rejected(STREAM_UNAVAILABLE, "the stream does not respond to published messages")
-        }
+        (None, Some(_)) if streams > 0 => Response::rejected(
+            STREAM_UNAVAILABLE,
+            "the stream does not respond to published messages",
+        ),
         _ => Response::rejected(NO_RESPONDERS, "neither a stream nor the JetStream API responds"),
     }
 }

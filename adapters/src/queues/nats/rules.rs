@@ -57,7 +57,11 @@ pub(super) const RULES: &[Rule] = &[
         Cause::Missing,
         "the server has no stream for the subject, but it may be a leaf node that cannot reach the stream's cluster",
     ),
-    permanent(NO_STREAM, Cause::Missing, "no stream captures the subject; the subject must match one of a stream's subjects"),
+    permanent(
+        NO_STREAM,
+        Cause::Missing,
+        "no stream captures the subject; the subject must match one of a stream's subjects",
+    ),
     permanent("10059", Cause::Missing, "the stream does not exist"),
     permanent(
         NO_JETSTREAM,

@@ -190,8 +190,9 @@ impl Connection {
             // Do not send an oversized message, because the server would close the connection and so fail the whole
             // batch.
             if limit > 0 && bytes > limit {
-                let detail =
-                    format!("the message is {bytes} bytes including its headers, and the limit is {limit} bytes");
+                let detail = format!(
+                    "the message is {bytes} bytes including its headers, and the limit is {limit} bytes"
+                );
                 responses.insert(index, Response::rejected(TOO_LARGE, detail));
                 continue;
             }

@@ -115,7 +115,10 @@ pub(super) fn read(messages: &[Message], confirmed: &[Result<Confirmation, Error
     let results = results.map(|(message, one)| match (returned.get(&message.id), one, closed) {
         (Some(returned), ..) => rejected(
             returned.reply_code.to_string(),
-            format!("the server returned the message undelivered: {}", returned.reply_text),
+            format!(
+                "the server returned the message undelivered: {}",
+                returned.reply_text
+            ),
         ),
         (None, Ok(Confirmation::Nack(_)), _) => rejected(
             NACK.to_owned(),

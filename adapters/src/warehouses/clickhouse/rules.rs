@@ -139,7 +139,11 @@ pub(super) const RULES: &[Rule] = &[
         Cause::Auth,
         "the user is not allowed to connect from Pushrail's address",
     ),
-    permanent("291", Cause::Auth, "the user does not have permission to use the database"),
+    permanent(
+        "291",
+        Cause::Auth,
+        "the user does not have permission to use the database",
+    ),
     permanent(
         "452",
         Cause::Auth,
@@ -166,7 +170,11 @@ pub(super) const RULES: &[Rule] = &[
     permanent("27", Cause::Rejected, "a value does not fit its column"),
     permanent("38", Cause::Rejected, "a value is not a valid date"),
     permanent("41", Cause::Rejected, "a value is not a valid time"),
-    permanent("53", Cause::Rejected, "a value's type does not match its column's type"),
+    permanent(
+        "53",
+        Cause::Rejected,
+        "a value's type does not match its column's type",
+    ),
     permanent(
         "69",
         Cause::Rejected,

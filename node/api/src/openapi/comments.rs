@@ -35,7 +35,7 @@ mod tests {
         let publish = comment("pushrail.v1.Publisher.Publish");
         let (first, rest) = summary(publish);
         assert_eq!(first, "Publishes one event");
-        assert!(rest.starts_with("Set an idempotency key"), "{rest}");
+        assert!(rest.starts_with("To publish it exactly once"), "{rest}");
         assert_eq!(comment("pushrail.v1.Nothing"), "");
     }
 }

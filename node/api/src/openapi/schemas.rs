@@ -42,7 +42,9 @@ pub(super) fn limited(name: &str) -> Json {
         "idempotency_key" => ("^.{0,256}$", "order-17-paid"),
         "settings" => return json!({ "type": "object", "examples": [{ "url": "https://example.com/hook" }] }),
         "schema" => return json!({ "type": "object" }),
-        "example" => return json!({ "description": "Any JSON value. If you pass a string, its content is parsed as JSON." }),
+        "example" => {
+            return json!({ "description": "Any JSON value. If you pass a string, its content is parsed as JSON." });
+        }
         "credential" => return json!({ "type": "object" }),
         _ => return json!({ "type": "string" }),
     };

@@ -138,7 +138,8 @@ fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
         }
         _ if line.previous != chain.hash => {
             return Err(
-                "does not contain the hash of the previous change: one of the two changes was replaced".to_owned(),
+                "does not contain the hash of the previous change: one of the two changes was replaced"
+                    .to_owned(),
             );
         }
         _ => {}

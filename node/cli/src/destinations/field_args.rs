@@ -36,8 +36,8 @@ pub(super) struct FieldArgs {
     /// Maximum number of events per second, on average. 0 means no limit, unless the destination type has its own
     #[arg(long, value_name = "NUMBER", value_parser = number(0, limits::DESTINATION_RATE_MAX))]
     rate_limit: Option<u32>,
-    /// Whether a dead letter blocks later events with the same ordering key until it is replayed or discarded. The
-    /// default for a new destination is false
+    /// Whether a dead letter blocks later events with the same ordering key until it is replayed, is discarded or
+    /// expires. The default for a new destination is false
     #[arg(long, value_name = "BOOL")]
     hold_behind_dead: Option<bool>,
     /// Disable the destination when every attempt has failed for this long: 1h to 30d, or never. The default for a new

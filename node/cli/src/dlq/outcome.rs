@@ -120,7 +120,8 @@ fn why_empty(request: &CountReplayRequest, found: ReplayPart) -> String {
     ) {
         (0, "") => "no event in this time range was routed to an active destination".to_owned(),
         (0, name) => format!("no event in this time range was routed to {name}"),
-        _ => "the deliveries in this time range are discarded, erased or private, so they cannot be replayed".to_owned(),
+        _ => "the deliveries in this time range are discarded, erased or private, so they cannot be replayed"
+            .to_owned(),
     };
     format!(
         "{why}; to send events that were never routed to a destination, run: pushrail deliveries backfill \

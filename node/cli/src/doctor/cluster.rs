@@ -182,7 +182,10 @@ fn member(report: &mut Report, member: &Member) {
         );
     } else if member.live == Some(true) && member.lag_entries > LAG_ENTRIES_MAX {
         report.warning(
-            format!("node {node} is {} entries behind in the Raft log", member.lag_entries),
+            format!(
+                "node {node} is {} entries behind in the Raft log",
+                member.lag_entries
+            ),
             "if this persists, check its disk, its load and its network",
         );
     } else if member.live == Some(true) && member.lease_remaining.is_none() {
@@ -228,7 +231,10 @@ fn verification(report: &mut Report, latest: &GetVerificationResponse) {
     }
     if latest.outcome() == VerificationOutcome::NoMajority {
         report.error(
-            format!("the nodes' states differed at log index {}, and no majority agreed", latest.index),
+            format!(
+                "the nodes' states differed at log index {}, and no majority agreed",
+                latest.index
+            ),
             "start all nodes, and run `pushrail cluster verify`. If that finds no majority either, take a \
              backup from each node, and restore the backup of the node whose data you trust",
         );

@@ -84,7 +84,10 @@ pub(super) fn one_attempt(
         }
     }
     if let Some(asked) = times::length_of(attempt.retry_after) {
-        lines.push(format!("the receiver asked to wait {} before the next attempt", times::length(asked)));
+        lines.push(format!(
+            "the receiver asked to wait {} before the next attempt",
+            times::length(asked)
+        ));
     }
     if !attempt.effective {
         lines.push("this attempt was recorded too late to affect the delivery".to_owned());

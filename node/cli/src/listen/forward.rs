@@ -110,7 +110,10 @@ impl Forwarder {
     pub(super) async fn send(&self, event: &Event) -> TestDestinationResponse {
         let began = Instant::now();
         let reply = match event.payload_dropped {
-            None if event.sealed => Reply::failed(Fault::Unsendable, "the payload is sealed (encrypted), so it cannot be forwarded"),
+            None if event.sealed => Reply::failed(
+                Fault::Unsendable,
+                "the payload is sealed (encrypted), so it cannot be forwarded",
+            ),
             None => self.exchange(event).await,
             Some(_) => Reply::expired("the payload was erased, or deleted after its retention period"),
         };

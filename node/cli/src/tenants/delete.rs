@@ -55,7 +55,9 @@ pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliEr
         return Err(CliError::failed(format!("erase the payloads of {tenant}"), why));
     }
     if answer.running {
-        session.note("deleting the tenant; if you interrupt this command, the deletion continues in the background");
+        session.note(
+            "deleting the tenant; if you interrupt this command, the deletion continues in the background",
+        );
         while is_deleting(session, tenant).await? {
             tokio::time::sleep(LOOK_EVERY).await;
         }

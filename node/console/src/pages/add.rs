@@ -144,8 +144,13 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
         return Err(invalid(PATTERNS, "select at least one event type"));
     }
     let mut lead = match patterns.as_slice() {
-        all if all.iter().any(|pattern| pattern == "**") => "The destination will receive all new events.".to_owned(),
-        few if few.len() <= 5 => format!("The destination will receive new events of these types: {}.", few.join(", ")),
+        all if all.iter().any(|pattern| pattern == "**") => {
+            "The destination will receive all new events.".to_owned()
+        }
+        few if few.len() <= 5 => format!(
+            "The destination will receive new events of these types: {}.",
+            few.join(", ")
+        ),
         _ => "The destination will receive new events of the types that you selected.".to_owned(),
     };
     if form.has(FILTER) {

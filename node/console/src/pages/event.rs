@@ -71,7 +71,9 @@ pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
         });
         let sent = sent.ok_or_else(|| Status::not_found("this event has no attempt with that ID"))?;
         let head = sent.complete_head().ok_or_else(|| {
-            Status::failed_precondition("the request that this attempt sent was not recorded, or cannot be shown")
+            Status::failed_precondition(
+                "the request that this attempt sent was not recorded, or cannot be shown",
+            )
         })?;
         let headers: Vec<_> = head.headers.clone().into_iter().collect();
         let body = sent.body.map_err(Status::failed_precondition)?;

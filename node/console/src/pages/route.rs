@@ -157,8 +157,9 @@ async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
         values.set("disabled", if route.disabled { "on" } else { "" });
         values.set("version", route.version);
     }
-    let filter = Field::new("filter", "Filter", Control::Lines)
-        .hint("A JavaScript condition, such as `data.total > 100`. An event is sent only if the condition is true.");
+    let filter = Field::new("filter", "Filter", Control::Lines).hint(
+        "A JavaScript condition, such as `data.total > 100`. An event is sent only if the condition is true.",
+    );
     let mut fields = vec![event_types(visit, PATTERNS).await?];
     fields.extend(visit.offers_filters().then_some(filter));
     if has_lists(visit) && !route.route.is_empty() {

@@ -216,8 +216,12 @@ fn request(params: &mut Params) -> Result<ListEventsRequest, Status> {
         "" => Some(EventOutcome::Unspecified),
         name => EventOutcome::from_str_name(&format!("EVENT_OUTCOME_{}", name.to_uppercase())),
     };
-    let outcome =
-        outcome.ok_or_else(|| invalid("outcome", "must be `delivered`, `waiting`, `failed` or `unrouted`"))?;
+    let outcome = outcome.ok_or_else(|| {
+        invalid(
+            "outcome",
+            "must be `delivered`, `waiting`, `failed` or `unrouted`",
+        )
+    })?;
     let (since, until) = (moment(params, "since")?, moment(params, "until")?);
     if let (Some(since), Some(until)) = (&since, &until)
         && convert::moment_of(since) >= convert::moment_of(until)

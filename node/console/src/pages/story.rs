@@ -97,7 +97,9 @@ pub(super) fn stops(
 
 fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
     let title = match story.deliveries.len() {
-        0 if story.decisions.is_empty() => "Not routed: no routes existed when the event was published".to_owned(),
+        0 if story.decisions.is_empty() => {
+            "Not routed: no routes existed when the event was published".to_owned()
+        }
         0 => "Not routed: no route matched".to_owned(),
         count => format!(
             "Routed to {}",
@@ -178,11 +180,12 @@ fn attempt(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> St
             .as_ref()
             .map(|batch| format!("Sent in a batch of {} events.", batch.events)),
     );
-    said.extend(
-        attempt
-            .retry_after
-            .map(|wait| format!("The receiver requested a delay of {} before the next attempt.", words::length(Some(wait)))),
-    );
+    said.extend(attempt.retry_after.map(|wait| {
+        format!(
+            "The receiver requested a delay of {} before the next attempt.",
+            words::length(Some(wait))
+        )
+    }));
     said.extend((!attempt.transformed_by.is_empty()).then(|| "The payload was transformed.".to_owned()));
     let sent = Sent::of(event, delivery, attempt);
     let is_unsent = attempt

@@ -140,7 +140,9 @@ pub(crate) fn death(reason: DeathReason) -> &'static str {
             "The failure is permanent, so the delivery will not be retried automatically."
         }
         DeathReason::AttemptsExhausted => "The last attempt that the retry policy allows has failed.",
-        DeathReason::WindowExhausted => "There was no time left to retry the delivery within the retry window.",
+        DeathReason::WindowExhausted => {
+            "There was no time left to retry the delivery within the retry window."
+        }
     }
 }
 

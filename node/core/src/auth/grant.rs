@@ -94,7 +94,8 @@ pub(super) fn is_signed(token: &str, key_hash: u128) -> bool {
 }
 
 fn mac(key_hash: u128, claims: &str) -> Hmac<Sha256> {
-    let mac = Hmac::<Sha256>::new_from_slice(&key_hash.to_be_bytes()).expect("HMAC should accept a key of any length");
+    let mac = Hmac::<Sha256>::new_from_slice(&key_hash.to_be_bytes())
+        .expect("HMAC should accept a key of any length");
     mac.chain_update("pushrail console 1\n").chain_update(claims)
 }
 

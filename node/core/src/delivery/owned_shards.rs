@@ -196,7 +196,10 @@ impl OwnedShards {
         let mut read = Vec::new();
         if self.generation != Some(generation) {
             if self.generation.is_some() {
-                info!(generation, "the state store was replaced; rebuilding all delivery queues");
+                info!(
+                    generation,
+                    "the state store was replaced; rebuilding all delivery queues"
+                );
             }
             self.generation = Some(generation);
             self.reload = true;

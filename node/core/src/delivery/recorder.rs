@@ -263,7 +263,10 @@ async fn record(
                     if let Response::Attempts(of_command) = response {
                         results.extend(of_command);
                     } else {
-                        warn!(?response, "attempts were not recorded: the state machine returned an unexpected response");
+                        warn!(
+                            ?response,
+                            "attempts were not recorded: the state machine returned an unexpected response"
+                        );
                     }
                 }
                 if results.len() == attempts.len() {

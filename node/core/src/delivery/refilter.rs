@@ -41,7 +41,10 @@ pub(super) async fn withheld(
         let Ok(Ok(routes)) = &routes else {
             withheld.push((
                 place,
-                Withheld::Unavailable("the routes cannot be read, so the event cannot be checked against their filters".to_owned()),
+                Withheld::Unavailable(
+                    "the routes cannot be read, so the event cannot be checked against their filters"
+                        .to_owned(),
+                ),
             ));
             continue;
         };

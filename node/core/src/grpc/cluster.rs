@@ -146,7 +146,7 @@ impl Cluster {
         // The cluster has been formed at this point, so any later error must say that the change was applied.
         let view = replica.view();
         let row = query::cluster(&view).map_err(|error| applied_but(error.into()))?;
-        let row = row.ok_or(ApiError::Unknown {
+        let row = row.ok_or(ApiError::ReadBackFailed {
             why: "the cluster has no id yet".to_owned(),
         })?;
         Ok(InitClusterResponse {

@@ -120,7 +120,9 @@ fn line(numbered: &Numbered, index: usize, result: Option<PublishResult>) -> ser
         }
         Some(publish_result::Result::Error(error)) => Refusal::of(&failure::from_message(&error), index),
         None => Refusal::of(
-            &Status::unknown("the node returned no result for this event, so it is unknown whether the event was accepted"),
+            &Status::unknown(
+                "the node returned no result for this event, so it is unknown whether the event was accepted",
+            ),
             index,
         ),
     };

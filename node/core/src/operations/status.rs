@@ -317,8 +317,8 @@ fn message(error: &ApiError) -> String {
             format!("the tenant has reached its quota of {limit} {what}")
         }
         ApiError::DiskReserve => {
-            "not accepted: too many nodes are low on disk space; a majority must have more than \
-             disk.reserve free"
+            "not accepted: too many nodes are low on disk space; a majority must have more free space than the \
+             `disk.reserve` setting"
                 .to_owned()
         }
         ApiError::Restored => {

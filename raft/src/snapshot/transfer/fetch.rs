@@ -148,7 +148,9 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
                     "received a corrupt snapshot chunk"
                 );
                 if damaged > DAMAGED_MAX {
-                    return Err(Status::data_loss("received too many corrupt chunks of the snapshot"));
+                    return Err(Status::data_loss(
+                        "received too many corrupt chunks of the snapshot",
+                    ));
                 }
                 self.wish(Wish::Piece(range)).await?;
                 under_way.push_back(range);

@@ -87,7 +87,10 @@ impl Receiver {
         let last = match taken {
             Ok(vote) => Ok(wish(Wish::Installed(wire::vote_to(&vote)))),
             Err(status) if status.code() == Code::ResourceExhausted => {
-                tracing::error!(error = status.message(), "this node cannot catch up, because it lacks the resources to receive the snapshot");
+                tracing::error!(
+                    error = status.message(),
+                    "this node cannot catch up, because it lacks the resources to receive the snapshot"
+                );
                 Err(status)
             }
             Err(status) => {

@@ -15,7 +15,10 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
     let types = all(read)?;
     let counts = tables::get(read, &TypeCountsKey {})?.unwrap_or_default();
     check.expect(usize::try_from(counts.registered) == Ok(types.len()), || {
-        format!("there are {} event types, but the stored counters are {counts:?}", types.len())
+        format!(
+            "there are {} event types, but the stored counters are {counts:?}",
+            types.len()
+        )
     });
     let mut wanted: Vec<(EventType, String, String)> = Vec::new();
     for (name, registered) in types {

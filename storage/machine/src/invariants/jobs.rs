@@ -37,8 +37,10 @@ pub(super) fn outcomes(check: &mut Check, read: &dyn Read) -> Result<(), StoreEr
         });
         let skips_add_up = job.skipped.is_none_or(|skipped| skipped.total() == job.passed);
         check.expect(adds_up && skips_add_up, || {
-            format!("the counters of {job:?} do not add up; its numbers of pending and retrying deliveries are \
-                 {found:?}")
+            format!(
+                "the counters of {job:?} do not add up; its numbers of pending and retrying deliveries are \
+                 {found:?}"
+            )
         });
     }
     Ok(())

@@ -243,7 +243,9 @@ fn former_settings(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
         };
         let has_tenant = crate::tables::get(read, &owner)?.is_some_and(|tenant| tenant.removed.is_none());
         check.expect(is_earlier && has_tenant, || {
-            format!("{key:?} belongs to a removed tenant, or to no earlier version of a destination")
+            format!(
+                "{key:?} belongs to a removed tenant, or is not an earlier version of a stored destination"
+            )
         });
     }
     Ok(())

@@ -66,8 +66,13 @@ pub(crate) fn of_tenant(
 ) -> Result<TenantId, StoreError> {
     let key = TenantKey { partition, tenant };
     let row = get(read, &key)?;
-    row.map(|tenant| tenant.id)
-        .ok_or_else(|| damaged(TenantKey::TABLE, &key.encode(), "this tenant is missing, although another row belongs to it"))
+    row.map(|tenant| tenant.id).ok_or_else(|| {
+        damaged(
+            TenantKey::TABLE,
+            &key.encode(),
+            "this tenant is missing, although another row belongs to it",
+        )
+    })
 }
 
 /// Returns the id of the destination with this number, even if it has been removed.

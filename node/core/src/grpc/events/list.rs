@@ -199,9 +199,10 @@ fn idempotency_key(key: &str) -> Result<Option<String>, ApiError> {
 fn after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
     let after: Option<EventId> = filter::named("after", id)?;
     match after {
-        Some(id) if id.partition != Partition::of(tenant) => {
-            Err(ApiError::invalid("after", "must be the ID of an event of this tenant"))
-        }
+        Some(id) if id.partition != Partition::of(tenant) => Err(ApiError::invalid(
+            "after",
+            "must be the ID of an event of this tenant",
+        )),
         Some(id) => Ok(Some(id.seq)),
         None => Ok(None),
     }

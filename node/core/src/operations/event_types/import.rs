@@ -115,9 +115,10 @@ impl Operations {
                 if let ApiError::NotAccepted { why } | ApiError::Unknown { why } = &error {
                     // Other commands of this import may have been applied, so report the result as unknown instead of
                     // rejected.
-                    let why =
-                        format!("{why}; at least {saved} of {total} changes were saved, so import again to save the \
-                             rest");
+                    let why = format!(
+                        "{why}; at least {saved} of {total} changes were saved, so import again to save the \
+                             rest"
+                    );
                     return ApiError::Unknown { why };
                 }
                 error

@@ -16,7 +16,8 @@ use crate::query::{assignment, due};
 use crate::store::{KeyRange, Read, StoreError};
 use crate::tables;
 
-const WHY: &str = "the destination stayed disabled for as long as the tenant's retention period for dead letters";
+const WHY: &str =
+    "the destination stayed disabled for as long as the tenant's retention period for dead letters";
 
 /// Returns commands that turn deliveries at disabled destinations into dead letters. A delivery qualifies once it has
 /// waited there for as long as its tenant keeps dead letters.

@@ -50,7 +50,8 @@ pub(crate) fn check(view: &dyn Read, tenant: &str, path: &str, request: &[u8]) -
 }
 
 fn decode<M: Message + Default>(request: &[u8]) -> Result<M, ApiError> {
-    M::decode(request).map_err(|_| ApiError::invalid("request", "is not a valid request message for this method"))
+    M::decode(request)
+        .map_err(|_| ApiError::invalid("request", "is not a valid request message for this method"))
 }
 
 /// What the portal offers to one tenant.
