@@ -95,6 +95,15 @@ impl<'de> Visitor<'de> for Builder<'_> {
         Ok(number.into())
     }
 
+    // Only the YAML parser produces 128-bit integers. The JSON parser rounds such numbers to floats itself.
+    fn visit_i128<E>(self, number: i128) -> Result<Value, E> {
+        Ok((number as f64).into())
+    }
+
+    fn visit_u128<E>(self, number: u128) -> Result<Value, E> {
+        Ok((number as f64).into())
+    }
+
     fn visit_f64<E>(self, number: f64) -> Result<Value, E> {
         Ok(number.into())
     }

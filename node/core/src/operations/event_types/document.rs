@@ -7,6 +7,7 @@ use pushrail_model::event::EventType;
 use pushrail_model::limits::{EVENT_TYPES_MAX, IMPORT_BYTES_MAX};
 use pushrail_model::{json, text};
 use serde_json::{Map, Value};
+use serde_saphyr::NonFiniteFloatPolicy;
 use serde_saphyr::budget::BudgetBreach;
 
 use crate::operations::event_types::definition::Definition;
@@ -46,7 +47,10 @@ pub(super) struct Entries {
 /// Returns the event types of a document, or the reason why the document as a whole cannot be imported.
 pub(super) fn read(document: Vec<u8>) -> Result<Entries, String> {
     let text = text::decode(document).map_err(|error| error.to_string())?;
-    let root = parse(&text).map_err(|why| shortened(&why))?;
+    let root = parse(&text)?;
+    if root.is_null() {
+        return Err("is empty".to_owned());
+    }
     if let Some(list) = root.get("event_types").unwrap_or(&root).as_array() {
         // A list that was exported for a tenant also contains the unregistered types of its recent events. Skip them,
         // so that the import does not register them.
@@ -57,7 +61,7 @@ pub(super) fn read(document: Vec<u8>) -> Result<Entries, String> {
         let count = registered.clone().count();
         return collect(count, registered.map(|(index, entry)| listed(index, entry)));
     }
-    let webhooks = openapi::webhooks(&root)?;
+    let webhooks = openapi::webhooks(&root).map_err(|why| with_likely_cause(why, &text))?;
     let mut reader = openapi::Reader::new(&root);
     collect(
         webhooks.len(),
@@ -99,8 +103,41 @@ fn shortened(text: &str) -> String {
     text.chars().take(QUOTED_CHARS_MAX).collect()
 }
 
+/// Adds the first mistake that a parser's error does not name: a comment in JSON, or a character that looks like a
+/// space or like nothing, in a line's indentation or next to its key.
+fn with_likely_cause(why: String, text: &str) -> String {
+    let is_json = looks_like_json(text);
+    let is_invisible = |letter: &char| {
+        !letter.is_ascii() && letter.is_whitespace()
+            || matches!(letter, '\u{200b}'..='\u{200f}' | '\u{2060}' | '\u{feff}')
+    };
+    for (number, line) in (1_usize..).zip(text.lines()) {
+        let is_comment = |word: &str| word.starts_with("//") || word.starts_with("/*");
+        if is_json && line.split_whitespace().any(is_comment) {
+            return format!("{why}; line {number} has a comment, which JSON does not allow");
+        }
+        let (key, value) = line.split_once(':').unwrap_or(("", line));
+        let gap = value
+            .chars()
+            .take_while(|letter| matches!(letter, ' ' | '-') || is_invisible(letter));
+        if let Some(letter) = key.chars().chain(gap).find(is_invisible) {
+            let code = u32::from(letter);
+            return format!(
+                "{why}; line {number} has the invisible character U+{code:04X}: remove it, or replace it with an \
+                 ordinary space"
+            );
+        }
+    }
+    why
+}
+
+/// Returns whether the text starts with a bracket, or with the slash of a JavaScript comment.
+fn looks_like_json(text: &str) -> bool {
+    text.trim_start().starts_with(['{', '[', '/'])
+}
+
 fn parse(text: &str) -> Result<Value, String> {
-    if !text.trim_start().starts_with(['{', '[']) {
+    if !looks_like_json(text) {
         return parse_yaml(text);
     }
     let mut deserializer = serde_json::Deserializer::from_str(text);
@@ -109,7 +146,9 @@ fn parse(text: &str) -> Result<Value, String> {
         Ok(value) => Ok(value),
         Err(error) if error.is_data() => Err(format!("has {error}")),
         // YAML can also start with a bracket.
-        Err(error) => parse_yaml(text).map_err(|_| format!("is not valid JSON: {error}")),
+        Err(error) => {
+            parse_yaml(text).map_err(|_| with_likely_cause(format!("is not valid JSON: {error}"), text))
+        }
     }
 }
 
@@ -123,12 +162,14 @@ fn parse_yaml(text: &str) -> Result<Value, String> {
         max_total_scalar_bytes: IMPORT_BYTES_MAX,
         enforce_alias_anchor_ratio: false,
     };
-    // OpenAPI uses YAML 1.2, in which `no` and `on` are strings.
+    // OpenAPI uses YAML 1.2, in which `no` and `on` are strings. JSON has no infinite numbers, so these
+    // become strings too.
     let options = serde_saphyr::options! {
         budget: budget,
         strict_booleans: true,
         null_as_string: true,
         leading_zero_numbers_as_strings: true,
+        non_finite_float_policy: NonFiniteFloatPolicy::AsString,
         with_snippet: false,
     };
     let parsed = serde_saphyr::with_deserializer_from_str_with_options(text, options, |deserializer| {
@@ -143,7 +184,7 @@ fn parse_yaml(text: &str) -> Result<Value, String> {
              50000 aliases",
             IMPORT_BYTES_MAX >> 20
         ),
-        None => format!("cannot be read as YAML: {error}"),
+        None => with_likely_cause(shortened(&format!("cannot be read as YAML: {error}")), text),
     })
 }
 

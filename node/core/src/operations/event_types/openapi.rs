@@ -8,6 +8,8 @@ use crate::operations::event_types::references::References;
 
 /// The operations of a path item, in the order in which they are preferred.
 const METHODS: [&str; 5] = ["post", "put", "patch", "get", "delete"];
+/// The maximum number of nested schemas that are searched for an example. The limit also ends a circular search.
+const NESTED_MAX: usize = 64;
 
 /// Returns the key and the path item of each webhook. OpenAPI 3.0 documents use the extension `x-webhooks`.
 pub(super) fn webhooks(root: &Value) -> Result<Vec<(&String, &Value)>, String> {
@@ -40,11 +42,11 @@ impl<'a> Reader<'a> {
     /// Returns the name and the content of a webhook. The name is the webhook's key, which some documents write like a
     /// path, with a leading slash. If the key is not a valid event type, the operation's id is used instead.
     pub(super) fn webhook(&mut self, key: &str, item: &'a Value) -> (String, Result<Definition, String>) {
-        let item = match self.references.follow(item) {
+        let item = match self.references.chain(item) {
             Ok(item) => item,
             Err(why) => return (key.to_owned(), Err(why)),
         };
-        let Some(operation) = METHODS.iter().find_map(|method| item.get(method)) else {
+        let Some(operation) = METHODS.iter().find_map(|method| member(&item, method)) else {
             return (key.to_owned(), Err("has no operation, such as `post`".to_owned()));
         };
         let id = operation["operationId"].as_str();
@@ -55,23 +57,23 @@ impl<'a> Reader<'a> {
         let name = names
             .find(|name| name.parse::<EventType>().is_ok())
             .unwrap_or(key);
-        (name.to_owned(), self.definition(name, item, operation))
+        (name.to_owned(), self.definition(name, &item, operation))
     }
 
     fn definition(
         &mut self,
         name: &str,
-        item: &'a Value,
+        item: &[&'a Value],
         operation: &'a Value,
     ) -> Result<Definition, String> {
-        let body = self.references.follow(&operation["requestBody"])?;
+        let body = self.references.chain(&operation["requestBody"])?;
         // Many webhooks can refer to the same objects, so everything that is read from those objects counts against the
         // import's work limit.
-        for object in [operation, item, body] {
+        for object in [operation].iter().chain(item).chain(&body) {
             self.references.charge(&object["summary"])?;
             self.references.charge(&object["description"])?;
         }
-        let content = body["content"].as_object();
+        let content = member(&body, "content").and_then(Value::as_object);
         for media_type in content.into_iter().flat_map(Map::keys) {
             self.references.spend(media_type.len())?;
         }
@@ -83,8 +85,8 @@ impl<'a> Reader<'a> {
             .as_str()
             .and_then(|text| pushrail_model::json::parse(text).ok());
         let structured = text.filter(|parsed| parsed.is_object() || parsed.is_array());
-        let described = [operation, item, body, &schema];
-        let description = described.into_iter().find_map(|object| description(name, object));
+        let described: [&[&Value]; 4] = [&[operation], item, &body, &[&schema]];
+        let description = described.into_iter().find_map(|chain| description(name, chain));
         Definition::new(
             description.unwrap_or_default(),
             &schema,
@@ -94,17 +96,25 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the example of a media type, or otherwise that of its schema. Among named examples, it prefers the one
-    /// that is named after the event type, then `default`, and then the first in alphabetical order.
+    /// that is named after the event type, then `default`, and then the first in alphabetical order. A named
+    /// example whose reference cannot be resolved is ignored.
     fn example(&mut self, name: &str, media: &'a Value) -> Result<&'a Value, String> {
         let mut chain = vec![media];
-        chain.extend(self.references.chain(&media["schema"])?);
+        let mut next = Some(&media["schema"]);
+        while let Some(schema) = next.filter(|_| chain.len() <= NESTED_MAX) {
+            let links = self.references.chain(schema)?;
+            next = links.iter().copied().find_map(only_part);
+            chain.extend(links);
+        }
         for holder in chain {
             let examples = &holder["examples"];
             let mut found = holder.get("example").or(examples.get(0));
             if let (None, Some(named)) = (found, examples.as_object()) {
                 let preferred = [name, "default"].into_iter().filter_map(|name| named.get(name));
                 for example in preferred.chain(named.values()) {
-                    let example = self.references.follow(example)?;
+                    // The work limit still ends the search, although the next line ignores errors.
+                    self.references.spend(0)?;
+                    let example = self.references.follow(example).unwrap_or(&Value::Null);
                     found = example.get("value").or(example.get("dataValue"));
                     if found.is_some() {
                         break;
@@ -122,6 +132,20 @@ impl<'a> Reader<'a> {
     }
 }
 
+/// Returns a member of the first object that has it in a chain of references. A member next to `$ref` thus overrides
+/// that of the reference's target.
+fn member<'a>(chain: &[&'a Value], name: &str) -> Option<&'a Value> {
+    chain.iter().copied().find_map(|object| object.get(name))
+}
+
+/// Returns the schema that `schema` wraps, if its `allOf`, `oneOf` or `anyOf` has a single entry.
+fn only_part(schema: &Value) -> Option<&Value> {
+    let mut lists = ["allOf", "oneOf", "anyOf"]
+        .into_iter()
+        .filter_map(|name| schema[name].as_array());
+    lists.find(|parts| parts.len() == 1)?.first()
+}
+
 /// Returns the media type that describes a JSON payload, or the first one if none does.
 fn json_media(content: &Map<String, Value>) -> Option<&Value> {
     let other = || {
@@ -137,10 +161,10 @@ fn json_media(content: &Map<String, Value>) -> Option<&Value> {
 }
 
 /// Joins an object's summary and description as paragraphs. Either is omitted if it only repeats the event type's name.
-fn description(event_type: &str, object: &Value) -> Option<String> {
+fn description(event_type: &str, chain: &[&Value]) -> Option<String> {
     let texts = ["summary", "description"]
         .into_iter()
-        .filter_map(|name| object[name].as_str());
+        .filter_map(|name| member(chain, name)?.as_str());
     let texts = texts
         .map(str::trim)
         .filter(|text| !text.is_empty() && *text != event_type);

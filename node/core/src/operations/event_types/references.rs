@@ -20,29 +20,72 @@ const VALUE_WORK_BYTES: usize = 8;
 const DATA_KEYWORDS: [&str; 5] = ["const", "default", "enum", "example", "examples"];
 /// The keywords whose value maps names to schemas. These names are not keywords.
 const MAP_KEYWORDS: [&str; 3] = ["properties", "patternProperties", "dependentSchemas"];
-/// The keywords that are not copied. `$id` would change what `#` refers to, and definitions are copied only when they
-/// are referenced.
-const DROPPED_KEYWORDS: [&str; 3] = ["$id", "$defs", "definitions"];
+/// The keywords that are not copied. `$id` would change what `#` refers to, references to anchors become pointers, and
+/// definitions are copied only when they are referenced.
+const DROPPED_KEYWORDS: [&str; 5] = ["$id", "$anchor", "$dynamicAnchor", "$defs", "definitions"];
 
-/// Resolves references within one document.
+/// Resolves references within one document. A *resource* is the document itself, or a schema that has an `$id`.
 pub(super) struct References<'a> {
     root: &'a Value,
+    /// The resources by their `$id`.
+    resources: BTreeMap<&'a str, &'a Value>,
+    /// The schemas that have an anchor, by the address of their resource and the anchor's name.
+    anchors: BTreeMap<(usize, &'a str), &'a Value>,
+    /// The resource that encloses each string that starts with `#`, by the string's address.
+    enclosing: BTreeMap<usize, &'a Value>,
     work_bytes: usize,
 }
 
 /// The definitions that one schema needs.
 #[derive(Default)]
 struct Definitions<'a> {
-    /// The name in `$defs` of each reference that was seen.
-    names: BTreeMap<&'a str, String>,
+    /// The address of the schema that is being bundled.
+    outermost: usize,
+    /// The name in `$defs` of each target that was seen, by the target's address.
+    names: BTreeMap<usize, String>,
     taken: BTreeSet<String>,
     /// The definitions that still have to be copied, with their names.
     pending: Vec<(String, &'a Value)>,
 }
 
+/// Returns the address of a part of the document, which distinguishes it from equal parts elsewhere.
+fn address<T: ?Sized>(part: &T) -> usize {
+    std::ptr::from_ref(part).addr()
+}
+
 impl<'a> References<'a> {
     pub(super) fn new(root: &'a Value) -> Self {
-        Self { root, work_bytes: 0 }
+        let mut references = Self {
+            root,
+            resources: BTreeMap::new(),
+            anchors: BTreeMap::new(),
+            enclosing: BTreeMap::new(),
+            work_bytes: 0,
+        };
+        references.index(root, root);
+        references
+    }
+
+    /// Records the resources, anchors and local references in `value`. The parser limits the depth of the recursion.
+    fn index(&mut self, value: &'a Value, mut resource: &'a Value) {
+        if let Some(text) = value.as_str().filter(|text| text.starts_with('#')) {
+            self.enclosing.insert(address(text), resource);
+        }
+        let id = value["$id"].as_str();
+        if let Some(id) = id.filter(|id| !id.starts_with('#')) {
+            self.resources.entry(id.trim_end_matches('#')).or_insert(value);
+            resource = value;
+        }
+        // Older drafts of JSON Schema write an anchor as an `$id` that starts with `#`.
+        let older = id.and_then(|id| id.strip_prefix('#'));
+        let anchors = [value["$anchor"].as_str(), value["$dynamicAnchor"].as_str(), older];
+        for anchor in anchors.into_iter().flatten() {
+            self.anchors.entry((address(resource), anchor)).or_insert(value);
+        }
+        let members = value.as_object().into_iter().flat_map(Map::values);
+        for inner in members.chain(value.as_array().into_iter().flatten()) {
+            self.index(inner, resource);
+        }
     }
 
     /// Returns the value that `value` refers to, or `value` itself if it is not a reference.
@@ -74,8 +117,9 @@ impl<'a> References<'a> {
         let is_only_reference = schema.as_object().is_some_and(|members| members.len() == 1);
         if let Some(reference) = schema["$ref"].as_str().filter(|_| is_only_reference) {
             schema = self.target(reference)?;
-            definitions.names.insert(reference, String::new());
+            definitions.names.insert(address(schema), String::new());
         }
+        definitions.outermost = address(schema);
         let start = self.work_bytes;
         let mut bundled = self.copy(schema, &mut definitions)?;
         let mut copied = Map::new();
@@ -123,15 +167,28 @@ impl<'a> References<'a> {
 
     fn target(&mut self, reference: &str) -> Result<&'a Value, String> {
         self.spend(reference.len())?;
-        let Some(pointer) = reference.strip_prefix('#') else {
-            return Err(format!(
-                "`{reference}` is in another file: bundle the document into one file first"
-            ));
+        let (id, fragment) = reference.split_once('#').unwrap_or((reference, ""));
+        let resources = match self.resources.get(id) {
+            // Many documents refer to `#/components` from inside a schema with an `$id`, so try the document too.
+            _ if id.is_empty() => [self.enclosing.get(&address(reference)).copied(), Some(self.root)],
+            Some(resource) => [Some(*resource), None],
+            None => {
+                return Err(format!(
+                    "`{reference}` is in another file: bundle the document into one file first"
+                ));
+            }
         };
-        let target = self
-            .root
-            .pointer(&percent_decode_str(pointer).decode_utf8_lossy());
+        let pointer = percent_decode_str(fragment).decode_utf8_lossy();
+        let target = resources.into_iter().flatten().find_map(|resource| {
+            resource
+                .pointer(&pointer)
+                .or_else(|| self.anchor(address(resource), fragment))
+        });
         target.ok_or_else(|| format!("`{reference}` is not in the document"))
+    }
+
+    fn anchor(&self, resource: usize, name: &str) -> Option<&'a Value> {
+        self.anchors.get(&(resource, name)).copied()
     }
 
     /// Copies a schema or a list of schemas. The recursion follows only the document's own nesting, which its parser
@@ -154,7 +211,15 @@ impl<'a> References<'a> {
             } else if DATA_KEYWORDS.contains(&word) || word.starts_with("x-") {
                 self.charge(value).map(|()| value.clone())?
             } else if let ("$ref", Some(reference)) = (word, value.as_str()) {
-                self.relocate(reference, definitions)?
+                definitions.refer(reference, self.target(reference)?)
+            } else if let ("$dynamicRef", Some(reference)) = (word, value.as_str()) {
+                // The outermost schema can override the anchor. With a pointer, `$dynamicRef` acts like `$ref`.
+                let target = self.target(reference)?;
+                let name = reference
+                    .strip_prefix('#')
+                    .filter(|name| target["$dynamicAnchor"] == *name);
+                let outer = name.and_then(|name| self.anchor(definitions.outermost, name));
+                definitions.refer(reference, outer.unwrap_or(target))
             } else if let Some(named) = value
                 .as_object()
                 .filter(|_| word == "mapping" || MAP_KEYWORDS.contains(&word))
@@ -179,23 +244,25 @@ impl<'a> References<'a> {
         for (name, value) in named {
             self.spend(name.len())?;
             let value = match value.as_str().filter(|text| text.starts_with("#/")) {
-                Some(reference) => self.relocate(reference, definitions)?,
+                Some(reference) => definitions.refer(reference, self.target(reference)?),
                 None => self.copy(value, definitions)?,
             };
             copy.insert(name.clone(), value);
         }
         Ok(Value::Object(copy))
     }
+}
 
+impl<'a> Definitions<'a> {
     /// Returns the reference that replaces `reference` in the bundled schema.
-    fn relocate(&mut self, reference: &'a str, definitions: &mut Definitions<'a>) -> Result<Value, String> {
-        let target = self.target(reference)?;
-        let Definitions {
+    fn refer(&mut self, reference: &str, target: &'a Value) -> Value {
+        let Self {
             names,
             taken,
             pending,
-        } = definitions;
-        let name = names.entry(reference).or_insert_with(|| {
+            ..
+        } = self;
+        let name = names.entry(address(target)).or_insert_with(|| {
             let last = reference.rsplit('/').next().unwrap_or_default();
             let is_plain = |letter: &char| letter.is_ascii_alphanumeric() || "._-".contains(*letter);
             let mut name: String = last.chars().filter(is_plain).collect();
@@ -206,9 +273,9 @@ impl<'a> References<'a> {
             pending.push((name.clone(), target));
             name
         });
-        Ok(match name.as_str() {
+        match name.as_str() {
             "" => "#".into(),
             name => format!("#/$defs/{name}").into(),
-        })
+        }
     }
 }

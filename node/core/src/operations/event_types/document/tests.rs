@@ -83,6 +83,111 @@ fn a_webhook_becomes_a_type_whose_schema_stands_alone() {
 }
 
 #[test]
+fn yaml_numbers_may_be_large_or_infinite() {
+    let numbers = "[-9223372036854776000, 18446744073709551616, -.inf, .nan, 12e456]";
+
+    let found = entries(&format!("- name: a\n  example: {numbers}")).unwrap();
+
+    let expected = json!([-(2.0_f64.powi(63)), 2.0_f64.powi(64), "-.inf", ".nan", ".inf"]);
+    assert_eq!(definition_of(&found, "a").example, expected.to_string());
+}
+
+/// Imports a webhook with this media type, in a document with these shared schemas.
+fn imported(media: &Value, shared: &Value) -> Definition {
+    let body = json!({ "content": { "application/json": media } });
+    let document = json!({ "webhooks": { "a": { "post": { "requestBody": body } } }, "shared": shared });
+    definition_of(&entries(&document.to_string()).unwrap(), "a")
+}
+
+#[test]
+fn an_example_is_found_after_an_external_one_and_inside_a_wrapper() {
+    let shared = json!({ "A": { "example": 1 }, "Loop": { "allOf": [{ "$ref": "#/shared/Loop" }] } });
+    for (media, expected) in [
+        (
+            json!({ "examples": { "a": { "$ref": "other.yaml" }, "b": { "value": 2 } } }),
+            "2",
+        ),
+        (
+            json!({ "schema": { "allOf": [{ "oneOf": [{ "$ref": "#/shared/A" }] }] } }),
+            "1",
+        ),
+        (
+            json!({ "schema": { "allOf": [{ "$ref": "#/shared/A" }, { "required": ["b"] }] } }),
+            "",
+        ),
+        (json!({ "schema": { "$ref": "#/shared/Loop" } }), ""),
+    ] {
+        assert_eq!(imported(&media, &shared).example, expected, "{media}");
+    }
+}
+
+#[test]
+fn a_reference_is_resolved_in_the_schema_that_has_an_id() {
+    let shared = json!({
+        "A": {
+            "$id": "urn:a",
+            "$defs": { "X": { "const": 1 }, "Y": { "$anchor": "y", "const": 2 } },
+            "anyOf": [{ "$ref": "#/$defs/X" }, { "$ref": "#y" }, { "$ref": "#/shared/B" }, { "$ref": "urn:b" }],
+        },
+        "B": { "$id": "urn:b", "$defs": { "X": { "const": 3 } }, "items": { "$ref": "#/$defs/X" } },
+    });
+
+    let found = imported(&json!({ "schema": { "$ref": "#/shared/A" } }), &shared);
+
+    let parts = ["X", "y", "B", "B"].map(|name| json!({ "$ref": format!("#/$defs/{name}") }));
+    let definitions = json!({
+        "X": { "const": 1 },
+        "y": { "const": 2 },
+        "B": { "items": { "$ref": "#/$defs/X_3" } },
+        "X_3": { "const": 3 },
+    });
+    assert_eq!(
+        found.schema,
+        json!({ "anyOf": parts, "$defs": definitions }).to_string()
+    );
+}
+
+#[test]
+fn the_target_of_a_dynamic_reference_is_copied() {
+    let item = |kind: &str| json!({ "item": { "$dynamicAnchor": "item", "type": kind } });
+    let shared = json!({
+        "List": { "$id": "list", "$defs": item("null"), "items": { "$dynamicRef": "#item" } },
+        "Names": { "$id": "names", "$defs": item("string"), "$ref": "list" },
+    });
+    for (reference, expected) in [("list", "null"), ("names", "string")] {
+        let found = imported(&json!({ "schema": { "$ref": reference } }), &shared);
+
+        assert!(
+            found.schema.contains(r##""$dynamicRef":"#/$defs/item""##),
+            "{found:?}"
+        );
+        assert!(
+            found
+                .schema
+                .contains(&format!(r#""item":{{"type":"{expected}"}}"#)),
+            "{found:?}"
+        );
+    }
+}
+
+#[test]
+fn text_next_to_a_reference_overrides_that_of_its_target() {
+    let document = json!({
+        "webhooks": {
+            "a": { "$ref": "#/item", "summary": "Own" },
+            "b": { "post": { "requestBody": { "$ref": "#/body", "description": "Own" } } },
+        },
+        "item": { "summary": "Shared", "description": "Kept", "post": {} },
+        "body": { "description": "Shared" },
+    });
+
+    let found = entries(&document.to_string()).unwrap();
+
+    assert_eq!(definition_of(&found, "a").description, "Own\n\nKept");
+    assert_eq!(definition_of(&found, "b").description, "Own");
+}
+
+#[test]
 fn a_plain_list_skips_invalid_entries_and_ignores_unregistered_ones() {
     let list = json!({ "event_types": [
         "order.sent",
@@ -134,7 +239,19 @@ fn an_unusable_document_is_rejected_with_the_reason() {
         .collect();
     let repeated = format!("a: &a {}\nb: [{}]", "x".repeat(1 << 20), "*a,".repeat(40));
     for (document, reason) in [
-        ("", "must be an OpenAPI document"),
+        ("", "is empty"),
+        (" \n# Nothing yet.\n", "is empty"),
+        ("a: 1", "must be an OpenAPI document"),
+        ("// Types\n{\n\"event_types\": []\n}", "line 1 has a comment"),
+        ("{\n/* Types */\n\"event_types\": []\n}", "line 2 has a comment"),
+        (
+            "a: 1\nb:\u{a0}2\nc: 3",
+            "line 2 has the invisible character U+00A0",
+        ),
+        (
+            "event_types\u{200b}: [a]",
+            "line 1 has the invisible character U+200B",
+        ),
         ("openapi: 3.0.0", "without `webhooks`"),
         (r#"{"event_types": ["#, "not valid JSON"),
         ("a: [", "cannot be read as YAML"),
