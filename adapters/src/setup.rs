@@ -252,14 +252,32 @@ fn aws_policy(names: &mut Names<'_>, allowed: &[(&str, String)]) -> Vec<Step> {
     match names.setting("role") {
         None => vec![Step::code(user, "json", policy(allowed))],
         Some(role) => vec![
-            Step::code("Attach this policy to the role.", "json", policy(allowed)),
+            Step::code(user, "json", policy(&[("sts:AssumeRole", role)])),
             Step::code(
-                format!("{user} The role's trust policy must name the user."),
+                "Create the role with this trust policy, or add the statement to the role's existing trust policy. \
+                 Replace the placeholder with the user's ARN.",
                 "json",
-                policy(&[("sts:AssumeRole", role)]),
+                aws_trust_policy(names.setting("external_id").as_deref()),
+            ),
+            Step::code(
+                "Attach this permissions policy to the role.",
+                "json",
+                policy(allowed),
             ),
         ],
     }
+}
+
+/// Returns the policy that lets an IAM user assume a role.
+fn aws_trust_policy(external_id: Option<&str>) -> String {
+    let condition = external_id.map_or_else(String::new, |id| {
+        let id = crate::quote::json(id);
+        format!(",\n   \"Condition\": {{\"StringEquals\": {{\"sts:ExternalId\": {id}}}}}")
+    });
+    format!(
+        r#"{{"Version": "2012-10-17", "Statement": [
+  {{"Effect": "Allow", "Action": "sts:AssumeRole", "Principal": {{"AWS": "<ARN of the user>"}}{condition}}}]}}"#
+    )
 }
 
 /// Returns the email address of a Google service account, and the commands that create the account and its key file.
@@ -267,10 +285,18 @@ fn google_account(names: &mut Names<'_>, project: Option<&str>) -> (String, Stri
     let email = names.identity("client_email");
     let name = email.as_deref().and_then(|email| email.split('@').next());
     let name = crate::quote::shell(name.unwrap_or("event-writer"));
-    let email = match (email, project) {
+    // The addresses of a domain-scoped project, such as `example.com:shop`, contain `shop.example.com`.
+    let host = project.map(|project| match project.split_once(':') {
+        Some((domain, id)) => format!("{id}.{domain}"),
+        None => project.to_owned(),
+    });
+    let email = match (email, host) {
         (Some(email), _) => crate::quote::shell(&email),
-        (None, Some(project)) => crate::quote::shell(&format!("{name}@{project}.iam.gserviceaccount.com")),
-        (None, None) => format!("\"{name}@$(gcloud config get-value project).iam.gserviceaccount.com\""),
+        (None, Some(host)) => crate::quote::shell(&format!("{name}@{host}.iam.gserviceaccount.com")),
+        (None, None) => {
+            let host = r"$(gcloud config get-value project | sed -E 's/(.*):(.*)/\2.\1/')";
+            format!("\"{name}@{host}.iam.gserviceaccount.com\"")
+        }
     };
     let project = project.map_or_else(String::new, |project| {
         format!(" --project {}", crate::quote::shell(project))
@@ -281,3 +307,6 @@ fn google_account(names: &mut Names<'_>, project: Option<&str>) -> (String, Stri
     );
     (email, commands)
 }
+
+#[cfg(test)]
+mod tests;

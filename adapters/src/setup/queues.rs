@@ -5,6 +5,7 @@ use crate::setup::{CHOOSE_PASSWORD, Names, PASSWORD, Step, aws_partition, aws_po
 
 pub(super) fn kafka(names: &mut Names<'_>) -> Vec<Step> {
     let brokers = shell(&names.setting_or("brokers", "kafka-1:9092").replace(' ', ""));
+    let connection = format!("--bootstrap-server {brokers} --command-config admin.properties \\\n ");
     let template = names.setting_or("topic", "events");
     let (topic, user) = (shell(&names.expand(&template)), names.user());
     let note = match template.contains("{type}") {
@@ -17,7 +18,7 @@ pub(super) fn kafka(names: &mut Names<'_>) -> Vec<Step> {
             "sh",
             format!(
                 "PASSWORD={PASSWORD} &&\n\
-                 kafka-configs.sh --bootstrap-server {brokers} --alter --entity-type users --entity-name {} \\\n  \
+                 kafka-configs.sh {connection} --alter --entity-type users --entity-name {} \\\n  \
                  --add-config \"{}=[password=$PASSWORD]\"",
                 shell(&user),
                 sasl.to_uppercase()
@@ -29,17 +30,22 @@ pub(super) fn kafka(names: &mut Names<'_>) -> Vec<Step> {
         ),
     };
     vec![
+        Step::text(
+            "Put an administrator's client settings, such as `security.protocol`, `sasl.mechanism` and \
+             `sasl.jaas.config`, in the file `admin.properties`. If the brokers use neither TLS nor a login, leave the \
+             file empty.",
+        ),
         Step::code(
             format!("Create the topic.{note}"),
             "sh",
-            format!("kafka-topics.sh --bootstrap-server {brokers} --create --topic {topic} --partitions 12"),
+            format!("kafka-topics.sh {connection} --create --topic {topic} --partitions 12"),
         ),
         account,
         Step::code(
             "Allow the user to write to the topic.",
             "sh",
             format!(
-                "kafka-acls.sh --bootstrap-server {brokers} --add --allow-principal {} \\\n  \
+                "kafka-acls.sh {connection} --add --allow-principal {} \\\n  \
                  --operation Write --operation Describe --topic {topic}",
                 shell(&format!("User:{user}"))
             ),

@@ -26,7 +26,9 @@ export function verify(secret, headers, body) {{
   const id = headers[{id}];
   const time = headers[{timestamp}];
   const signatures = headers[{signature}] ?? "";
-  const key = Buffer.from(secret.replace("whsec_", ""), "base64");
+  const key = secret.startsWith("plain:")
+    ? Buffer.from(secret.slice("plain:".length))
+    : Buffer.from(secret.replace("whsec_", ""), "base64");
   const mac = createHmac("sha256", key).update(`${{id}}.${{time}}.`);
   const expected = Buffer.from(`v1,${{mac.update(body).digest("base64")}}`);
   const isRecent = Math.abs(Date.now() / 1000 - Number(time)) < 300;

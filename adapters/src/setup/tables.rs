@@ -205,12 +205,17 @@ pub(super) fn snowflake(names: &mut Names<'_>) -> Vec<Step> {
             format!("CREATE TABLE {table} (\n{definitions}\n);"),
         ),
         Step::code(
-            "Create a user with access to this table only. Replace the placeholder with the public key, without its \
-             first and last line.",
+            "Create a new role. If the role already exists, do not continue: the user would get all of its privileges. \
+             Enter an unused name as the destination's role instead.",
+            "sql",
+            format!("CREATE ROLE {role};"),
+        ),
+        Step::code(
+            "Give the role access to the table, and create a user with that role. Replace the placeholder with the \
+             public key, without its first and last line.",
             "sql",
             format!(
-                "CREATE ROLE IF NOT EXISTS {role};\n\
-                 GRANT USAGE ON WAREHOUSE {warehouse} TO ROLE {role};\n\
+                "GRANT USAGE ON WAREHOUSE {warehouse} TO ROLE {role};\n\
                  GRANT USAGE ON DATABASE {database} TO ROLE {role};\n\
                  GRANT USAGE ON SCHEMA {database}.{schema} TO ROLE {role};\n\
                  GRANT SELECT, INSERT ON TABLE {table} TO ROLE {role};\n\
