@@ -121,6 +121,13 @@ impl Tally {
         moved(&of_cause, dead, self.causes.get(&of_cause).copied().unwrap_or(0))
     }
 
+    /// Returns the number of a destination's scheduled deliveries, including the pending changes of this log entry.
+    pub(crate) fn scheduled(&self, read: &dyn Read, key: &DestinationCountsKey) -> Result<u64, StoreError> {
+        let counts = tables::get(read, key)?.unwrap_or_default();
+        let delta = self.destinations.get(key).map_or(0, |deltas| deltas.scheduled);
+        moved(key, counts.scheduled, delta)
+    }
+
     fn count(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState, by: i64) {
         if let DeliveryState::Scheduled { .. } = state {
             *self.shards.entry(shard).or_default() += by;

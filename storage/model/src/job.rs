@@ -92,6 +92,9 @@ pub struct JobOutcome {
     pub retrying: u64,
     /// Deliveries that were cancelled or discarded, or that a later job took over before they were attempted.
     pub cancelled: u64,
+    /// Deliveries that were waiting when the job started, but that the job does not track because there were too many.
+    /// They are sent without the job, and are not part of its `taken` count.
+    pub untracked: u64,
 }
 
 impl JobOutcome {

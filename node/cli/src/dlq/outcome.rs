@@ -17,8 +17,12 @@ pub(super) fn describe(outcome: JobOutcome) -> String {
         0 => String::new(),
         cancelled => format!(", {cancelled} cancelled"),
     };
+    let untracked = match outcome.untracked {
+        0 => String::new(),
+        others => format!("; {others} more are sent without the job, which does not track their results"),
+    };
     format!(
-        "{} delivered, {failed}, {} waiting{cancelled}",
+        "{} delivered, {failed}, {} waiting{cancelled}{untracked}",
         outcome.delivered, outcome.pending
     )
 }
@@ -123,9 +127,15 @@ fn why_empty(request: &CountReplayRequest, found: ReplayPart) -> String {
         _ => "the deliveries in this time range are discarded, erased or private, so they cannot be replayed"
             .to_owned(),
     };
+    let excluded = match request.refilter {
+        true => "",
+        false => {
+            "; to check events again that an earlier --refilter excluded, add --refilter and omit --failed"
+        }
+    };
     format!(
         "{why}; to send events that were never routed to a destination, run: pushrail deliveries backfill \
-         {flags} --since TIME"
+         {flags} --since TIME{excluded}"
     )
 }
 

@@ -41,6 +41,7 @@ message!(
         failed,
         retrying,
         cancelled,
+        untracked,
     }
 );
 message!(

@@ -131,6 +131,13 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
     }
     job.taken += count(taken);
     job.passed += count(step.passed + step.taken.len() - taken);
+    let ends_waiting = match job.kind == JobKind::Recover {
+        true => step.cursor.at_dead_letters && !job.cursor.at_dead_letters,
+        false => step.last,
+    };
+    if ends_waiting {
+        recovery::follow_rest(context, &key, &mut job)?;
+    }
     job.cursor = step.cursor;
     if step.last {
         jobs::end(&mut job, JobState::Done, context.now, "");

@@ -9,7 +9,6 @@ use pushrail_model::limits;
 use pushrail_model::outcome::Cause;
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
-use pushrail_model::time::Span;
 
 use crate::changes;
 use crate::codec::wire::message;
@@ -171,8 +170,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
     if job.kind == JobKind::Recover {
         recovery::begin(context, &key, &mut job)?;
     } else if job.kind == JobKind::Retry && command.follow {
-        let later = context.now.plus(Span(1));
-        recovery::follow_queued(context, &key, &mut job, later)?;
+        recovery::follow_queued(context, &key, &mut job)?;
     }
     let (actor, request_id) = (command.actor.as_ref(), command.request_id.as_str());
     jobs::record(context, &key, &job, actor, request_id)?;

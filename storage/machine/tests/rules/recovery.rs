@@ -32,11 +32,19 @@ fn fail(world: &mut World, key: DeliveryKey, verdict: Verdict) {
 
 /// Runs a recovery to its end, one delivery at a time. `waiting` is the number of deliveries that wait for a retry.
 fn recover(world: &mut World, waiting: u64) -> Job {
+    start_recovery(world, waiting);
+    finish(world)
+}
+
+fn start_recovery(world: &mut World, waiting: u64) {
     world.time = world.time.plus(Span::from_secs(1));
     world.run(Command::StartJob(StartJob {
         total: Some(waiting),
         ..start("acme", JobKind::Recover, "hook")
     }));
+}
+
+fn finish(world: &mut World) -> Job {
     while job(world).state == JobState::Running {
         let (tenant, job) = (tenant(world), job(world));
         world.run(Command::AdvanceJob(AdvanceJob {
@@ -70,12 +78,33 @@ fn a_recovery_sends_what_is_due_waiting_or_dead_and_counts_the_results() {
         delivered: 1,
         retrying: 1,
         failed: 1,
-        cancelled: 0,
+        ..JobOutcome::default()
     };
     assert_eq!((job(&world).outcome, expected.pending(4)), (Some(expected), 1));
     attempt(&mut world, waiting, Outcome::Delivered, Verdict::Settle);
     let outcome = job(&world).outcome.unwrap();
     assert_eq!((outcome.delivered, outcome.retrying), (2, 0));
+}
+
+#[test]
+fn a_recovery_of_a_long_queue_tracks_what_is_left_at_its_end_and_reports_the_rest() {
+    let mut world = world(THIRD);
+    let queued: Vec<DeliveryKey> = (0..1030).map(|_| publish(&mut world)).collect();
+    start_recovery(&mut world, 0);
+    let begun = job(&world);
+    assert_eq!((begun.total, begun.outcome.unwrap().untracked), (Some(1024), 6));
+
+    for key in &queued[..1026] {
+        attempt(&mut world, *key, Outcome::Delivered, Verdict::Settle);
+    }
+    let done = finish(&mut world);
+
+    let outcome = done.outcome.unwrap();
+    assert_eq!((done.total, done.taken), (Some(1028), 1028));
+    assert_eq!(
+        (outcome.delivered, outcome.pending(done.taken), outcome.untracked),
+        (1024, 4, 2)
+    );
 }
 
 #[test]

@@ -270,6 +270,7 @@ pub(in crate::grpc) fn message(tenant: &TenantId, named: &NamedJob) -> DeadLette
             retrying: outcome.retrying,
             pending: outcome.pending(job.taken),
             cancelled: outcome.cancelled,
+            untracked: outcome.untracked,
         }),
         skipped: job.skipped.map(skipped),
     }

@@ -23,51 +23,80 @@ pub(in crate::command) fn begin(
     key: &JobKey,
     job: &mut Job,
 ) -> Result<(), StoreError> {
-    let later = context.now.plus(limits::RECOVERY_DUE_WITHIN).plus(Span(1));
-    follow_queued(context, key, job, later)?;
-    let counts = DestinationCountsKey {
-        partition: key.partition,
-        tenant: key.tenant,
-        destination: job.destination,
-    };
-    let dead = context.tally.dead(context.txn, &counts, None)?;
+    follow_queued(context, key, job)?;
+    let dead = context.tally.dead(context.txn, &counts_key(key, job), None)?;
     job.total = job.total.map(|others| others + dead);
-    job.cursor.died = later;
+    job.cursor.died = due_before(job);
     Ok(())
 }
 
-/// Makes a new job track the first deliveries that are due before `later`. A recovery also tracks those that are
-/// waiting behind an ordering key. No step reschedules these deliveries, but they make up most of the backlog of a
-/// failing or disabled destination.
+/// Makes a new job track the first deliveries that are already due. A recovery also tracks those that are waiting
+/// behind an ordering key. No step reschedules these deliveries, but they make up most of the backlog of a failing or
+/// disabled destination. If there are too many for one command, the job records how many deliveries it leaves out.
 pub(in crate::command) fn follow_queued(
     context: &mut Context<'_, '_>,
     key: &JobKey,
     job: &mut Job,
-    later: Timestamp,
 ) -> Result<(), StoreError> {
+    if follow_first(context, key, job, u64::MAX)? {
+        let scheduled = context.tally.scheduled(context.txn, &counts_key(key, job))?;
+        let covered = job.total.unwrap_or(job.taken);
+        if let Some(outcome) = &mut job.outcome {
+            outcome.untracked = scheduled.saturating_sub(covered);
+        }
+    }
+    Ok(())
+}
+
+/// Makes a job track the deliveries that it left out at its start and that are still queued. The leader holds back a
+/// job's steps while many deliveries are due, so only a few are left when the job has scanned the waiting ones.
+pub(super) fn follow_rest(
+    context: &mut Context<'_, '_>,
+    key: &JobKey,
+    job: &mut Job,
+) -> Result<(), StoreError> {
+    let (untracked, before) = (job.outcome.map_or(0, |outcome| outcome.untracked), job.taken);
+    if untracked > 0 {
+        follow_first(context, key, job, untracked)?;
+    }
+    if let Some(outcome) = &mut job.outcome {
+        outcome.untracked -= job.taken - before;
+    }
+    Ok(())
+}
+
+/// Makes a job track up to `wanted` of the first queued deliveries. Returns whether the queue was too long to read.
+fn follow_first(
+    context: &mut Context<'_, '_>,
+    key: &JobKey,
+    job: &mut Job,
+    wanted: u64,
+) -> Result<bool, StoreError> {
     let Some(target) = context.target(key.partition, key.tenant, job.destination)? else {
-        return Ok(());
+        return Ok(false);
     };
     let queue = target.queue;
     let at = |due: Timestamp| prefix(&[&queue.shard, &queue.tenant, &queue.destination, &due]);
     let all = KeyRange::prefix(&prefix(&[&queue.shard, &queue.tenant, &queue.destination]));
     let due = KeyRange {
-        end: Some(at(later)),
+        end: Some(at(due_before(job))),
         ..all.clone()
     };
     let behind = KeyRange {
         start: at(NEVER),
         ..all
     };
-    let mut queued = Vec::new();
+    let (mut queued, mut is_cut_short) = (Vec::new(), false);
     let behind = (job.kind == JobKind::Recover).then_some(behind);
     for range in std::iter::once(due).chain(behind) {
         tables::scan_keys(context.txn, range, |row: DueKey| {
             let has_room = queued.len() < limits::UPKEEP_ROWS_MAX;
             queued.extend(has_room.then_some(row.seq));
+            is_cut_short |= !has_room;
             Ok(more(has_room))
         })?;
     }
+    let mut followed = 0;
     for seq in queued {
         let key = DeliveryKey {
             partition: key.partition,
@@ -75,18 +104,39 @@ pub(in crate::command) fn follow_queued(
             destination: job.destination,
             seq,
         };
-        if let Some(mut delivery) = tables::get(context.txn, &key)? {
+        if followed < wanted
+            && let Some(mut delivery) = tables::get(context.txn, &key)?
+            && delivery.followed_by.is_none_or(|by| by.job < job.number)
+        {
             if job.retransform {
                 forget_transform(&mut delivery);
             }
             choose_filtering(&mut delivery, job.refilter);
             job_outcome::follow(context, &key, &mut delivery, job)?;
             lifecycle::remember(context, &key, &delivery);
-            job.taken += 1;
+            followed += 1;
         }
     }
-    job.total = job.total.map(|waiting| job.taken + waiting);
-    Ok(())
+    job.taken += followed;
+    job.total = job.total.map(|others| others + followed);
+    Ok(is_cut_short)
+}
+
+/// Returns the time before which a delivery counts as already due for this job.
+fn due_before(job: &Job) -> Timestamp {
+    let margin = match job.kind == JobKind::Recover {
+        true => limits::RECOVERY_DUE_WITHIN,
+        false => Span::ZERO,
+    };
+    job.started.plus(margin).plus(Span(1))
+}
+
+fn counts_key(key: &JobKey, job: &Job) -> DestinationCountsKey {
+    DestinationCountsKey {
+        partition: key.partition,
+        tenant: key.tenant,
+        destination: job.destination,
+    }
 }
 
 /// If `step` is the last step for the waiting deliveries, makes the job continue with the dead letters.
