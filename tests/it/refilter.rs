@@ -57,11 +57,11 @@ async fn a_replay_with_refilter_sends_what_the_current_routes_select() {
     has(&terminal.runs(count), "to replay: 2");
     has(&terminal.runs(&format!("{count} --refilter")), "to replay: 3");
 
-    // A route that is switched off selects nothing.
+    // A route that is switched off selects nothing, but the dead letter stays for when the route is on again.
     terminal.runs("pushrail routes create second --pattern '**' --destination hook --filter '!data.order'");
     terminal.runs("pushrail routes disable second; pushrail routes disable main");
     terminal.runs(&format!("pushrail events replay {odd} --refilter"));
-    terminal.story_says(&odd, "⇒ excluded").await;
+    has(&terminal.story_says(&odd, "switch it on").await, "⇒ dead");
     // The event is sent if one route selects it, even though another route's filter still fails.
     terminal.runs("pushrail routes enable second; pushrail routes enable main");
     terminal.runs(&format!("pushrail events replay {odd} --refilter"));

@@ -2,7 +2,8 @@
 //! published.
 //!
 //! The result is the same as if the event were published now. The event is sent if any route to the destination selects
-//! it. Otherwise, the delivery becomes a dead letter if a filter fails, and the event is excluded if no filter fails.
+//! it. Otherwise, the delivery becomes a dead letter if a filter fails or a route for its type is switched off, and the
+//! event is excluded in all other cases.
 
 use std::sync::Arc;
 
@@ -35,7 +36,7 @@ pub(super) async fn withheld(
     batch: &[DueDelivery],
 ) -> Vec<(usize, Withheld)> {
     let view = replica.view();
-    let routes = tokio::task::spawn_blocking(move || active_routes(&view, queue)).await;
+    let routes = tokio::task::spawn_blocking(move || destination_routes(&view, queue)).await;
     let (mut withheld, mut places, mut events) = (Vec::new(), Vec::new(), Vec::new());
     for (place, due) in batch.iter().enumerate().filter(|(_, due)| applies(due)) {
         let Ok(Ok(routes)) = &routes else {
@@ -48,7 +49,10 @@ pub(super) async fn withheld(
             ));
             continue;
         };
-        let matching = || routes.iter().filter(|route| has_type(route, &due.event.new));
+        let matching = || {
+            let active = routes.iter().filter(|route| !route.disabled);
+            active.filter(|route| has_type(route, &due.event.new))
+        };
         if matching().any(|route| route.filter.is_empty()) {
             continue;
         }
@@ -70,16 +74,29 @@ pub(super) async fn withheld(
             withheld.extend(conclude(results, is_private).map(|why| (place, why)));
         }
     }
+    // A route that is switched off may select the event once it is switched on again, so keep the dead letter.
+    let routes = routes.ok().and_then(Result::ok).unwrap_or_default();
+    for (place, why) in &mut withheld {
+        let is_off = |route: &&Route| route.disabled && has_type(route, &batch[*place].event.new);
+        if matches!(why, Withheld::Excluded)
+            && let Some(route) = routes.iter().find(is_off)
+        {
+            *why = Withheld::FilterFailed(format!(
+                "route {} is switched off; switch it on, and then replay the event",
+                route.id
+            ));
+        }
+    }
     withheld
 }
 
-/// Returns a destination's enabled routes.
-fn active_routes(view: &dyn Read, queue: QueueKey) -> Result<Vec<Route>, StoreError> {
+/// Returns a destination's routes, including those that are switched off.
+fn destination_routes(view: &dyn Read, queue: QueueKey) -> Result<Vec<Route>, StoreError> {
     let Some(tenant) = config::tenant_by_number(view, queue.shard.partition(), queue.tenant)? else {
         return Ok(Vec::new());
     };
     let mut routes = config::routes(view, &tenant)?;
-    routes.retain(|route| route.destination == queue.destination && !route.disabled);
+    routes.retain(|route| route.destination == queue.destination);
     Ok(routes)
 }
 
