@@ -119,3 +119,24 @@ async fn a_backfill_continues_under_a_new_leader_and_sends_each_event() {
     terminal.says(&get, "150 excluded by a filter").await;
     assert_eq!(world.receiver.taken("/shop").len(), 150);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_backfill_leaves_half_of_the_quota_of_waiting_deliveries_for_new_events() {
+    let (world, terminal) = with_shop().await;
+    terminal.runs(r#"seq 30 | sed 's/.*/{"type":"user.made","data":&}/' | pushrail publish --batch-file -"#);
+    terminal.runs("pushrail routes create shop --pattern 'user.*' --destination shop");
+    terminal.runs("pushrail tenants update acme --max-deliveries-waiting 6");
+    world.receiver.script("/shop", Behaviour::always(503));
+
+    let job = terminal.runs(&format!("{BACKFILL} -o name"));
+
+    let get = format!("pushrail jobs get {job} || true");
+    terminal
+        .says(&get, "3 failed and will be retried, 0 waiting")
+        .await;
+    terminal.story_says(&terminal.publish("{}"), "⇒ delivered").await;
+    world.receiver.script("/shop", Behaviour::default());
+    terminal.runs(RECOVER);
+    terminal.says(&get, "27 delivered").await;
+    assert_eq!(world.receiver.taken("/shop").len(), 30);
+}

@@ -172,9 +172,9 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
             taken_max = taken_max.min(room(view, (partition, tenant), &job, memory, &mut heads)?);
         }
         if taken_max > 0 && is_backfilling(view, (partition, tenant), &job)? {
-            memory
-                .backfills
-                .push(((partition, tenant, job.number), taken_max));
+            taken_max = taken_max.min(room_in_quota(view, (partition, tenant))?);
+            let step = ((partition, tenant, job.number), taken_max);
+            memory.backfills.extend((taken_max > 0).then_some(step));
         } else if taken_max > 0 {
             steps.push(Command::AdvanceJob(AdvanceJob {
                 partition,
@@ -208,6 +208,18 @@ fn is_backfilling(view: &dyn Read, of: (Partition, TenantNo), job: &Job) -> Resu
     }
     let destination = config::destination_by_number(view, of.0, of.1, job.destination)?;
     Ok(destination.is_some_and(|destination| !destination.is_removed()))
+}
+
+/// Returns how many deliveries a backfill may add. A backfill uses at most half of the tenant's quota of waiting
+/// deliveries, so that the tenant can still publish.
+fn room_in_quota(view: &dyn Read, of: (Partition, TenantNo)) -> Result<usize, StoreError> {
+    let tenant = config::tenant_by_number(view, of.0, of.1)?;
+    let Some(tenant) = tenant.filter(|tenant| tenant.quota.deliveries_waiting > 0) else {
+        return Ok(usize::MAX);
+    };
+    let share = tenant.quota.deliveries_waiting.div_ceil(2);
+    let room = share.saturating_sub(query::quota::waiting(view, &tenant)?);
+    Ok(usize::try_from(room).unwrap_or(usize::MAX))
 }
 
 /// Returns how many deliveries a job's next step may make due at its current destination. If that destination was
