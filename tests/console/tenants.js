@@ -51,7 +51,7 @@ scenario(
 
     await api("tenants/signed-up?cascade=true", undefined, "DELETE");
     await press(portal, "Destinations");
-    await sees(portal, "This account no longer exists");
+    await sees(portal, "Your session has ended");
   },
-  /status of 404/,
+  /status of 401/,
 );

@@ -149,14 +149,21 @@ impl Guard {
         grant.sign(key_hash ^ self.0.session_secrets[0])
     }
 
-    /// Whether the grant's tenant is being deleted, or has been replaced by a new tenant with the same name.
+    /// Whether the grant's tenant is being deleted, has been deleted, or has been replaced by a new tenant with the same
+    /// name.
     fn has_outlived(&self, tenant: &TenantId, grant: &Grant) -> Result<bool, ApiError> {
-        let found = config::tenant(&self.0.replica.view(), tenant)?;
-        Ok(found.is_some_and(|found| match grant.tenant_created_micros {
-            _ if found.deleting => true,
-            Some(created) => found.created.0 != created,
-            None => found.created.0 > grant.issued_micros,
-        }))
+        let view = self.0.replica.view();
+        Ok(
+            match (config::tenant(&view, tenant)?, grant.tenant_created_micros) {
+                (Some(found), _) if found.deleting => true,
+                (Some(found), Some(created)) => found.created.0 != created,
+                (Some(found), None) => found.created.0 > grant.issued_micros,
+                // The tenant is also missing on a node that has not applied its creation yet.
+                (None, created) => {
+                    pushrail_machine::query::clock(&view)?.0 > created.unwrap_or(grant.issued_micros)
+                }
+            },
+        )
     }
 
     /// Checks that the grant in `token` is correctly signed and has not expired. Returns the grant and the caller who
