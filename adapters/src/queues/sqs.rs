@@ -334,7 +334,7 @@ impl HttpKind for Configured {
                 (None, Some(_)) if self.is_fifo => EventReply {
                     fault: None,
                     detail: format!(
-                        "accepted; SQS does not report whether the event's id was new or {EXISTED}"
+                        "accepted; SQS does not report duplicates, so the event's id was either new or {EXISTED}"
                     ),
                 },
                 (None, Some(_)) => EventReply::default(),

@@ -126,12 +126,12 @@ impl fmt::Display for Form {
                 "an http or https URL of up to 2,048 bytes, without a user name, password or fragment",
             ),
             Self::Server { schemes, port } => {
-                write!(f, "a URL such as `{}://host:{port}`", schemes.join("` or `"))
+                write!(f, "a URL such as {}", server_examples(schemes, *port))
             }
             Self::Servers { schemes, port } => write!(
                 f,
-                "a URL such as `{}://host:{port}`, with multiple hosts separated by commas",
-                schemes.join("` or `")
+                "a URL such as {}, with multiple hosts separated by commas",
+                server_examples(schemes, *port)
             ),
             Self::Number { min, max } => write!(f, "a whole number from {min} to {max}"),
             Self::Choice(choices) => write!(f, "`{}`", choices.join("` or `")),
@@ -154,4 +154,10 @@ impl fmt::Display for Form {
             }
         }
     }
+}
+
+/// Returns an example URL for each scheme.
+fn server_examples(schemes: &[&str], port: u16) -> String {
+    let examples = schemes.iter().map(|scheme| format!("`{scheme}://host:{port}`"));
+    examples.collect::<Vec<_>>().join(" or ")
 }

@@ -191,7 +191,8 @@ pub(super) fn sqs(names: &mut Names<'_>) -> Vec<Step> {
     let create = match queue {
         Some((_, name)) => Step::code("Create the queue if it does not exist yet.", "sh", command(name)),
         None => Step::code(
-            "Create a standard queue, or a FIFO queue if order matters. Either command prints the queue's URL.",
+            "Create a standard queue, or a FIFO queue if order matters. Either command prints the queue's URL. The \
+             policy in the next step must name the same queue.",
             "sh",
             format!("{}\n{}", command("events"), command("events.fifo")),
         ),

@@ -100,7 +100,7 @@ fn tables(spec: &Spec) -> String {
         true => writeln!(out, "\n## Responses\n\nThe {shared} apply.\n"),
         false => write!(
             out,
-            "\n## Responses\n\nThe first matching row applies. The {shared} follow these.\n\n{own}"
+            "\n## Responses\n\nThe first matching row applies. If no row matches, the {shared} apply.\n\n{own}"
         ),
     }
     .unwrap();
