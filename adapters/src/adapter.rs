@@ -193,7 +193,7 @@ impl Reply {
     pub fn panicked() -> Self {
         Self::failed(
             Fault::Panicked,
-            "the adapter failed with an internal error; this is a bug in Pushrail",
+            "the code for this destination type failed with an internal error; this is a bug in Pushrail",
         )
     }
 

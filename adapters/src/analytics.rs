@@ -27,8 +27,8 @@ const DEVICE: Field = Field {
     name: "device",
     form: Form::Text(PLACE),
     presence: Presence::Default("attribute.device_id"),
-    docs: "The attribute or payload field that contains the device id, which the service's own client library assigns \
-         to a device or browser. The id links these events to other activity on that device.",
+    docs: "The attribute or payload field that contains the device id, which the analytics service's client library \
+         assigns to a device or browser. The id links Pushrail's events to other activity on that device.",
     example: "payload.visitor",
 };
 

@@ -231,7 +231,8 @@ pub fn check_separated(kind: &str, settings: &str) -> Result<(), Vec<Invalid>> {
     let why = if options.any(|(name, value)| is_password(&name) && !value.is_empty()) {
         "must not have a password among its options; put the password only in the credential"
     } else if !has_path && query.contains('@') {
-        "has an `@` after the host; in a password, encode `/`, `?`, `#` and `@` as %2F, %3F, %23 and %40"
+        "has an `@` after the host; if the URL contains a password, encode the password's `/`, `?`, `#` and `@` \
+         as %2F, %3F, %23 and %40"
     } else {
         return Ok(());
     };

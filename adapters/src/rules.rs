@@ -102,7 +102,8 @@ pub enum Effects {
 pub const DRIVER: &[Rule] = &[rule(
     On::Crashed,
     Class::Transient(Cause::Server),
-    "the server's response made the driver crash, hang or exceed its memory limit",
+    "the driver (the client library that communicates with the server) crashed, hung, exceeded its memory limit \
+     or was stopped",
 )];
 
 /// The fallback rule for an unknown error code from a wire protocol or SQL API. These have no 5xx status to show
@@ -110,7 +111,8 @@ pub const DRIVER: &[Rule] = &[rule(
 pub const OTHER_CODE: &[Rule] = &[rule(
     On::OtherCode,
     Class::Transient(Cause::Unknown),
-    "the server returned an error code that is not known to be permanent",
+    "the server returned an error code that is not known to be permanent, so the failure is treated as \
+     transient",
 )];
 
 /// The base rules, which all destination types share. They are tried after a type's own rules.
@@ -133,7 +135,7 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Status(404, 404),
         Class::Permanent(Cause::Missing),
-        "the destination's target does not exist",
+        "the URL or resource that the destination points to does not exist",
     ),
     rule(
         On::Status(408, 408),
@@ -143,7 +145,7 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Status(410, 410),
         Class::Permanent(Cause::Missing),
-        "the destination's target no longer exists",
+        "the URL or resource that the destination points to no longer exists",
     ),
     rule(
         On::Status(413, 413),
@@ -226,7 +228,7 @@ pub const BASE: &[Rule] = &[
     rule(
         On::Unsendable,
         Class::Permanent(Cause::Rejected),
-        "this destination type cannot represent the event",
+        "the event cannot be converted to the format that this destination type sends",
     ),
     rule(
         On::Expired,
@@ -388,7 +390,8 @@ impl Effects {
             Self::None => "",
             Self::Disables => "disables the destination",
             Self::Floors => {
-                "delays the retry by at least the minimum delay, unless the response specifies a delay"
+                "the retry waits at least the retry policy's minimum delay, unless the response specifies a \
+                 delay"
             }
         }
     }

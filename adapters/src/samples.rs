@@ -73,7 +73,10 @@ pub(crate) fn golden(kind: &str, made: &str) {
         std::fs::write(&file, made).unwrap();
     }
     let kept = std::fs::read_to_string(&file).unwrap_or_default();
-    assert_eq!(kept, made, "review the difference, then run with UPDATE=1");
+    assert_eq!(
+        kept, made,
+        "the requests differ from the golden file; review the difference, then run with UPDATE=1 to accept it"
+    );
 }
 
 /// Returns the parsed credential of a sample Google service account.

@@ -28,7 +28,8 @@ pub async fn send(link: &dyn Link, batch: &[Dispatch<'_>], within: Duration) -> 
             Reply::panicked()
         }
         Err(_) => {
-            error!(%event, ?within, "adapter exceeded its time limit");
+            error!(%event, ?within, "adapter exceeded its time limit, which is a bug in Pushrail; the request was cancelled and counts \
+                 as a timeout");
             Reply::failed(Fault::Timeout, "the attempt exceeded its time limit")
         }
     }

@@ -84,7 +84,7 @@ pub(crate) fn report(figures: &Figures, audit: &Audit) -> String {
         (
             "calls retried",
             format!(
-                "{} ({} events were already stored)",
+                "{} ({} events were already stored by an earlier call)",
                 figures.repeats, figures.duplicates_acknowledged
             ),
         ),
@@ -109,7 +109,10 @@ pub(crate) fn report(figures: &Figures, audit: &Audit) -> String {
     rows.extend([
         (
             "duplicates",
-            format!("{} events reached an endpoint again", audit.duplicates),
+            format!(
+                "{} requests repeated an event that the endpoint already had",
+                audit.duplicates
+            ),
         ),
         (
             "acknowledged/s",

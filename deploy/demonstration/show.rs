@@ -206,7 +206,7 @@ async fn tell_a_story(
         &server,
     ];
     say(bold(&format!(
-        "\nThe history of one event, read from node {}, a follower",
+        "\nThe history of one event, read from node {}, which is not the leader",
         api.node()
     )));
     say(dim(&format!("  $ pushrail {}", args.join(" "))));

@@ -110,7 +110,7 @@ fn make(args: RunArgs) -> Result<Judgement, String> {
     let (programs, binaries) = programs(given)?;
     let workloads = chosen(&args.workload, "workload", &workloads::all(), |one| one.name())?;
     if !workloads.iter().any(|workload| workload.name() == "publish") {
-        return Err("--workload: include `publish`, or there are no events to check".to_owned());
+        return Err("--workload: include `publish`; without it, there are no events to check".to_owned());
     }
     let faults = chosen(&args.fault, "fault", &faults::all(), |one| one.name())?;
     let out = directory(args.out, seed)?;

@@ -303,7 +303,8 @@ impl Cluster {
             }
             let numbers: Vec<u64> = behind.iter().copied().filter_map(node_of).collect();
             let missing = format!(
-                "the members are {members:?}, of which {numbers:?} are behind; {} shards have no owner",
+                "the members are {members:?}, of which {numbers:?} are behind or not live; {} shards have no \
+                 owner",
                 status.shards_unowned
             );
             let steps = behind

@@ -67,8 +67,8 @@ async fn settle(world: &World, time: Duration, rest: &mut Rest) -> Result<(), Un
                 world.recorder.write(&record);
             }
             if waited.is_ok() && !is_still {
-                let why = "the receivers still got requests while the nodes were being read, so the data that was read \
-                     may be incomplete".to_owned();
+                let why = "the receivers were still getting requests while the deliveries and attempts were being read \
+                     from the nodes, so those records may be incomplete".to_owned();
                 return Err(Unmet::Unknown(why));
             }
             return waited;

@@ -165,7 +165,9 @@ impl Node {
                     process.kill();
                     self.ended(
                         began,
-                        End::Unasked("the process did not stop in time after SIGTERM".to_owned()),
+                        End::Unasked(
+                            "it was killed because it did not stop in time after SIGTERM".to_owned(),
+                        ),
                     );
                 }
                 (_, None) => {}

@@ -58,10 +58,10 @@ pub enum StartError {
         path: PathBuf,
     },
     /// The state could not be opened.
-    #[error("failed to open the state")]
+    #[error("failed to open the state database")]
     State(#[from] StoreError),
     /// The log could not be opened.
-    #[error("failed to open the log")]
+    #[error("failed to open the Raft log")]
     Log(#[source] io::Error),
     /// The peer address could not be bound.
     #[error("failed to listen for peers on {address}")]

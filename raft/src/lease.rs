@@ -208,7 +208,8 @@ impl LeaseKeeper {
         }
         if stood_still {
             tracing::warn!(
-                "this machine's clocks were paused for longer than a lease; catching up before delivering again"
+                "this machine's clocks were paused for longer than a lease, as when a virtual machine is \
+                 suspended; this node will resume deliveries once it has caught up with the leader"
             );
             held.valid_until = None;
             held.catching_up = CatchUp::default();

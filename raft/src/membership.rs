@@ -26,7 +26,7 @@ pub(crate) async fn form(raft: &Raft, members: &BTreeMap<NodeId, NodeAddresses>)
     match raft.initialize(wanted.clone()).await {
         Ok(()) => Ok(()),
         Err(RaftError::APIError(InitializeError::NotInMembers(_))) => Err(InitError::Members(
-            "this node is not among the members".to_owned(),
+            "the node that received the request is not among the members".to_owned(),
         )),
         Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
             // A node also counts as initialized if it is a follower in a cluster that another node formed.

@@ -270,7 +270,7 @@ impl Drop for Files {
     fn drop(&mut self) {
         if let Err(error) = remove(&self.path) {
             // Only log the error. The files merely waste space, and the next start removes them.
-            tracing::warn!(path = %self.path.display(), %error, "failed to delete a snapshot after sending it");
+            tracing::warn!(path = %self.path.display(), %error, "failed to delete a snapshot after sending it; the node deletes it at its next start");
         }
     }
 }

@@ -288,7 +288,8 @@ impl State {
             drop::<Arc<Generation>>(old);
             if let Err(error) = fs::remove_dir_all(&path) {
                 // Only log the error. The files merely waste space, and the next start removes them.
-                tracing::warn!(path = %path.display(), %error, "the files of a replaced state could not be removed; the next start removes them");
+                tracing::warn!(path = %path.display(), %error, "failed to delete the old state's files after a snapshot replaced it; the node deletes them at \
+                     its next start");
             }
         }
     }
@@ -380,7 +381,7 @@ fn decode_id(bytes: bytes::Bytes) -> Result<LogId, StoreError> {
 
 fn damaged_meta(error: wire::WireError) -> StoreError {
     io_error(
-        "read the state's progress".into(),
+        "read the state's last applied log entry ID or its stored membership".into(),
         io::Error::new(io::ErrorKind::InvalidData, error),
     )
 }

@@ -70,7 +70,7 @@ static SPEC: Spec = Spec {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "The URL of a proxy in front of Amplitude.",
+            docs: "The URL of a proxy in front of Amplitude. The default is Amplitude's API in `region`.",
             example: "https://amplitude.example.com",
         },
         Field {
@@ -78,7 +78,8 @@ static SPEC: Spec = Spec {
             form: Form::Flag,
             presence: Presence::Default("false"),
             docs: "Uses Amplitude's Batch Event Upload API, which accepts 1,000 events per second for one user or \
-                 device instead of 30. The events can take a few minutes longer to appear in reports.",
+                 device, where the default API accepts 30. The events can take a few minutes longer to appear in \
+                 reports.",
             example: "true",
         },
         USER,
@@ -91,7 +92,7 @@ static SPEC: Spec = Spec {
                 check: |members| groups(members).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "The groups that the user belongs to, for reports by account.",
+            docs: "The groups that the user belongs to, such as a company, for Amplitude's account-level reports.",
             example: r#"{"company":"payload.company.id"}"#,
         },
         batch::field(r#"{"events":"1000","bytes":"640KiB","wait":"1s"}"#),

@@ -62,7 +62,7 @@ static SPEC: Spec = Spec {
                 max: PROJECT_MAX,
             },
             presence: Presence::Default(""),
-            docs: "The project's id. Required with a service account.",
+            docs: "The project's id. Required if the credential is a service account.",
             example: "2841507",
         },
         Field {
@@ -76,7 +76,7 @@ static SPEC: Spec = Spec {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "The URL of a proxy in front of Mixpanel.",
+            docs: "The URL of a proxy in front of Mixpanel. The default is Mixpanel's API in `region`.",
             example: "https://mixpanel.example.com",
         },
         USER,
@@ -149,7 +149,7 @@ impl Adapter for Mixpanel {
             (None, _) => {
                 return Err(vec![Invalid::new(
                     "settings.project_id",
-                    "required with a service account",
+                    "required with a service account (a credential that has a `secret`)",
                 )]);
             }
         }

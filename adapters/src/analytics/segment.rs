@@ -50,7 +50,7 @@ static SPEC: Spec = Spec {
             name: "region",
             form: Form::Choice(&["us", "eu"]),
             presence: Presence::Default("us"),
-            docs: "The region of the workspace.",
+            docs: "The region of the Segment workspace.",
             example: "eu",
         },
         Field {
@@ -76,7 +76,7 @@ static SPEC: Spec = Spec {
         name: "write_key",
         form: Form::Secret(Form::WORD),
         presence: Presence::Required,
-        docs: "The write key of an HTTP API source.",
+        docs: "The write key of an HTTP API source in Segment.",
         example: "oWz7Dt0pVZyFg3",
     }],
     batch: BATCH,

@@ -60,7 +60,8 @@ pub(crate) const ROLE: Field = Field {
         },
     }),
     presence: Presence::Default(""),
-    docs: "An IAM role to assume with the access key. The role's permissions then apply instead of the user's.",
+    docs: "An IAM role that Pushrail assumes with the credential's access key. The role's permissions then apply \
+         instead of the key's own.",
     example: "arn:aws:iam::123456789012:role/events",
 };
 /// The `external_id` setting.
@@ -68,7 +69,7 @@ pub(crate) const EXTERNAL_ID: Field = Field {
     name: "external_id",
     form: Form::Text(Form::PHRASE),
     presence: Presence::Default(""),
-    docs: "The external id that the role's trust policy requires.",
+    docs: "The external id to send when assuming `role`, if the role's trust policy requires one.",
     example: "acme-4711",
 };
 /// The credential's secret.
@@ -292,7 +293,10 @@ fn refused(answer: &Answer) -> Failed {
         false => answer.status,
     };
     Failed {
-        detail: format!("STS responded to AssumeRole with {}: {code}", answer.status),
+        detail: format!(
+            "could not assume the IAM role: STS responded to AssumeRole with {}: {code}",
+            answer.status
+        ),
         ..tokens::refused(status, &code)
     }
 }

@@ -230,7 +230,7 @@ const fn throttled(reason: &'static str) -> Rule {
     Rule {
         on: On::Code(reason),
         class: Class::Transient(Cause::Throttle),
-        why: "a rate limit or quota of the project is exceeded",
+        why: "the Google Cloud project exceeded a rate limit or quota",
         effects: Effects::Floors,
     }
 }

@@ -34,22 +34,22 @@ pub(crate) const TOKEN_URL: Field = Field {
     name: "token_url",
     form: Form::Url,
     presence: Presence::Default(""),
-    docs: "The token endpoint for the OAuth 2.0 client credentials grant. If set, Pushrail sends a bearer token in \
-         the `authorization` header of each request.",
+    docs: "The token endpoint for the OAuth 2.0 client credentials grant. If set, Pushrail gets an access token from \
+         this URL and sends it as a bearer token in the `authorization` header of each request.",
     example: "https://login.example.com/oauth2/token",
 };
 pub(crate) const SCOPE: Field = Field {
     name: "scope",
     form: Form::Text(Form::PHRASE),
     presence: Presence::Default(""),
-    docs: "The scopes to request for the token, separated by spaces.",
+    docs: "The scopes to request for the OAuth access token, separated by spaces.",
     example: "events.write",
 };
 pub(crate) const AUDIENCE: Field = Field {
     name: "audience",
     form: Form::Text(Form::PHRASE),
     presence: Presence::Default(""),
-    docs: "The audience to request for the token, if the provider needs one.",
+    docs: "The audience to request for the OAuth access token, if the identity provider needs one.",
     example: "https://api.example.com",
 };
 /// The `client_id` field of an OAuth client's credential.

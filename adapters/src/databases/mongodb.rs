@@ -96,7 +96,8 @@ static SPEC: Spec = Spec {
             name: "user",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The user. It needs the `insert` privilege on the collection, which the role `readWrite` includes.",
+            docs: "The database user, who needs the `insert` privilege on the collection. The role `readWrite` \
+                 includes this privilege.",
             example: "pushrail",
         },
         Field {

@@ -59,9 +59,9 @@ static SPEC: Spec = Spec {
             },
             presence: Presence::Required,
             docs: "The server and the database. By default, the connection uses TLS and the server's certificate is \
-                   verified. Add `?ssl-mode=VERIFY_CA` to accept any host name in a certificate issued by \
-                   `ca_certificate`, `?ssl-mode=REQUIRED` to skip the verification, or `?ssl-mode=DISABLED` to \
-                   connect without TLS.",
+                 verified. Add `?ssl-mode=VERIFY_CA` to accept any host name in a certificate issued by the \
+                 authority in `ca_certificate`, `?ssl-mode=REQUIRED` to use TLS without verifying the certificate, \
+                 or `?ssl-mode=DISABLED` to connect without TLS.",
             example: "mysql://db.example.com:3306/shop",
         },
         Field {

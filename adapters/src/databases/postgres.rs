@@ -56,8 +56,8 @@ static SPEC: Spec = Spec {
             },
             presence: Presence::Required,
             docs: "The hosts and the database. By default, the connection uses TLS and the server's certificate is \
-                   verified. Add `?sslmode=require` to skip the verification, or `?sslmode=disable` to connect \
-                   without TLS.",
+                 verified. Add `?sslmode=require` to use TLS without verifying the certificate, or \
+                 `?sslmode=disable` to connect without TLS.",
             example: "postgres://db.example.com:5432/shop",
         },
         Field {

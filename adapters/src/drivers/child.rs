@@ -262,7 +262,7 @@ async fn supervise(
         None => match timeout(EXIT_TIMEOUT, process.wait()).await {
             Ok(Ok(status)) if is_termination(status) => return Exit::Terminated,
             Ok(Ok(status)) => describe(status, &stderr.await.unwrap_or_default(), has_started),
-            Ok(Err(_)) | Err(_) => "it closed its pipe".to_owned(),
+            Ok(Err(_)) | Err(_) => "it closed its pipe to the node".to_owned(),
         },
     };
     match has_started {

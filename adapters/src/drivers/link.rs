@@ -116,8 +116,10 @@ impl DriverLink {
             }
             Err(Exit::Crashed(reason)) => {
                 self.drivers.mark([key], Standing::Isolated);
-                let detail =
-                    format!("the driver crashed while it was connected to only this destination: {reason}");
+                let detail = format!(
+                    "the driver crashed or hung while sending to this destination; no other destination was \
+                         using the driver's process: {reason}"
+                );
                 Reply::failed(Fault::Crashed, &detail)
             }
             Err(Exit::NotStarted(reason)) => not_started(&reason),
@@ -221,7 +223,10 @@ fn lock<T>(cached: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 fn interrupted() -> Reply {
-    Reply::failed(Fault::Interrupted, "the driver process is being replaced")
+    Reply::failed(
+        Fault::Interrupted,
+        "the attempt was interrupted because the driver process that was sending it stopped and is being replaced",
+    )
 }
 
 fn not_started(reason: &str) -> Reply {

@@ -173,7 +173,8 @@ impl Drivers {
         let drivers = Arc::downgrade(self);
         let child = Child::start(&self.program, self.memory_bytes_max, move |exit, connected| {
             if let (Exit::Crashed(reason), Some(drivers)) = (exit, drivers.upgrade()) {
-                warn!(%reason, destinations = connected.len(), "the driver process crashed; each of its destinations is retried in a separate process");
+                warn!(%reason, destinations = connected.len(), "the shared driver process crashed or hung; each destination that was using it is retried in a \
+                     separate process");
                 drivers.mark(connected, Standing::Suspected);
             }
         })?;

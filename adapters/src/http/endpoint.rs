@@ -67,8 +67,8 @@ pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, Str
     let place = text.split_once("://").map_or(text, |(_, place)| place);
     let path = place.split('?').next().and_then(|place| place.split_once('/'));
     if path.is_some_and(|(_, path)| path.contains('@')) {
-        let why =
-            "has an `@` after the host; in a password, encode `/`, `?`, `#` and `@` as %2F, %3F, %23 and %40";
+        let why = "has an `@` after the host; if the URL contains a password, encode the password's `/`, `?`, `#` and \
+             `@` as %2F, %3F, %23 and %40";
         return Err(why.to_owned());
     }
     let url = Url::parse(text).map_err(|_| form())?;
@@ -77,8 +77,8 @@ pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, Str
     }
     if !url.username().is_empty() || url.password().is_some() {
         return Err(
-            "must not contain a user name or password; they belong in the credential, which `destinations \
-             rotate` changes"
+            "must not contain a user name or password; they belong in the credential; to change an existing \
+             credential, run `pushrail destinations rotate`"
                 .to_owned(),
         );
     }

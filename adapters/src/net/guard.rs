@@ -50,7 +50,8 @@ impl fmt::Display for What {
 /// An IPv4-mapped network whose prefix is shorter than 96 bits, which is almost certainly a mistake.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "network {0} is an IPv4-mapped address with a prefix that extends beyond the IPv4 range; write it in IPv4 notation"
+    "network {0} is an IPv4-mapped IPv6 address with a prefix shorter than /96, so it covers more than IPv4 \
+     addresses; write it in IPv4 notation"
 )]
 pub struct Unclear(pub IpNet);
 

@@ -110,7 +110,7 @@ pub(crate) enum TunnelError {
     #[error("the connection to the proxy failed: {0}")]
     Broken(#[from] std::io::Error),
     /// The proxy rejected the request.
-    #[error("the proxy responded with {status} to CONNECT {to}")]
+    #[error("the proxy refused to open a tunnel to {to}: it responded with {status} to CONNECT")]
     Refused { status: u16, to: SocketAddr },
     /// The proxy did not respond in time.
     #[error("timed out waiting for the proxy to open a tunnel to {to}")]

@@ -75,7 +75,8 @@ static SPEC: Spec = Spec {
             name: "brokers",
             form: Form::Text(BROKERS),
             presence: Presence::Required,
-            docs: "The bootstrap brokers. Every broker of the cluster must be reachable at its advertised address.",
+            docs: "The bootstrap brokers, from which Pushrail discovers the rest of the Kafka cluster. Every broker \
+                 of that cluster must be reachable at its advertised address.",
             example: "kafka-1.example.com:9093,kafka-2.example.com:9093",
         },
         Field {
@@ -89,7 +90,7 @@ static SPEC: Spec = Spec {
             name: "key",
             form: Form::Text(KEY),
             presence: Presence::Default(""),
-            docs: "The attribute or payload field that contains the record's key. The key selects the partition. If \
+            docs: "The event attribute or payload field to use as the record's key, which selects the partition. If \
                  this is not set, or an event lacks the field, Pushrail uses the event's ordering key, or the \
                  event's id if it has no ordering key.",
             example: "payload.customer.id",
@@ -278,7 +279,7 @@ impl Link for Cluster {
         let began = Instant::now();
         let reply = match self.messages(batch) {
             Ok(messages) => self.producer.send(&messages).await,
-            Err(fault) => Reply::failed(fault, "the event cannot be encoded as a record"),
+            Err(fault) => Reply::failed(fault, "the event cannot be encoded as a Kafka record"),
         };
         Reply {
             took: Span::from_duration(began.elapsed()),

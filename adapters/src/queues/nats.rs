@@ -58,7 +58,7 @@ static SPEC: Spec = Spec {
             name: "subject",
             form: template::NAME,
             presence: Presence::Default("{type}"),
-            docs: "The subject of the messages. It must match one of a stream's subjects.",
+            docs: "The subject to publish to. A JetStream stream must be configured to capture this subject.",
             example: "shop.{type}",
         },
         CONTENT,
@@ -121,7 +121,8 @@ static SPEC: Spec = Spec {
     batch: BATCH,
     rate: 0,
     repeat: "the header `Nats-Msg-Id` is the event's id; if the event is sent again within the stream's \
-         `duplicate_window`, Pushrail appends a dot and a digest to the id, so compare only the part before the dot",
+         `duplicate_window`, Pushrail appends a dot and a digest (a hash) to the id; to recognize duplicates, \
+         compare only the part before the dot",
     own_rules: &[rules::RULES, crate::rules::OTHER_CODE],
 };
 

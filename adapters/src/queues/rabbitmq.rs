@@ -64,8 +64,9 @@ static SPEC: Spec = Spec {
                 port: TLS_PORT,
             },
             presence: Presence::Required,
-            docs: "The server and virtual host; `%2f` is the default virtual host. `amqps` encrypts the connection, and `amqp` \
-                   does not. If you list several servers of one cluster, put the virtual host after the last one.",
+            docs: "The server's URL, with the virtual host as its path; write `%2f` for the default virtual host, \
+                 `/`. `amqps` encrypts the connection, and `amqp` does not. If you list several servers of one \
+                 cluster, put the virtual host after the last one.",
             example: "amqps://rabbit-1.example.com,rabbit-2.example.com/shop",
         },
         Field {
@@ -88,7 +89,7 @@ static SPEC: Spec = Spec {
             form: Form::Flag,
             presence: Presence::Default("true"),
             docs: "Whether a message must be routed to a queue to count as delivered. Set this to `false` for an \
-                 exchange that delays messages.",
+                 exchange that delays messages, because such an exchange does not route them to a queue right away.",
             example: "false",
         },
         CONTENT,
@@ -114,7 +115,7 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "`message_id` is the event's id, which is the same in all attempts and replays",
+    repeat: "the message property `message_id` is the event's id, which is the same in all attempts and replays",
     own_rules: &[responses::RULES, crate::rules::OTHER_CODE, crate::rules::DRIVER],
 };
 

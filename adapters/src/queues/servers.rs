@@ -59,7 +59,7 @@ impl Servers {
         let failed = failures.into_iter().max_by_key(|failed| weight(&failed.fault));
         Err(failed.unwrap_or_else(|| Failed {
             fault: Fault::Connect,
-            detail: "the destination has no server".to_owned(),
+            detail: "the destination's URL lists no server".to_owned(),
         }))
     }
 

@@ -84,8 +84,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the attribute `event_id` is the same in all attempts and replays; a FIFO queue discards a message whose id \
-         it has received in the last five minutes, even if the content differs",
+    repeat: "the message attribute `event_id` is the same in all attempts and replays; a FIFO queue discards a message \
+         if it has received the same event id in the last five minutes, even if the content differs",
     own_rules: &[rules::RULES, tokens::RULES],
 };
 
@@ -340,7 +340,7 @@ impl HttpKind for Configured {
                 (None, Some(_)) => EventReply::default(),
                 (None, None) => EventReply {
                     fault: Some(Fault::Broken),
-                    detail: "the response has no result for the message".to_owned(),
+                    detail: "the response from SQS does not say whether the message was accepted".to_owned(),
                 },
             }
         };

@@ -62,7 +62,8 @@ pub(crate) const FIELD: Field = Field {
         check: |members| read(members).map(drop),
     }),
     presence: Presence::Default(USUAL),
-    docs: "Maps the table's columns to parts of the event. One column should store the event's `id`.",
+    docs: "Maps the table's columns to parts of the event. One column should store the event's `id`. `time` is the \
+         event's own time, and `accepted` is when Pushrail accepted the event.",
     example: r#"{"id":"id","body":"payload","order":"attribute.order_id"}"#,
 };
 

@@ -114,7 +114,7 @@ fn phrase(text: &str) -> Result<(), String> {
 
 fn name(text: &str) -> Result<(), String> {
     let fits = (1..=200).contains(&text.len()) && !text.chars().any(char::is_control);
-    let wrong = || "must be a name of 1 to 200 bytes".to_owned();
+    let wrong = || "must be a name of 1 to 200 bytes, without control characters".to_owned();
     fits.then_some(()).ok_or_else(wrong)
 }
 

@@ -25,8 +25,8 @@ pub(super) fn kafka(names: &mut Names<'_>) -> Vec<Step> {
             ),
         ),
         None => Step::text(
-            "Create a user. In Confluent Cloud, create an API key instead, and enter the key as the user name \
-             and its secret as the password.",
+            "Create a Kafka user for the destination. In Confluent Cloud, create an API key instead, and enter \
+             the key as the destination's user name and the key's secret as its password.",
         ),
     };
     vec![
@@ -76,13 +76,15 @@ pub(super) fn nats(names: &mut Names<'_>) -> Vec<Step> {
     let note = match is_complete {
         true => "",
         false => {
-            " Add the subjects of the other event types that you receive, or use a subject with a prefix, such as \
-                  `events.{type}`."
+            " The command does not cover every event type. Add the subjects of the other event types that you receive, or give the destination's subject a prefix, such as `events.{type}`."
         }
     };
     vec![
         Step::code(
-            format!("Create a stream for the subjects. In a cluster, add `--replicas 3`.{note}"),
+            format!(
+                "Create a stream for the subjects that the destination publishes to. In a NATS cluster, add \
+                 `--replicas 3`.{note}"
+            ),
             "sh",
             format!(
                 "nats stream add EVENTS --subjects {} --storage file --dupe-window 24h --defaults",
@@ -112,7 +114,8 @@ pub(super) fn rabbitmq(names: &mut Names<'_>) -> Vec<Step> {
     };
     let (text, definitions, exchange) = match (names.setting("exchange"), names.setting("routing_key")) {
         (None, Some(key)) => (
-            "Create the queue that the routing key names, and a user that can only write to the default exchange."
+            "Create a queue with the same name as the routing key, and a user that can only write to the \
+             default exchange."
                 .to_owned(),
             queue(&names.expand(&key)),
             "amq.default".to_owned(),
@@ -126,7 +129,9 @@ pub(super) fn rabbitmq(names: &mut Names<'_>) -> Vec<Step> {
             let (binding, is_complete) = pattern(names, key.as_deref().unwrap_or("{type}"), "#");
             let note = match is_complete {
                 true => "",
-                false => " Add bindings for the other event types that you receive, or bind `#` to get all of them.",
+                false => {
+                    " The binding below does not cover every event type. Add bindings for the other event types that you receive, or bind `#` to get all of them."
+                }
             };
             let (name, binding, queue) = (json(&exchange), json(&binding), queue("orders"));
             let definitions = format!(

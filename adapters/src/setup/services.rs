@@ -4,7 +4,7 @@ use crate::quote::{json, shell};
 use crate::setup::{CHOOSE_PASSWORD, Names, PASSWORD, Step, aws_partition, aws_policy, google_account};
 
 const ENDPOINT: &str =
-    "Respond with a 2xx status as soon as you have stored the event, and process it afterwards.";
+    "Respond with a 2xx status as soon as you have stored the event, and process the event afterwards.";
 
 pub(super) fn webhook(names: &mut Names<'_>) -> Vec<Step> {
     let method = names.setting_or("method", "POST");
@@ -16,8 +16,9 @@ pub(super) fn webhook(names: &mut Names<'_>) -> Vec<Step> {
             "Add an endpoint to your server that accepts `{method}` requests. {ENDPOINT}"
         )),
         Step::code(
-            "Verify each request with the signing secret, which is shown once when the destination is created. Use any \
-             Standard Webhooks library, or this function for Node.js. Pass it the body exactly as it arrived.",
+            "Verify each request with the signing secret, which is shown only once, when the destination is \
+             created. Use any Standard Webhooks library, or this function for Node.js. Pass it the request body \
+             exactly as it arrived.",
             "js",
             format!(
                 r#"import {{ createHmac, timingSafeEqual }} from "node:crypto";
@@ -58,7 +59,9 @@ pub(super) fn s3(names: &mut Names<'_>) -> Vec<Step> {
         Some(key) if key.starts_with("arn:") && key.contains(":key/") => {
             allowed.push(("kms:GenerateDataKey", key));
         }
-        Some(_) => text.push_str(" However, it needs the `kms:GenerateDataKey` permission on your KMS key."),
+        Some(_) => text.push_str(
+            " However, the destination needs the `kms:GenerateDataKey` permission on your KMS key.",
+        ),
         None => {}
     }
     let mut steps = vec![Step::text(text)];
@@ -77,8 +80,8 @@ pub(super) fn gcs(names: &mut Names<'_>) -> Vec<Step> {
             format!("gcloud storage buckets create {bucket}"),
         ),
         Step::code(
-            "Create a service account that can only create objects in the bucket. Use the file `key.json` as \
-             the destination's credential.",
+            "Create a service account that can only create objects in the bucket. The commands save its key as \
+             `key.json`. Use that file as the destination's credential.",
             "sh",
             format!(
                 "{account}\ngcloud storage buckets add-iam-policy-binding {bucket} --role roles/storage.objectCreator \
@@ -91,8 +94,9 @@ pub(super) fn gcs(names: &mut Names<'_>) -> Vec<Step> {
 pub(super) fn azure_blob(names: &mut Names<'_>) -> Vec<Step> {
     let container = shell(&names.setting_or("container", "events"));
     vec![Step::code(
-        "Create the container, and print the connection string. Replace the placeholder with the name of your storage \
-         account. To grant less access, use the container's SAS URL with the permission to create blobs instead.",
+        "Create the container, and print the connection string to use as the destination's credential. Replace \
+         the placeholder with the name of your storage account. To grant less access, use a SAS URL for the \
+         container instead, with only the permission to create blobs.",
         "sh",
         format!(
             "ACCOUNT=<storage account> &&\n\
@@ -121,8 +125,8 @@ db.getSiblingDB({source}).runCommand({{"createUser": {user}, "pwd": {PASSWORD},
             ),
         ),
         Step::text(
-            "In Atlas, create the user in the Atlas console instead, with the role `readWrite`. Then add \
-             `authSource=admin` to the connection string.",
+            "If you use MongoDB Atlas, create the user in the Atlas console instead, with the role `readWrite`. \
+             Then add `authSource=admin` to the connection string.",
         ),
     ]
 }
@@ -131,8 +135,8 @@ pub(super) fn segment() -> Vec<Step> {
     vec![
         Step::text("In Segment, create a source of the type HTTP API, and copy its write key."),
         Step::text(
-            "After you send a test event, check that it appears in the source's debugger. Segment responds with 200 \
-             even if it does not know the write key, and then drops the events.",
+            "After you send a test event, check that it appears in the source's debugger in Segment. If the \
+             write key is wrong, Segment still responds with 200, but drops the events.",
         ),
     ]
 }
@@ -141,7 +145,7 @@ pub(super) fn mixpanel() -> Vec<Step> {
     vec![
         Step::text(
             "In the settings of your Mixpanel project, create a service account with the admin or owner role. \
-             Copy its user name and secret.",
+             Copy the service account's user name and secret.",
         ),
         Step::text(
             "Copy the project's ID from the same settings, and note the region in which its data is stored.",

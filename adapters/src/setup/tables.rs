@@ -152,7 +152,9 @@ pub(super) fn bigquery(names: &mut Names<'_>) -> Vec<Step> {
     let (email, account) = google_account(names, home.as_deref().or(project.as_deref()));
     vec![
         Step::code(
-            format!("Create the table in an existing dataset. The project needs a billing account.{note}"),
+            format!(
+                "Create the table in an existing dataset. The Google Cloud project needs a billing account.{note}"
+            ),
             "sql",
             format!(
                 "CREATE TABLE {} (\n{definitions}\n){partition};",
@@ -160,8 +162,8 @@ pub(super) fn bigquery(names: &mut Names<'_>) -> Vec<Step> {
             ),
         ),
         Step::code(
-            "Create a service account with access to this table only. Use the file `key.json` as the \
-             destination's credential.",
+            "Create a service account with access to this table only. The commands save its key as `key.json`. \
+             Use that file as the destination's credential.",
             "sh",
             format!(
                 "{account}\nbq add-iam-policy-binding --member=serviceAccount:{email} \\\n  \
@@ -193,8 +195,8 @@ pub(super) fn snowflake(names: &mut Names<'_>) -> Vec<Step> {
     let definitions = definitions(&names.columns(), quote::snowflake, &types);
     vec![
         Step::code(
-            "Create a key pair. Use the file `key.pem` as the destination's private key. The second command \
-             prints the public key.",
+            "Create a key pair. The first command writes the file `key.pem`, which you use as the destination's \
+             private key. The second command prints the public key.",
             "sh",
             "openssl genrsa 2048 | openssl pkcs8 -topk8 -nocrypt -out key.pem\nopenssl rsa -in key.pem -pubout"
                 .to_owned(),

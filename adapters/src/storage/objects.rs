@@ -56,8 +56,8 @@ pub(super) const KEY: Field = Field {
 /// The setting for the size of a batch.
 pub(super) const BATCHES: Field = batch::field(r#"{"events":"2000","bytes":"8MiB","wait":"1m"}"#);
 /// Describes how an object store detects duplicates.
-pub(super) const REPEAT: &str = "a batch's object name contains a digest of its content, so a retry writes to the same object; a single event's \
-     object is overwritten if the store allows it";
+pub(super) const REPEAT: &str = "a batch's object name contains a digest of its content, so a retry writes to the same object; if each event \
+     has its own object, a retry overwrites that object if the store allows it";
 
 /// The settings that determine how events become objects: their names, and whether each holds a batch or one event.
 pub(super) struct Objects {

@@ -51,14 +51,15 @@ static SPEC: Spec = Spec {
             name: "region",
             form: Form::Text(aws::REGION),
             presence: Presence::Default("us-east-1"),
-            docs: "The bucket's region. Most compatible stores accept any value.",
+            docs: "The bucket's region. Most S3-compatible stores accept any value.",
             example: "eu-central-1",
         },
         Field {
             name: "endpoint",
             form: Form::Url,
             presence: Presence::Default(""),
-            docs: "The URL of a compatible store, without the bucket. The default is Amazon's endpoint for the region.",
+            docs: "The URL of an S3-compatible store, without the bucket name. The default is Amazon's endpoint for \
+                 the region.",
             example: "https://minio.example.com",
         },
         trust::CA_CERTIFICATE,
@@ -85,7 +86,7 @@ static SPEC: Spec = Spec {
             form: Form::Text(KMS_KEY),
             presence: Presence::Default(""),
             docs: "The KMS key that encrypts the objects. If you set it, `encryption` defaults to `aws:kms`. If you \
-                 set `encryption` to `aws:kms` without this key, S3 uses Amazon's managed key, even if the bucket \
+                 leave it empty and set `encryption` to `aws:kms`, S3 uses Amazon's managed key, even if the bucket \
                  has a default key.",
             example: "arn:aws:kms:eu-central-1:123456789012:key/1234abcd-12ab-34cd-56ef-1234567890ab",
         },
@@ -130,7 +131,7 @@ impl Adapter for S3 {
 }
 
 const KMS_KEY: Text = Text {
-    words: "a key's id, alias or ARN: up to 2,048 visible ASCII characters",
+    words: "a key's ID, alias or ARN: up to 2,048 visible ASCII characters",
     check: |text| {
         let fits = text.len() <= 2048 && text.bytes().all(|byte| byte.is_ascii_graphic());
         let wrong = || "must be up to 2,048 visible ASCII characters, without spaces".to_owned();

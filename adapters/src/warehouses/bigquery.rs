@@ -132,8 +132,8 @@ static SPEC: Spec = Spec {
     credential: google::KEY_FILE,
     batch: BATCH,
     rate: 0,
-    repeat: "BigQuery drops an identical row that arrives within about a minute; use the column `event_id` to recognize \
-         later duplicates",
+    repeat: "BigQuery drops a duplicate row that arrives within about a minute of the original; use the column \
+         `event_id` to recognize later duplicates",
     own_rules: &[RULES, google::RULES, tokens::RULES, OTHER_CODE],
 };
 
@@ -149,7 +149,7 @@ const RULES: &[Rule] = &[
     transient(
         NOT_READY,
         Cause::Server,
-        "the table or a column seems to be new, and does not accept streamed rows yet",
+        "the table or a column does not accept streamed rows yet, probably because it is new",
     ),
     transient(
         "tableUnavailable",

@@ -95,8 +95,8 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "create the table with the `ReplacingMergeTree` engine, ordered by the column `event_id`; ClickHouse then \
-         eventually keeps one row for each event",
+    repeat: "to remove duplicates, create the table with the `ReplacingMergeTree` engine, ordered by the column \
+         `event_id`; ClickHouse then eventually keeps one row for each event",
     own_rules: &[rules::RULES, OTHER_CODE],
 };
 

@@ -102,14 +102,15 @@ static SPEC: Spec = Spec {
             name: "warehouse",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The warehouse that runs the statements. The default is the user's default warehouse.",
+            docs: "The warehouse that runs the SQL statements that write the rows. The default is the user's default \
+                 warehouse.",
             example: "LOADING",
         },
         Field {
             name: "role",
             form: Form::Text(Form::PHRASE),
             presence: Presence::Default(""),
-            docs: "The role whose privileges apply. The default is the user's default role.",
+            docs: "The Snowflake role that is used to write to the table. The default is the user's default role.",
             example: "PUSHRAIL",
         },
         columns::FIELD,

@@ -82,15 +82,17 @@ static SPEC: Spec = Spec {
             name: "mode",
             form: Form::Choice(&["structured", "binary", "batch"]),
             presence: Presence::Default("structured"),
-            docs: "`structured` sends a JSON object with the payload in `data`. `binary` sends the payload as the body and the \
-                   attributes as headers. `batch` sends an array of structured events.",
+            docs: "How events are encoded. `structured` sends a JSON object with the payload in `data`, or in \
+                 `data_base64` for binary data. `binary` sends the payload as the body and the attributes as \
+                 headers. `batch` sends an array of structured events.",
             example: "binary",
         },
         Field {
             name: "source",
             form: template::NAME,
             presence: Presence::Default("/pushrail/{tenant}"),
-            docs: "The CloudEvents `source` for events that have no `source` attribute.",
+            docs: "The CloudEvents `source` of the events. If an event was published with an attribute named \
+                 `source`, that attribute is used instead.",
             example: "https://shop.example.com/{tenant}",
         },
         Field {
@@ -108,7 +110,7 @@ static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Headers for every request. Put secret headers in the credential.",
+            docs: "Headers to send with every request. Put secret headers in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
         oauth::TOKEN_URL,
@@ -148,14 +150,14 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "`id` is the event's id, which stays the same in retries and replays",
+    repeat: "the CloudEvents attribute `id` is the event's id, which stays the same in retries and replays",
     own_rules: &[tokens::RULES, GONE, RULES],
 };
 
 const RULES: &[Rule] = &[rule(
     On::Status(415, 415),
     Class::Permanent(Cause::Missing),
-    "the receiver does not accept CloudEvents in this `mode`",
+    "the receiver does not accept CloudEvents in the `mode` that this destination uses",
 )];
 
 impl Adapter for CloudEvents {

@@ -33,12 +33,18 @@ const RESERVED: &[(&str, &str)] = &[
     ("trailer", CONNECTION),
     ("transfer-encoding", CONNECTION),
     ("upgrade", CONNECTION),
-    ("user-agent", "it identifies Pushrail's version"),
+    ("user-agent", "Pushrail sets it to its own name and version"),
 ];
-const CONNECTION: &str = "the HTTP client sets it";
+const CONNECTION: &str = "it is managed by Pushrail's HTTP client";
 const RESERVED_PREFIXES: &[(&str, &str)] = &[
-    ("webhook-", "the signature headers use this prefix"),
-    ("proxy-", "only a proxy reads it"),
+    (
+        "webhook-",
+        "names that start with `webhook-` are used for the signature headers",
+    ),
+    (
+        "proxy-",
+        "names that start with `proxy-` are meant for proxies, not for the receiver",
+    ),
 ];
 /// The headers that carry credentials. They are not allowed in the settings, which are readable.
 const SECRET: &[&str] = &["authorization", "cookie"];
@@ -83,7 +89,7 @@ pub(crate) fn read(members: &Map<String, Value>, visibility: Visibility) -> Resu
     }
     if bytes > TOTAL_BYTES_MAX {
         whole(format!(
-            "names and values may have at most {TOTAL_BYTES_MAX} bytes in total, not {bytes}"
+            "header names and values may have at most {TOTAL_BYTES_MAX} bytes in total, not {bytes}"
         ));
     }
     if wrong.is_empty() { Ok(headers) } else { Err(wrong) }
@@ -117,7 +123,7 @@ fn header(
         );
     }
     if before.contains_key(&name) {
-        return Err("given twice; header names are case-insensitive".to_owned());
+        return Err("this header is given twice; header names are case-insensitive".to_owned());
     }
     let Value::String(text) = value else {
         return Err("a header value must be a string".to_owned());

@@ -35,8 +35,8 @@ pub(super) const HEADER_PREFIX: Field = Field {
         },
     }),
     presence: Presence::Default(PREFIX),
-    docs: "The prefix of the `id`, `timestamp`, `signature` and `event-type` headers. Change it for a receiver that \
-           expects other names, such as `svix-signature`.",
+    docs: "The prefix of the `id`, `timestamp`, `signature` and `event-type` headers. Change it if the receiver \
+         expects other names. For example, the prefix `svix-` produces `svix-signature`.",
     example: "svix-",
 };
 /// The setting for signatures in other senders' formats.

@@ -55,8 +55,8 @@ pub(super) static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Headers for every request. You cannot set a header that Pushrail sets itself. Put `authorization` \
-                 and `cookie` in the credential.",
+            docs: "Headers to send with every request. You cannot set a header that Pushrail sets itself. Put \
+                 `authorization` and `cookie` in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
         Field {
@@ -66,8 +66,9 @@ pub(super) static SPEC: Spec = Spec {
                 check: |members| headers::read(members, Visibility::Public).map(drop),
             }),
             presence: Presence::Default("{}"),
-            docs: "Sends the event's attributes as headers. If an event lacks an attribute, its header is omitted. \
-                 Spaces, double quotes, percent signs and non-ASCII characters are percent-encoded.",
+            docs: "Headers whose values come from the event's attributes. If an event lacks an attribute, its header \
+                 is omitted. Spaces, double quotes, percent signs and non-ASCII characters in the values are \
+                 percent-encoded.",
             example: r#"{"x-order-id":"order_id"}"#,
         },
         signatures::HEADER_PREFIX,
@@ -92,8 +93,8 @@ pub(super) static SPEC: Spec = Spec {
             form: Form::Secret(Secret::FORM),
             presence: Presence::Made,
             docs: "The signing secret, which the receiver uses to verify requests. During a rotation, requests are \
-                 signed with both the old and the new secret. To keep a secret from another sender, enter a Svix \
-                 secret unchanged, or prefix a plain string with `plain:`.",
+                 signed with both the old and the new secret. To reuse a secret from another webhook sender, enter \
+                 it unchanged if it is from Svix, or prefix it with `plain:` if it is a plain string.",
             example: "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
         },
         Field {

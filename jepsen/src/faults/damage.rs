@@ -31,7 +31,7 @@ impl Fault for Damage {
     }
 
     fn about(&self) -> &'static str {
-        "kills a node, corrupts or truncates one of its files, and then rebuilds it from the other nodes"
+        "kills a node, corrupts or truncates one of its files, and then rebuilds the node from the other nodes"
     }
 
     fn is_alone(&self) -> bool {
@@ -50,9 +50,9 @@ impl Fault for Damage {
             let done = harm(&node.data(), chance).map_err(broken)?;
             node.start().map_err(broken)?;
             let found = if node.ends_with(&DAMAGED, RUNS).await {
-                "which the node detected"
+                "and the node detected the damage"
             } else {
-                "which the node did not report"
+                "and the node did not report the damage"
             };
             under_way.fault.text.push_str(&format!(": {done}, {found}"));
             node.kill();

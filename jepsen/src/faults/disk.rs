@@ -48,7 +48,10 @@ impl Fault for Disk {
                 node.shim().fail_syncs(true).map_err(broken)?;
             }
             if !node.ends_with(&[DISK_FAILED], ENDS_WITHIN).await {
-                let unmet = format!("node {} did not exit with code {DISK_FAILED}", node.id());
+                let unmet = format!(
+                    "node {} did not exit with code {DISK_FAILED} after its disk failed",
+                    node.id()
+                );
                 under_way.fault.unmet = Some(unmet);
                 node.kill();
             }

@@ -80,7 +80,9 @@ impl Fault for Members {
         }
         for node in &mut nodes {
             if way != 1 && !node.ends_with(&[REMOVED], ENDS_WITHIN).await {
-                let why = format!("node {leaves} was removed, but did not exit within {ENDS_WITHIN:?}");
+                let why = format!(
+                    "node {leaves} was removed from the cluster, but did not exit within {ENDS_WITHIN:?}"
+                );
                 return Err(Broken::Late(why));
             }
         }

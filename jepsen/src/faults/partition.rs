@@ -17,8 +17,8 @@ impl Fault for Partition {
     }
 
     fn about(&self) -> &'static str {
-        "isolates the leader, splits the cluster in two, or blocks one direction of the traffic between two \
-         nodes"
+        "isolates the leader, splits the cluster in two, or blocks the connections that one node opens to \
+         another"
     }
 
     async fn strike(&self, world: &World, chance: &mut Chance) -> Result<(), Broken> {

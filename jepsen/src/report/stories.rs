@@ -92,7 +92,7 @@ fn story(page: &mut String, history: &History, event: &str) {
             format!("failed: {}", attempt.why)
         };
         let text = format!(
-            "Recorded for {}: attempt {} of run {} by node {}, {came}",
+            "The cluster recorded for {}: attempt {} of delivery run {} by node {}, {came}",
             attempt.destination, attempt.number, attempt.run, attempt.node
         );
         stops.push((attempt.started.saturating_sub(history.run.began_unix), "", text));

@@ -89,7 +89,7 @@ fn early(before: &Attempt, after: &Attempt, seen: Option<(&Arrival, &Arrival)>) 
         .saturating_sub(SLACK);
     (waited < least).then(|| {
         format!(
-            "after {} ms, but the retry delay was {} ms",
+            "after only {} ms, although the retry delay was {} ms",
             waited / 1000,
             wait / 1000
         )

@@ -9,7 +9,7 @@ pub(super) struct Reads;
 
 impl Rule for Reads {
     fn promise(&self) -> &'static str {
-        "A read returns the writes that were acknowledged before it, as far as its consistency level requires"
+        "A read sees the writes that were acknowledged before it began, if its consistency level requires that"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {

@@ -18,7 +18,8 @@ pub(super) struct Repeats;
 
 impl Rule for Repeats {
     fn promise(&self) -> &'static str {
-        "Only deliveries that were in flight during a fault are repeated, and a node that is cut off stops sending"
+        "Only deliveries that were in flight during a fault are repeated, and a node that is cut off from the \
+         cluster stops sending"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {
@@ -57,10 +58,11 @@ impl Rule for Repeats {
             let repeats = count(untold, "duplicate");
             finding.untold.push(if evidence.history.is_told() {
                 format!(
-                    "{repeats} coincided with a leader change that no fault caused: the machine may be too slow"
+                    "{repeats} coincided with a leader change that no injected fault caused: the machine may be \
+                     too slow"
                 )
             } else {
-                format!("the cluster's records are missing, so {repeats} cannot be explained")
+                format!("the cluster's records are missing, so the cause of {repeats} cannot be determined")
             });
         }
         for fault in &evidence.history.faults {

@@ -11,7 +11,7 @@ pub(super) struct Restores;
 impl Rule for Restores {
     fn promise(&self) -> &'static str {
         "A cluster restored from a backup has every event that was acknowledged before the backup began, and \
-         sends nothing"
+         sends nothing to receivers"
     }
 
     fn check(&self, evidence: &Evidence<'_>) -> Finding {

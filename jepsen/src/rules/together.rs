@@ -33,7 +33,8 @@ impl Rule for Together {
             if refused > alone {
                 let (_, destination, event) = way;
                 let text = format!(
-                    "{event} used up {refused} attempts at {destination} on rejections, but only {alone} requests that contained this event alone were rejected"
+                    "{event} used up {refused} attempts at {destination} on rejections, but the receiver \
+                     rejected it only {alone} times when it was sent on its own"
                 );
                 finding.violations.push(Violation::of(event, None, text));
             }

@@ -22,7 +22,7 @@ fn syntax_error(payload: &[u8]) -> Option<String> {
             let error = serde_json::from_str::<IgnoredAny>(text).err()?;
             Some(error.to_string())
         }
-        Err(error) => Some(format!("not UTF-8 after {} bytes", error.valid_up_to())),
+        Err(error) => Some(format!("not UTF-8 after the first {} bytes", error.valid_up_to())),
     }
 }
 

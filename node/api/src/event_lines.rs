@@ -170,7 +170,7 @@ fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
         (None, None, Some(base64)) => STANDARD
             .decode(base64)
             .map_err(|error| format!("base64: {error}"))?,
-        _ => return Err("exactly one of data, text and base64 is required".to_owned()),
+        _ => return Err("exactly one of data, text and base64 is required for the payload".to_owned()),
     };
     fits(payload.len())?;
     let idempotency_key = identifier("idempotency_key", parts.idempotency_key)?;

@@ -50,8 +50,8 @@ reasons! {
         "Send the request again.";
     /// The page token belongs to another list, filter or version.
     PAGE_TOKEN_INVALID, InvalidArgument,
-        "The page token is not valid for this request. A token works only with the list and the filters that \
-         returned it.",
+        "The page token is not valid for this request. A token works only with the same list method and filters \
+         as the request that returned it.",
         "Start again without a page token.";
     /// The tenant does not exist.
     TENANT_NOT_FOUND, NotFound,
@@ -73,8 +73,8 @@ reasons! {
     EVENT_NOT_FOUND, NotFound,
         "The tenant has no event with this ID, the event's retention period has ended, or this node has not received \
          it yet.",
-        "If the event is new, read it with the consistency token that publishing returned, or with linearizable \
-         consistency. If it is old, list its attempts, which can be kept longer than the event.";
+        "If the event is new, read it with the consistency token from the publish response, or with \
+         linearizable consistency. If it is old, list its attempts, which can be kept longer than the event.";
     /// The delivery does not exist, or is not a dead letter.
     DEAD_LETTER_NOT_FOUND, NotFound,
         "The delivery does not exist, or is not a dead letter according to this node's copy of the data.",
@@ -95,8 +95,8 @@ reasons! {
         "Choose a different ID, or use the existing object.";
     /// The idempotency key was used for a different event.
     IDEMPOTENCY_KEY_CONFLICT, AlreadyExists,
-        "The idempotency key was already used for an event with a different type, payload or other field. Keys are \
-         remembered for 24 hours by default.",
+        "The idempotency key was already used for an event that differs in its type, its payload or another \
+         field. Keys are remembered for 24 hours by default.",
         "Use a unique key for each event. The error's metadata identifies the event that has this key.";
     /// A limit on the number of objects was reached.
     LIMIT_REACHED, ResourceExhausted,
@@ -118,7 +118,8 @@ reasons! {
         "Wait until the deletion is complete. You can then create a new tenant with this ID.";
     /// The request succeeded earlier, but its object has since been deleted.
     REMOVED_SINCE, NotFound,
-        "This request already succeeded earlier, but its object has since been deleted.",
+        "This request already succeeded earlier, but the object that it created or changed has since been \
+         deleted.",
         "No action is needed. To create the object again, use a new request ID.";
     /// This node cannot decrypt or encrypt a credential.
     CREDENTIAL_LOCKED, Unavailable,
@@ -132,18 +133,20 @@ reasons! {
         "Check its members with `pushrail cluster status`.";
     /// A proposed member is unreachable, or belongs to another cluster.
     MEMBERS_UNFIT, FailedPrecondition,
-        "A proposed member does not respond at one of its addresses, has a different node ID, or belongs to another \
-         cluster. Nothing was changed. The `PreconditionFailure` detail lists each such node and its response.",
+        "A proposed member does not respond at one of its addresses, reports a different node ID than the \
+         request specified, or belongs to another cluster. Nothing was changed. The `PreconditionFailure` \
+         detail lists each such node and its response.",
         "Start the node, check its ID and addresses, and try again.";
     /// A membership change would leave no reachable majority.
     QUORUM_AT_RISK, FailedPrecondition,
-        "A majority of the members that would remain is not reachable, so the cluster would stop accepting \
-         writes. Nothing was changed. The `PreconditionFailure` detail lists the unreachable members.",
+        "After this membership change, the reachable members would not form a majority, so the cluster would \
+         stop accepting writes. Nothing was changed. The `PreconditionFailure` detail lists the unreachable \
+         members.",
         "Start or replace the unreachable members first.";
     /// A member does not support the next data format.
     MEMBERS_OUTDATED, FailedPrecondition,
-        "A member is unreachable, or does not support a newer data format than the current one. Nothing was changed. \
-         The `PreconditionFailure` detail lists each such member.",
+        "The cluster's data format cannot be raised, because a member is unreachable or does not support a \
+         newer format. Nothing was changed. The `PreconditionFailure` detail lists each such member.",
         "Run the new version on every member, and then run `pushrail cluster raise-format` again.";
     /// The node cannot be drained, because no other node can take over its work.
     LAST_NODE_IN_SERVICE, FailedPrecondition,
@@ -172,8 +175,8 @@ reasons! {
         "Try again.";
     /// This node has not yet applied the state that the request requires.
     STATE_BEHIND, Unavailable,
-        "This node did not catch up to the requested consistency token in time. If the request was a write, the \
-         change was made but could not be read back.",
+        "This node's copy of the data did not catch up to the requested consistency token in time. If the \
+         request was a write, the change was made but could not be read back.",
         "Try again, or use another node. Retry a write only with the same request ID.";
     /// The change is saved, but the node that delivers to the destination has not confirmed it yet.
     FENCE_PENDING, Unavailable,
@@ -201,7 +204,8 @@ reasons! {
     /// A restored cluster has not been resumed yet.
     CLUSTER_RESTORED, FailedPrecondition,
         "The cluster was restored from a backup. It does not accept events or test destinations until it is resumed.",
-        "Use the live cluster. If this cluster is meant to replace it, run `pushrail cluster resume`.";
+        "Send the request to the cluster that is in service. If the restored cluster is meant to replace that \
+         one, run `pushrail cluster resume`.";
     /// The backup is not in progress on this node.
     BACKUP_NOT_FOUND, NotFound,
         "The backup is not in progress on this node. Either another node started the backup, this node has \

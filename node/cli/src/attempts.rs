@@ -176,9 +176,11 @@ pub(crate) fn url(attempt: &Attempt) -> Option<String> {
     };
     let url = match request.gap() {
         _ if !request.url.is_empty() => request.url.as_str(),
-        Gap::Sealed => "(set by the transform; sealed)",
-        Gap::Erased => "(set by the transform; erased)",
-        Gap::TooLarge | Gap::Unspecified => "(omitted; list fewer attempts to see it)",
+        Gap::Sealed => "(set by the transform; sealed because the event is private)",
+        Gap::Erased => "(set by the transform; erased or deleted with the payload)",
+        Gap::TooLarge | Gap::Unspecified => {
+            "(omitted because the response is too large; list fewer attempts to see it)"
+        }
     };
     Some(url.to_owned())
 }

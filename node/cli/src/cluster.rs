@@ -215,7 +215,8 @@ fn details(status: &ClusterStatusResponse) -> String {
     }
     if status.disk_reserve_reached {
         text.push_str(
-            "\npublishing is blocked: too few live nodes have free disk space above their reserve\n",
+            "\npublishing is blocked: too few live nodes have free disk space above their reserve \
+             (disk.reserve)\n",
         );
     }
     text.push('\n');

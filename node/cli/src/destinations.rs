@@ -225,8 +225,8 @@ async fn make(session: &Session, create: &create::Create) -> Result<(), CliError
     let route = answer.route.clone();
     if is_subscribed && route.is_none() {
         session.warn(
-            "warning: the destination has no route for --pattern, so it does not receive those events; add one \
-             with `pushrail routes create`",
+            "warning: the destination has no route for --pattern, so it does not receive the matching events; \
+             add a route with `pushrail routes create`",
         );
     }
     create::once(session, answer, &create.kind, &credential, route.as_ref())

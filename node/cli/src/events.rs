@@ -176,7 +176,8 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
             ..ListEventsRequest::default()
         });
         if !probe.await.trying(|| "list events".to_owned())?.supports_query {
-            let why = "the node is too old for a search text or --outcome; upgrade it, or use --attribute";
+            let why =
+                "the node is too old for text search or --outcome; upgrade it, or search with --attribute";
             return Err(CliError::failed("list events", why));
         }
     }
@@ -190,7 +191,7 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
             page.await.inspect(|page| {
                 if !page.indexed_queries.is_empty() {
                     session.warn(&format!(
-                        "this search scans all events; to use the index instead, search for {}",
+                        "this search scans all events; to use the faster index instead, search for {}",
                         format::one_line(&page.indexed_queries.join(" or "))
                     ));
                 }

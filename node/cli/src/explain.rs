@@ -203,7 +203,7 @@ pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
         text.push_str(match delivery.attempts_made {
             0 if delivery.ended.is_some() => "  nothing was sent\n",
             0 => "  no attempt recorded yet\n",
-            _ => "  its attempts were deleted after their retention period\n",
+            _ => "  the records of its attempts were deleted after their retention period\n",
         });
     } else if delivery.run > run {
         text.push_str(&format!(
@@ -272,7 +272,8 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
             format!("discarded{by} at {}", times.with_distance(discarded.at))
         }
         Some(next_step::Step::Cancelled(cancelled)) if cancelled.by_filter => format!(
-            "excluded at {}: a replay ran the current routes and filters, and none selected the event",
+            "excluded at {}: a replay ran the current routes and filters, and none selected the event for this \
+             destination",
             times.with_distance(cancelled.at)
         ),
         Some(next_step::Step::Cancelled(cancelled)) if cancelled.by_transform => format!(

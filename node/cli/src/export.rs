@@ -192,7 +192,12 @@ fn begin(session: &Session, export: &Export, which: &str) -> Result<Position, Cl
 
 fn time(text: &Option<String>) -> Result<Option<Timestamp>, CliError> {
     let read = text.as_deref().map(str::parse::<Timestamp>).transpose();
-    read.map_err(|error| CliError::failed("read the export's position file", error.to_string()))
+    read.map_err(|error| {
+        CliError::failed(
+            "read the export's position file, which records its progress",
+            error.to_string(),
+        )
+    })
 }
 
 /// Returns a function that converts an I/O error to a `CliError`. `tried` describes the operation that failed.

@@ -131,5 +131,7 @@ impl Opener {
 
 /// Returns the text that is shown instead of encrypted data. It includes the command that decrypts the data.
 pub(crate) fn sealed(verb: &str, tenant: &str, event: &str) -> String {
-    format!("sealed; to decrypt it: pushrail events {verb} {event} --tenant {tenant} --identity FILE")
+    format!(
+        "sealed (encrypted); to decrypt it: pushrail events {verb} {event} --tenant {tenant} --identity FILE"
+    )
 }

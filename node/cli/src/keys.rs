@@ -208,8 +208,8 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             let secret = answer.secret.clone();
             session.show_change_with(answer, &[("secret", secret.clone(), json!(secret))])?;
             session.note(
-                "save the secret now, because it is not shown again; pass it in PUSHRAIL_API_KEY or in the \
-                 header `authorization: Bearer …`",
+                "save the secret now, because it is not shown again; to use the key, pass the secret in \
+                 PUSHRAIL_API_KEY or in the header `authorization: Bearer …`",
             );
             Ok(())
         }

@@ -134,7 +134,8 @@ impl Which {
     ) -> Result<(Client, T), CliError> {
         let several = session.client.others().next().is_some();
         if self.node.is_none() && several {
-            let wrong = "--server or PUSHRAIL_SERVER lists several nodes, but this command applies to one";
+            let wrong =
+                "--server or PUSHRAIL_SERVER lists several nodes, but this command applies to only one node";
             return Err(
                 CliError::usage(tried(), wrong).helping("the same command with the node's ID as an argument")
             );

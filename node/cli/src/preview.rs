@@ -170,7 +170,9 @@ pub(crate) async fn route(session: &Session, test: TestRoute) -> Result<(), CliE
     let mut text = match answer.matches {
         None => NO_EVENT.to_owned(),
         Some(true) => format!("{event} matches\n"),
-        Some(false) if !answer.error.is_empty() => format!("{event} would be a dead letter\n"),
+        Some(false) if !answer.error.is_empty() => {
+            format!("{event} would be a dead letter, because the filter failed\n")
+        }
         Some(false) if answer.type_matches => format!("{event} does not match: the filter returned false\n"),
         Some(false) => format!("{event} does not match: its type is not covered by the pattern\n"),
     };
@@ -202,7 +204,7 @@ pub(crate) async fn transform(session: &Session, preview: Preview) -> Result<(),
     let event = name(&answer.event);
     let mut text = match &answer.result {
         None if answer.error.is_empty() => NO_EVENT.to_owned(),
-        None => format!("{event} would be a dead letter\n"),
+        None => format!("{event} would be a dead letter, because the transform failed\n"),
         Some(result) if result.cancel => format!("{event} would be cancelled\n"),
         Some(result) => format!(
             "{event} would be sent as\n{}\n",
@@ -258,7 +260,7 @@ fn recent(recent: &RecentEvents, verb: &str) -> String {
     }
     if recent.failed > 0 {
         text.push_str(&format!(
-            "{} of the events would be dead letters, such as {}:\n  {}\n",
+            "{} of the events would be dead letters; for example, {} fails with:\n  {}\n",
             recent.failed,
             recent.failed_event,
             format::one_line(&recent.error)

@@ -33,7 +33,9 @@ pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
         return Ok(());
     };
     let wrong = |why: String| CliError::usage_in_lines(format!("use profile {name}"), &why);
-    let path = file().ok_or_else(|| wrong("neither XDG_CONFIG_HOME nor HOME is set".to_owned()))?;
+    let path = file().ok_or_else(|| {
+        wrong("cannot locate the profiles file, because neither XDG_CONFIG_HOME nor HOME is set".to_owned())
+    })?;
     let text = std::fs::read_to_string(&path)
         .map_err(|error| wrong(format!("cannot read {}: {error}", path.display())))?;
     let variables = variables(&text, &name).map_err(|why| wrong(format!("{}: {why}", path.display())))?;

@@ -66,8 +66,8 @@ fn note(done: &str) -> &'static str {
         "removed" => "Deleted.",
         "paused" => "The destination is paused. Its deliveries are queued until you resume it.",
         "recounted" => {
-            "Nothing was discarded because the number of dead letters has changed. Review them and try again. \
-             If new ones keep appearing, pause the destination first."
+            "Nothing was discarded because the number of dead letters has changed since you loaded the page. \
+             Review them and try again. If new ones keep appearing, pause the destination first."
         }
         "recovering" => {
             "The waiting deliveries and the dead letters are being sent. The jobs that send them are listed \

@@ -374,9 +374,9 @@ impl Config {
                 keys.refuse(
                     key,
                     &format!(
-                        "a loopback address (127.0.0.0/8 or ::1), because anyone who can reach this port would control \
-                         the cluster; to listen on another address, configure {needed}, or set insecure_listen = true \
-                         if the network is trusted"
+                        "a loopback address (127.0.0.0/8 or ::1), because the port is unprotected and anyone \
+                         who can reach it would control the cluster; to listen on another address, configure \
+                         {needed}, or set insecure_listen = true if the network is trusted"
                     ),
                 );
             }

@@ -201,8 +201,8 @@ impl Delivery {
             true => info!("all completed attempts are recorded"),
             false => {
                 warn!(
-                    "failed to record completed attempts before shutting down; they will be retried, so receivers \
-                     may get duplicates"
+                    "failed to record completed attempts before shutting down; their deliveries will be \
+                     retried, so receivers may get duplicates"
                 );
                 self.recorder.abort();
             }

@@ -109,7 +109,7 @@ impl Totals {
         if locked > 0 && locked != keyring.locked_destinations() {
             error!(
                 destinations = locked,
-                "some credentials are encrypted with keys that this node does not have in \
+                "some destinations' credentials are encrypted with keys that this node does not have in \
                  credentials.keys_file; deliveries to those destinations are delayed while this node owns their \
                  shards"
             );

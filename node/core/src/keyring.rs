@@ -89,8 +89,8 @@ pub enum Locked {
     Keyless,
     /// This node's key has the same id as the key that encrypted the data, but is a different key.
     #[error(
-        "it is encrypted with a key `{key}` that differs from this node's key `{key}`, although the ids match; \
-         all nodes need the same keys in credentials.keys_file, and each key needs a unique id"
+        "it is encrypted with a key `{key}` that differs from this node's key with the same id; all nodes need \
+         the same keys in credentials.keys_file, and each key needs a unique id"
     )]
     Another {
         /// The key's id.

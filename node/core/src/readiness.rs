@@ -53,7 +53,10 @@ impl Readiness {
     /// should use other nodes.
     fn why_drained(&self) -> Option<String> {
         let drained = self.replica.is_drained();
-        drained.then(|| "the node is drained; run `pushrail node resume` or restart it".to_owned())
+        drained.then(|| {
+            "the node is drained; to put it back in service, run `pushrail node resume` or restart it"
+                .to_owned()
+        })
     }
 
     /// Whether the node belongs to no cluster yet and has no state.
@@ -83,7 +86,9 @@ impl Readiness {
 
 fn why_unavailable(stopping: bool, status: &Status) -> Option<String> {
     if let Some(why) = &status.failed {
-        return Some(format!("the replica has failed: {why}; see the node's log"));
+        return Some(format!(
+            "the node's Raft replica has failed: {why}; see the node's log"
+        ));
     }
     stopping.then(|| "the node is stopping".to_owned())
 }
@@ -107,8 +112,8 @@ fn why_no_quorum(stopping: bool, status: &Status, lease: &LeaseView) -> Option<S
     }
     Some(match status.leader {
         None => {
-            "there is no leader; a majority of the members must be running and able to reach each other; run `pushrail \
-             cluster status`"
+            "there is no leader; to elect one, a majority of the members must be running and able to reach each \
+             other; run `pushrail cluster status`"
                 .to_owned()
         }
         Some(leader) if leader == status.node => {
@@ -116,6 +121,7 @@ fn why_no_quorum(stopping: bool, status: &Status, lease: &LeaseView) -> Option<S
              status` to check the members and their clocks"
                 .to_owned()
         }
-        Some(leader) => format!("the last known leader, node {leader}, has not granted this node a lease"),
+        Some(leader) => format!("the last known leader, node {leader}, has not granted this node a lease, which the node needs to send \
+             deliveries"),
     })
 }

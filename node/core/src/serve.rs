@@ -71,7 +71,7 @@ pub enum ServeError {
         source: io::Error,
     },
     /// The replica did not start.
-    #[error("failed to start the replica")]
+    #[error("failed to start the node's Raft replica")]
     Replica(#[from] StartError),
     /// Outbound connections could not be set up.
     #[error("failed to set up outbound connections")]
@@ -149,8 +149,8 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     if !keyring.seals() {
         warn!(
             "no encryption key is configured (credentials.keys_file), so destination credentials are stored \
-             unencrypted; after you add a key, rotate the credentials, because the Raft log keeps the \
-             unencrypted values"
+             unencrypted; after you add a key, rotate the credentials, because their unencrypted values remain \
+             in the Raft log"
         );
     }
     let net = Net::new(NetConfig {
@@ -378,7 +378,8 @@ pub fn main(flags: &Flags, build: Build) -> ! {
     open_files::raise_limit();
     if config.insecure_listen && !config.asks_for_keys() {
         warn!(
-            "insecure_listen = true: no API key is required, so anyone who can reach these ports controls the cluster"
+            "insecure_listen = true: no API key is required, so anyone who can reach this node's ports controls \
+             the cluster"
         );
     }
     let runtime = match tokio::runtime::Runtime::new() {

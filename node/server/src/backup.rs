@@ -40,7 +40,7 @@ pub(crate) enum BackupError {
     #[error("{0}")]
     Damaged(String),
     /// The state in the files cannot be read.
-    #[error("failed to read the state in the backup")]
+    #[error("failed to read the database in the backup")]
     State(#[from] StoreError),
     /// An API call to the node failed.
     #[error(transparent)]
@@ -106,7 +106,7 @@ impl Manifest {
             return Ok(());
         }
         Err(BackupError::Damaged(format!(
-            "the state's digest is {}, but backup.json expects {}",
+            "the data's digest is {}, but backup.json expects {}",
             found.digest, self.state.digest
         )))
     }

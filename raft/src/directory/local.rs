@@ -268,7 +268,8 @@ impl DataDir {
             Some(known) => Err(StartError::Refused {
                 path: self.root.clone(),
                 why: format!(
-                    "it belongs to cluster {known:032x}, but its state belongs to cluster {cluster:032x}"
+                    "it belongs to cluster {known:032x}, but the state stored in it belongs to cluster \
+                     {cluster:032x}"
                 ),
             }),
             None => {
@@ -387,7 +388,8 @@ pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> Str
     if let Some(Err(error)) = dir.as_ref().map(|dir| dir.mark_diverged(&why)) {
         tracing::error!(
             error = in_full(&error),
-            "the data directory could not be marked as outdated"
+            "the data directory is an outdated copy, but could not be marked as outdated; without the mark, the \
+             cluster may wrongly accept it after repeated restarts"
         );
     }
     why

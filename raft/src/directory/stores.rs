@@ -91,8 +91,8 @@ fn same_cluster(dir: &DataDir, state: &State) -> Result<(), StartError> {
         (Some(ours), Some(row)) if row.cluster != ours => Err(StartError::Damaged {
             path: dir.root().to_path_buf(),
             why: format!(
-                "the state in {} belongs to cluster {:032x}, but the other files belong to cluster {ours:032x}; put \
-                 the original files back if you still have them; {RECOVERY}",
+                "the state in {} belongs to cluster {:032x}, but the other files belong to cluster {ours:032x}; \
+                 put the original files back if you still have them; otherwise, {RECOVERY}",
                 dir.state().display(),
                 row.cluster
             ),
@@ -113,7 +113,8 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
         return Err(StartError::Damaged {
             path: root.to_path_buf(),
             why: format!(
-                "the state in {} ends at {}, but the log begins only after {}; {RECOVERY}",
+                "entries are missing between the stored state and the Raft log: the state in {} ends at {}, but \
+                 the log begins only after {}; {RECOVERY}",
                 state.current().store.path().display(),
                 words(applied),
                 words(purged),
@@ -129,14 +130,16 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
         tracing::warn!(
             applied,
             last_log = last,
-            "the state was flushed ahead of the log; rebuilding the state from the log"
+            "the stored state is newer than the Raft log, which can happen after a crash; rebuilding the state \
+             from the log; no action is needed"
         );
         return state.begin_anew().map_err(|error| unusable(root, error));
     }
     tracing::warn!(
         applied,
         last_log = last,
-        "the state was flushed ahead of the log; restarting the log after the last applied entry"
+        "the stored state is newer than the Raft log, which can happen after a crash; discarding the outdated \
+         log and continuing from the state; no action is needed"
     );
     log.begin_after(ahead).map_err(StartError::Log)
 }

@@ -34,7 +34,8 @@ pub(crate) async fn keep_out(state: OwnState, lease: Arc<LeaseKeeper>, stop: Can
         if may_stand != stands {
             if drained && may_stand {
                 tracing::warn!(
-                    "no leader is responding; this drained node is taking part in elections again"
+                    "no leader is responding, so this node is taking part in leader elections again even though \
+                     it is drained"
                 );
             }
             state.raft().runtime_config().elect(may_stand);

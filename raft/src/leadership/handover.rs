@@ -89,7 +89,9 @@ impl LeadershipTransfer {
                 others.retain(|candidate| {
                     is_nearer(candidate, left) && !sight.off.contains_key(&candidate.node)
                 });
-                format!("this node must apply {left} more entries before it can assign timestamps")
+                format!(
+                    "this node must apply {left} more log entries before it can assign timestamps to new writes"
+                )
             }
             (_, None) if self.lease.reported().drained => {
                 others.retain(|candidate| candidate.is_level() && !sight.off.contains_key(&candidate.node));

@@ -113,7 +113,7 @@ impl LeaderService {
             Ok(Err(error)) => return Err(not_leading(error)),
             Err(_) => {
                 return Err(LeaderError::NotLeading {
-                    why: "no majority confirmed the leader in time".to_owned(),
+                    why: "the leader could not reach a majority of the nodes in time".to_owned(),
                 });
             }
         };

@@ -17,11 +17,12 @@ use crate::log::watermark::{Mark, WatermarkError};
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LogDamage {
     /// The file is missing.
-    #[error("the log file {path} is missing: acknowledged data is lost")]
+    #[error("the log file {path} is missing: acknowledged data is lost on this node")]
     Missing { path: PathBuf },
     /// The file is truncated.
     #[error(
-        "the log file {path} ends at byte {length}, but {wanted} bytes were flushed: acknowledged data is lost"
+        "the log file {path} ends at byte {length}, but {wanted} bytes had been written to disk: acknowledged \
+         data is lost on this node"
     )]
     Short { path: PathBuf, length: u64, wanted: u64 },
     /// The file's contents are corrupt.
@@ -44,7 +45,7 @@ pub(crate) enum LogDamage {
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum LogError {
     /// The log could not be opened or read.
-    #[error("failed to open the log in {dir}")]
+    #[error("failed to open the Raft log in {dir}")]
     Io {
         dir: PathBuf,
         #[source]
@@ -58,7 +59,7 @@ pub(crate) enum LogError {
     #[error(transparent)]
     Damage(#[from] LogDamage),
     /// The log has lost data that was synced.
-    #[error("the log in {dir} {lost}: acknowledged data is lost")]
+    #[error("the log in {dir} {lost}: acknowledged data is lost on this node")]
     Lost { dir: PathBuf, lost: String },
 }
 
@@ -171,7 +172,7 @@ pub(crate) fn lost(log: &RaftLog<LogTypes>, mark: &Mark) -> io::Result<Option<St
     if vote < mark.vote {
         let (present, wanted) = (words(vote), words(mark.vote));
         return Ok(Some(format!(
-            "has the vote {present}, but the vote {wanted} was flushed earlier"
+            "records the election vote {present}, but the later vote {wanted} had been written to disk"
         )));
     }
     if let Some(why) = begins_late(log)? {
@@ -195,7 +196,9 @@ pub(crate) fn lost(log: &RaftLog<LogTypes>, mark: &Mark) -> io::Result<Option<St
         return Ok(None);
     }
     let last = words(state.last().map(|id| id.0));
-    Ok(Some(format!("ends at {last}, but was flushed up to {marked}")))
+    Ok(Some(format!(
+        "ends at {last}, but had been written to disk up to {marked}"
+    )))
 }
 
 /// Describes any gap at the start of the log. Old entries may be missing only if the log records them as purged.

@@ -78,8 +78,8 @@ pub(crate) fn failure(index: u64) -> Failure {
     Failure {
         cause: Cause::Parted,
         why: format!(
-            "entry {index} of its log differs from the leader's: the data directory of this node or of other nodes was \
-             replaced with an older copy"
+            "entry {index} of this node's Raft log differs from the leader's: the data directory of this node \
+             or of other nodes was replaced with an older copy"
         ),
     }
 }

@@ -25,7 +25,9 @@ pub(crate) enum Stranger {
     )]
     Foreign,
     /// The file is an outdated copy.
-    #[error("is an older copy from before the node's last start: data acknowledged since then is lost")]
+    #[error(
+        "is an older copy from before the node's last start: data acknowledged since then is lost on this node"
+    )]
     Older,
     /// The file is newer than the directory's identity record.
     #[error(

@@ -125,7 +125,7 @@ impl PayloadRecord {
             MEMBERSHIP => EntryPayload::Membership(
                 wire::decode_membership(self.body).map_err(|error| damaged(error.to_string()))?,
             ),
-            kind => return Err(damaged(format!("an entry of kind {kind}"))),
+            kind => return Err(damaged(format!("an entry of unknown kind {kind}"))),
         };
         Ok(LogEntry { log_id: id, payload })
     }
@@ -142,7 +142,7 @@ impl Decode for PayloadRecord {
         let (kind, body) = unframe(from)?;
         match kind {
             BLANK | BATCHES | MEMBERSHIP => Ok(Self { kind, body }),
-            kind => Err(damaged(format!("an entry of kind {kind}"))),
+            kind => Err(damaged(format!("an entry of unknown kind {kind}"))),
         }
     }
 }

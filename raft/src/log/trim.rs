@@ -83,7 +83,7 @@ impl Trimmer {
             Step::Rest => Ok(()),
             Step::Snapshot => trigger.snapshot().await,
             Step::Purge(upto) => {
-                tracing::debug!(upto, "purged the oldest log entries");
+                tracing::debug!(upto, "purging the oldest log entries");
                 trigger.purge_log(upto).await
             }
         };

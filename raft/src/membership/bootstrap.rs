@@ -120,7 +120,7 @@ impl Bootstrapper {
             && now < *since + PROMISE
         {
             return Err(format!(
-                "is currently joining a new cluster of {}; try again in {} s",
+                "is currently joining a new cluster that consists of {}; try again in {} s",
                 names(others.keys()),
                 PROMISE.as_secs()
             ));
@@ -145,7 +145,7 @@ impl Bootstrapper {
         }
         if !members.contains_key(&self.peers.me()) {
             return Err(InitError::Members(
-                "this node is not among the members".to_owned(),
+                "the node that received the request is not among the members".to_owned(),
             ));
         }
         if members.len() == 1 {
@@ -238,7 +238,12 @@ impl Bootstrapper {
             Ok(_) => Ok(()),
             Err(status) => {
                 let error = status.message();
-                tracing::warn!(address, error, "cannot reach this node at its own peer address");
+                tracing::warn!(
+                    address,
+                    error,
+                    "this node cannot reach its own peer address, so it cannot check whether another process is \
+                     running as the same node; continuing without the check"
+                );
                 Ok(())
             }
         }
@@ -398,8 +403,8 @@ fn run(run: u128) -> Bytes {
 fn belongs(cluster: Option<String>, members: &[(NodeId, NodeAddresses)]) -> String {
     let cluster = cluster.unwrap_or_else(|| "(no id yet)".to_owned());
     format!(
-        "already belongs to cluster {cluster} of {}; use a node that is not in a cluster, or restart it with an empty \
-         directory if you no longer need that cluster",
+        "already belongs to cluster {cluster}, which consists of {}; use a node that is not in a cluster, or \
+         restart this one with an empty directory if you no longer need that cluster",
         names(members.iter().map(|(node, _)| node))
     )
 }

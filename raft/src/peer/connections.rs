@@ -308,7 +308,7 @@ impl Peers {
             && ours != theirs
         {
             // Only log at debug level, because the caller retries continuously and logs the error once itself.
-            tracing::debug!(node = %source, cluster = %format!("{theirs:032x}"), "rejected a node of another cluster");
+            tracing::debug!(node = %source, cluster = %format!("{theirs:032x}"), "rejected a message from a node of another cluster");
             return Err(reachability::refusal(ours, theirs));
         }
         self.admit_further(&headers)?;

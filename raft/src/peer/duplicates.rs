@@ -60,8 +60,8 @@ impl Duplicates {
             return Ok(());
         }
         let why = format!(
-            "another process is or was running as node {node} (start number {} of its data directory); this is \
-             start number {}",
+            "another process is or was running as node {node} (start number {} of its data directory); the \
+             rejected process has start number {}",
             known.latest.boot, start.boot
         );
         if known.refused.replace(start) != Some(start) {

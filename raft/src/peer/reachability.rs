@@ -70,7 +70,7 @@ impl Reachability {
                 tracing::error!(%node, cluster, "a node of another cluster responds at a member's address");
             }
             Last::LostLog if before != Some(last) => {
-                tracing::error!(%node, "a node has lost acknowledged entries; it does not count towards the majority \
+                tracing::error!(%node, "a node has lost acknowledged entries from its Raft log; it does not count towards the majority \
                      until the next leader resends them");
             }
             Last::Lost if matches!(before, None | Some(Last::Answered)) => {

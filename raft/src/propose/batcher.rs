@@ -254,7 +254,8 @@ impl Batcher {
             return false;
         };
         if open.pinned.is_some() && (to.leader.node != self.node || open.sent_before) {
-            let why = "this node is no longer the leader of the command's term".to_owned();
+            let why =
+                "this node is no longer the leader in the Raft term that the command requires".to_owned();
             self.give_up(number, why);
             return true;
         }
@@ -291,7 +292,9 @@ impl Batcher {
                 self.transport.superseded();
                 self.give_up(
                     reply.number,
-                    "this node's session with the cluster has ended".to_owned(),
+                    "this node's session with the cluster has ended, because the cluster has seen a newer \
+                     process with the same node id"
+                        .to_owned(),
                 );
             }
             Outcome::Refused { leader, why } => {
@@ -385,7 +388,7 @@ impl Batcher {
         }
         let why = match self.leader.borrow().as_ref() {
             None => "no leader is known",
-            Some(_) => "too many batches are waiting for the leader",
+            Some(_) => "too many batches of commands are waiting for the leader",
         };
         self.turn_away(now, why);
     }

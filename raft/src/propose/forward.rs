@@ -40,9 +40,9 @@ impl Transport for LeaderTransport {
     fn superseded(&self) {
         let (node, boot) = (self.peers.me(), self.peers.start().boot);
         self.peers.mark_superseded(format!(
-            "the cluster has seen a later start of node {node} than start {boot}; if the data directory is new, \
-             it was created while the system clock was behind; in that case, correct the clock before you empty \
-             the directory, or use a new node id"
+            "the cluster has seen a later start of node {node} than this one, which has start number {boot}; if \
+             the data directory is new, the system clock was behind when it was created, so correct the clock \
+             before you empty the directory, or use a new node id"
         ));
     }
 
@@ -200,14 +200,14 @@ pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usi
     let bytes = message.batch.len();
     if bytes > limits::ENTRY_BYTES_MAX {
         return Err(format!(
-            "it has {bytes} bytes, which exceeds the size limit of a log entry"
+            "the batch of commands has {bytes} bytes, which exceeds the size limit of a log entry"
         ));
     }
     let batch = codec::decode_batch(message.batch.clone())
-        .map_err(|error| format!("it cannot be read: {}", in_full(&error)))?;
+        .map_err(|error| format!("the batch of commands cannot be read: {}", in_full(&error)))?;
     if batch.node != sender || batch.number.0 != message.number {
         return Err(format!(
-            "it is batch {} of node {}, but was sent as batch {} of node {sender}",
+            "the message contains batch {} of node {}, but was sent as batch {} of node {sender}",
             batch.number, batch.node, message.number
         ));
     }

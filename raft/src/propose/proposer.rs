@@ -142,7 +142,7 @@ impl ProposerHandle {
                 arrival.copy.number,
                 Outcome::Refused {
                     leader: None,
-                    why: "too many batches are queued on the leader".to_owned(),
+                    why: "too many batches of commands are queued on the leader".to_owned(),
                 },
             ),
         }

@@ -26,7 +26,7 @@ impl Parts {
         }
         self.tasks.close();
         if timeout(LET_GO, self.tasks.wait()).await.is_err() {
-            tracing::warn!("some calls between peers did not finish in time");
+            tracing::warn!("some calls between peers did not finish in time; continuing to shut down");
         }
         let runtime = self.runtime.lock().unwrap_or_else(PoisonError::into_inner).take();
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -44,7 +44,7 @@ impl Parts {
             }
         });
         if closing.await.is_err() {
-            tracing::warn!("a panic occurred while closing the state");
+            tracing::warn!("a panic occurred while closing the state store during shutdown");
         }
         // Release the data directory for other processes.
         self.dir.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -72,7 +72,7 @@ impl Parts {
             }
         };
         if timeout(HAND_OVER, given).await.is_err() {
-            tracing::info!(node = %candidate, "the leadership transfer timed out");
+            tracing::info!(node = %candidate, "the leadership transfer timed out; continuing to shut down");
         }
     }
 }

@@ -175,7 +175,8 @@ impl Eraser {
         // would stop them all.
         let (needed_bytes, free_bytes) = (store.rewrite_bytes(tables)?, free_bytes(&store));
         if free_bytes < needed_bytes {
-            tracing::error!(what = ?self.what, needed_bytes, free_bytes, "erasure is waiting for free disk space");
+            tracing::error!(what = ?self.what, needed_bytes, free_bytes, "erasure is waiting for free disk space, which it needs to rewrite the files that contain the \
+                 erased data");
             sleep(retry).await;
             return Ok(false);
         }
@@ -189,7 +190,7 @@ impl Eraser {
             if Instant::now() > deadline {
                 tracing::warn!(
                     files = replaced.len(),
-                    "old files remain after an erasure; repeating the erasure"
+                    "old files that may contain erased data are still on disk; repeating the erasure"
                 );
                 return Ok(false);
             }
@@ -217,7 +218,7 @@ impl Eraser {
                 Ok(true) => return,
                 Ok(false) => self.pause().await,
                 Err(error) => {
-                    tracing::warn!(%error, "an old snapshot could not be removed");
+                    tracing::warn!(%error, "an old snapshot that may contain erased data could not be removed; retrying");
                     sleep(RETRY_MIN).await;
                 }
             }
@@ -240,7 +241,7 @@ impl Eraser {
 async fn save(record: Record, path: &Path) {
     let path = path.to_path_buf();
     if let Err(error) = blocking(move || record.save(&path)).await {
-        tracing::warn!(%error, "the progress of an erasure could not be saved");
+        tracing::warn!(%error, "the progress of an erasure could not be saved to disk; the erasure continues");
     }
 }
 

@@ -140,7 +140,7 @@ impl Verifier {
         join_all(others.map(|node| self.exchange(node, index, own))).await;
         if let Some(comparison) = self.lock().as_mut() {
             comparison.finished = true;
-            tracing::info!(%index, digest = %own, outcome = ?comparison.outcome(), "the states were compared");
+            tracing::info!(%index, digest = %own, outcome = ?comparison.outcome(), "finished comparing this node's state with the other nodes' states");
         }
         Ok(())
     }
@@ -204,7 +204,8 @@ impl Verifier {
     fn stop_serving(&self, why: String) {
         let dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(Err(error)) = dir.as_ref().map(|dir| dir.mark_diverged(&why)) {
-            tracing::error!(error = %in_full(&error), "the data directory could not be marked as diverged");
+            tracing::error!(error = %in_full(&error), "the data directory could not be marked as diverged, so the node could be restarted with a state \
+                 that differs from the majority's");
         }
         let state = self.state.clone();
         tokio::spawn(async move {

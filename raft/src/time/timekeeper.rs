@@ -179,7 +179,8 @@ impl Timekeeper {
             Agreement::Unheard { heard, needed } => {
                 return Err(NoTime::NotYet {
                     why: format!(
-                        "the new leader has received {heard} of the {needed} clock readings that it needs"
+                        "the new leader has received {heard} of the {needed} clock readings that it needs from \
+                         the nodes to determine the time"
                     ),
                 });
             }

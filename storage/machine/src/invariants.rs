@@ -344,7 +344,8 @@ impl Check {
                 };
                 self.expect(fits, || {
                     format!(
-                        "{row:?} lists {key:?}, whose record is missing or has the wrong time: {record:?}"
+                        "{row:?} lists the attempt {key:?}, whose record is missing or has the wrong time: \
+                         {record:?}"
                     )
                 });
                 let once = listed.insert(key);
@@ -394,7 +395,8 @@ impl Check {
                 .is_some_and(|head| key.boot == head.boot && key.number >= head.lowest_open);
             self.expect(open, || {
                 format!(
-                    "the responses to the batch {key:?} are still stored, although its node cannot repeat it"
+                    "the responses to the batch {key:?} are still stored, although its node can no longer \
+                     resend the batch"
                 )
             });
         }

@@ -182,7 +182,7 @@ pub(crate) fn more(wanted: bool) -> ControlFlow<()> {
 
 /// Decodes a stored key.
 pub(crate) fn key_of<K: Key>(key: &[u8]) -> Result<K, StoreError> {
-    K::decode(key).ok_or_else(|| damaged(K::TABLE, key, "not a key of this table"))
+    K::decode(key).ok_or_else(|| damaged(K::TABLE, key, "the key does not have this table's key format"))
 }
 
 fn value_of<K: Row>(key: &[u8], value: Bytes) -> Result<K::Value, StoreError> {

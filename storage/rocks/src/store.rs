@@ -235,7 +235,7 @@ impl RocksStore {
         if background_errors == 0 {
             return Ok(());
         }
-        let what = "write the state in the background";
+        let what = "flush or compact the state in the background";
         let mut options = WriteOptions::default();
         options.disable_wal(true);
         // An empty write returns RocksDB's stored error, which distinguishes corrupt files from a failing disk.

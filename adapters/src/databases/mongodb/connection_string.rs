@@ -91,8 +91,8 @@ impl Server {
         let (hosts, path) = rest.split_once('/').unwrap_or((rest, ""));
         if hosts.contains('@') {
             return Err(
-                "must not contain a user name or password; they belong in the credential, which `destinations rotate` \
-                 changes"
+                "must not contain a user name or password; they belong in the credential, which you can change \
+                 with `destinations rotate`"
                     .to_owned(),
             );
         }
@@ -157,7 +157,7 @@ impl Server {
                 .is_some_and(|(host, _)| host.ends_with(&suffix))
             {
                 return Err(format!(
-                    "an SRV record of {domain} names {server}, which is not in {parent}"
+                    "an SRV record of {domain} names {server}, which is not in {parent} or its subdomains"
                 ));
             }
         }

@@ -21,9 +21,9 @@ pub(super) const LABELS: [&str; 4] = [
 ];
 
 const RETRYABLE: &str = "the server labeled the error as retryable";
-const OVERLOADED: &str = "the server is overloaded or limits the request rate";
+const OVERLOADED: &str = "the server is overloaded or is limiting the request rate";
 const FAILOVER: &str = "the server is not the primary or is shutting down, probably during a failover";
-const NETWORK: &str = "the server lost a connection to another server of the cluster";
+const NETWORK: &str = "the server lost its connection to another server in the MongoDB cluster";
 const INVALID: &str = "the document has a value or a key that the server does not accept";
 const NOT_INDEXABLE: &str = "an index of the collection cannot hold one of the document's values";
 
@@ -47,7 +47,7 @@ pub(super) const RULES: &[Rule] = &[
     transient("13436", Cause::Server, FAILOVER),
     transient("133", Cause::Server, "a MongoDB shard has no primary, probably during a failover"),
     transient("134", Cause::Server, "a majority of the replica set is not available yet"),
-    transient(NOT_REPLICATED, Cause::Server, "a majority of the replica set has not confirmed the documents"),
+    transient(NOT_REPLICATED, Cause::Server, "a majority of the replica set has not confirmed the insert"),
     transient("112", Cause::Server, "the insert conflicted with another write"),
     transient("365", Cause::Server, "the server's cache is full"),
     transient("371", Cause::Server, "the MongoDB cluster is blocking writes, for example during a migration"),
@@ -58,7 +58,7 @@ pub(super) const RULES: &[Rule] = &[
     transient("9001", Cause::Network, NETWORK),
     transient("24", Cause::Timeout, "the insert timed out waiting for a lock"),
     transient("50", Cause::Timeout, "the server stopped the insert at its time limit"),
-    transient("202", Cause::Timeout, "another server of the cluster did not respond in time"),
+    transient("202", Cause::Timeout, "another server in the MongoDB cluster did not respond in time"),
     transient("262", Cause::Timeout, "the server stopped the insert at its time limit"),
     transient("407", Cause::Timeout, "the server timed out waiting for a connection to a MongoDB shard"),
     throttled("402", OVERLOADED),
@@ -70,9 +70,9 @@ pub(super) const RULES: &[Rule] = &[
     permanent("11", Cause::Auth, "the user does not exist"),
     permanent("13", Cause::Auth, "the user does not have permission to insert into the collection"),
     permanent(NOT_AUTHENTICATED, Cause::Auth, "the server rejected the user or the password"),
-    permanent("334", Cause::Auth, "the server does not offer this `authMechanism` for the user"),
+    permanent("334", Cause::Auth, "the server does not offer the requested `authMechanism` for the user"),
     permanent("8000", Cause::Auth, "the user or the password is wrong, or Atlas does not allow the insert"),
-    permanent("26", Cause::Missing, "the collection does not exist, and the server does not create it"),
+    permanent("26", Cause::Missing, "the collection does not exist, and the server does not create it automatically"),
     permanent("73", Cause::Missing, "the name of the database or the collection is invalid"),
     permanent("166", Cause::Missing, "the collection is a view, which does not accept inserts"),
     permanent("13297", Cause::Missing, "the database's name differs from an existing one only in letter case"),

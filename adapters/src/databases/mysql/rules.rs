@@ -75,7 +75,10 @@ pub(super) const RULES: &[Rule] = &[
     throttled("1203", "the user has reached its connection limit"),
     throttled("1226", "the user has reached a resource limit"),
     throttled("1461", "the server has reached `max_prepared_stmt_count`"),
-    transient("1047", "the database cluster's node is not ready for queries"),
+    transient(
+        "1047",
+        "the server is a member of a database cluster and is not ready for queries",
+    ),
     transient("1053", "the server is stopping"),
     transient(
         "1129",
@@ -157,7 +160,7 @@ pub(super) const RULES: &[Rule] = &[
     rejected("1366", CHARACTERS),
     rejected("3854", CHARACTERS),
     rejected("3988", CHARACTERS),
-    rejected("1369", "a row violates the check option of the view"),
+    rejected("1369", "a row violates the view's `WITH CHECK OPTION` clause"),
     rejected("1526", "the table has no partition for a row"),
     rejected("3819", "a row violates a check constraint"),
     class(

@@ -28,7 +28,7 @@ const SESSION: &str = "SET NAMES utf8mb4, SESSION autocommit = 1, time_zone = '+
 /// message. rustls checks the name last, so the issuer and dates are still verified.
 const ANY_NAME: &str = "NotValidForName.invalid";
 const TLS_HINT: &str = "if the server generated its own certificate, set `ca_certificate` to the contents of the server's ca.pem and \
-     add `?ssl-mode=VERIFY_CA` to the URL; `ssl-mode=REQUIRED` skips verification";
+     add `?ssl-mode=VERIFY_CA` to the URL, or add `?ssl-mode=REQUIRED` to skip certificate verification";
 /// How many characters of a table's name to search for in `SHOW PROCESSLIST`, which shows only the start of a
 /// statement.
 const TABLE_PREFIX_CHARACTERS: usize = 40;

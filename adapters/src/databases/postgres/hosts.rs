@@ -87,7 +87,8 @@ impl Hosts {
             )
         {
             return Err(invalid(
-                "`target_session_attrs` must be read-write, primary or any, because Pushrail inserts rows",
+                "`target_session_attrs` must be read-write, primary or any, because Pushrail needs a server \
+                 that accepts writes",
             ));
         }
         let mut config = Config::new();
@@ -227,7 +228,10 @@ pub(super) fn failed(server: &str, error: &Error) -> Failed {
         None => Fault::Broken,
     };
     let hint = match message.contains("does not support TLS") {
-        true => "; add `?sslmode=disable` to the URL to send the password and events unencrypted",
+        true => {
+            "; to connect without TLS, add `?sslmode=disable` to the URL, which leaves the password and events \
+             unencrypted"
+        }
         false => "",
     };
     Failed {

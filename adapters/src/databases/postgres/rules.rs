@@ -115,7 +115,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Codes("08"),
         Class::Transient(Cause::Network),
-        "the server or its pooler lost the connection",
+        "the database server or its connection pooler lost the connection",
     ),
     transient(On::Codes("40"), "the insert conflicted with another transaction"),
     exhausted(
@@ -128,7 +128,7 @@ pub(super) const RULES: &[Rule] = &[
     ),
     transient(
         On::Codes("57"),
-        "the server is starting or stopping, or an operator ended the session",
+        "the server is starting or stopping, or a database administrator ended the session",
     ),
     transient(
         On::Codes("58"),
@@ -163,12 +163,12 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         On::Codes("44"),
         Cause::Rejected,
-        "a row violates the check option of the view",
+        "a row violates the view's `WITH CHECK OPTION` clause",
     ),
     permanent(
         On::Codes("54"),
         Cause::TooLarge,
-        "a row exceeds a limit of the server",
+        "a row exceeds one of the server's limits",
     ),
     permanent(
         On::Codes(ROW),

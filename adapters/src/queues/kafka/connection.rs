@@ -112,7 +112,7 @@ impl Connection {
             return Err(Failed {
                 fault: Fault::Code(rules::name(error)),
                 detail: format!(
-                    "the broker does not support {}; it supports {offered}",
+                    "the broker does not support the SASL mechanism {}; it supports {offered}",
                     login.mechanism
                 ),
             });
@@ -234,7 +234,8 @@ impl Connection {
                         ) =>
                 {
                     return Err(io::Error::other(
-                        "the broker closed the connection at the first request; it may require TLS or a user login",
+                        "the broker closed the connection without responding to the first request; it may \
+                         require TLS or a user login",
                     ));
                 }
                 Err(error) => return Err(error),
@@ -285,7 +286,7 @@ fn read_metadata(response: &mut Reader<'_>, requested: &[&str]) -> io::Result<Me
         let port = u16::try_from(port).map_err(io::Error::other)?;
         if brokers.len() >= CLUSTER_BROKERS_MAX {
             return Err(io::Error::other(format!(
-                "the cluster has more than {CLUSTER_BROKERS_MAX} brokers"
+                "the Kafka cluster has more than {CLUSTER_BROKERS_MAX} brokers, which is not supported"
             )));
         }
         if host.len() > HOST_BYTES_MAX {

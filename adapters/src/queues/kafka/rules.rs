@@ -85,7 +85,8 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code(WITH_OTHERS),
         Class::Transient(Cause::FailedWithBatch),
-        "the broker rejected a whole batch of records, possibly because of another event's record",
+        "the broker rejected the whole batch that contained this event, possibly because of another event in \
+         the batch",
     ),
     rule(
         On::Code(NO_TOPIC_YET),
@@ -121,7 +122,10 @@ pub(super) const RULES: &[Rule] = &[
         Class::Transient(Cause::Timeout),
         "the replicas did not confirm the record in time",
     ),
-    throttled("THROTTLING_QUOTA_EXCEEDED", "the user's quota is exceeded"),
+    throttled(
+        "THROTTLING_QUOTA_EXCEEDED",
+        "the Kafka user has exceeded its quota",
+    ),
     // Exception: Kafka does not mark this code as retriable, but Azure Event Hubs uses it for throttling. See "Server
     // Busy exception" in Microsoft's troubleshooting guide for Event Hubs with Kafka.
     throttled(
@@ -148,7 +152,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         "CLUSTER_AUTHORIZATION_FAILED",
         Cause::Auth,
-        "the user is not allowed to use the cluster",
+        "the user is not allowed to use the Kafka cluster",
     ),
     permanent(
         "SASL_AUTHENTICATION_FAILED",
@@ -193,12 +197,12 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Codes(RETRIABLE),
         Class::Transient(Cause::Server),
-        "Kafka's protocol marks the error as retriable",
+        "Kafka's protocol marks this error code as retriable",
     ),
     rule(
         On::Codes(NOT_RETRIABLE),
         Class::Permanent(Cause::Rejected),
-        "Kafka's protocol marks the error as not retriable",
+        "Kafka's protocol marks this error code as not retriable",
     ),
     // Exception: Kafka does not mark `UNKNOWN_SERVER_ERROR` as retriable. It has no rule in this table, so it is
     // retried like any unknown code.

@@ -44,8 +44,8 @@ impl Scram {
     /// Returns the client's final message, which answers the server's challenge with a proof that the client knows the
     /// password.
     pub(super) fn last(&mut self, message: &[u8]) -> Result<String, String> {
-        let message =
-            std::str::from_utf8(message).map_err(|_| "the server's challenge is not UTF-8".to_owned())?;
+        let message = std::str::from_utf8(message)
+            .map_err(|_| "the server's SCRAM login challenge is not UTF-8".to_owned())?;
         let (nonce, salt, rounds) = self.challenge(message)?;
         let salted = self.salted(&salt, rounds);
         let without = format!("c=biws,r={nonce}");
@@ -68,11 +68,11 @@ impl Scram {
         let salt = salt.and_then(|salt| STANDARD.decode(salt).ok());
         let rounds = rounds.and_then(|rounds| rounds.parse().ok());
         let (Some(nonce), Some(salt), Some(rounds)) = (nonce, salt, rounds) else {
-            return Err("the server's challenge is not valid SCRAM".to_owned());
+            return Err("the server's login challenge is not valid SCRAM".to_owned());
         };
         if !ROUNDS.contains(&rounds) {
             return Err(format!(
-                "the server requires {rounds} SCRAM iterations, but Pushrail allows only {} to {}",
+                "the server requires {rounds} SCRAM iterations for the login, but only {} to {} are supported",
                 ROUNDS.start(),
                 ROUNDS.end()
             ));
@@ -87,7 +87,8 @@ impl Scram {
             .and_then(|text| STANDARD.decode(text).ok());
         match signature.is_some_and(|signature| signature == self.expected) {
             true => Ok(()),
-            false => Err("the server's SCRAM signature is wrong".to_owned()),
+            false => Err("the server's SCRAM signature is wrong, so the server has not proved that it knows the user's \
+                 password".to_owned()),
         }
     }
 

@@ -67,7 +67,7 @@ impl Link for Publisher {
             Ok(messages) => self.exchange(&messages).await,
             Err(fault) => Reply::failed(
                 fault,
-                "the subject has a wildcard, or the event's time is out of range",
+                "the subject contains a wildcard (`*` or `>`), or the event's time is out of range",
             ),
         };
         Reply {
@@ -209,7 +209,8 @@ impl Publisher {
             match may_be_remote && response.has_code(&[NO_STREAM, NO_JETSTREAM]) {
                 true => Response::rejected(
                     STREAM_UNREACHABLE,
-                    "the server has no route to a stream for the subject",
+                    "the server has no route to a stream for the subject; it may be a leaf node that has lost \
+                     the connection to its hub",
                 ),
                 false => response,
             },

@@ -64,7 +64,7 @@ pub(super) fn stream_names(status: u16, body: &[u8]) -> Response {
         }
         (None, Some(_)) if streams > 0 => Response::rejected(
             STREAM_UNAVAILABLE,
-            "the stream does not respond to published messages",
+            "a stream exists for the subject, but it does not respond to published messages",
         ),
         _ => Response::rejected(NO_RESPONDERS, "neither a stream nor the JetStream API responds"),
     }

@@ -36,7 +36,7 @@ pub(super) const RULES: &[Rule] = &[
         Cause::Server,
         "the stream is still storing an earlier message with this id",
     ),
-    throttled("10002", "the account has reached its resource limits"),
+    throttled("10002", "the NATS account has reached its resource limits"),
     throttled("10023", "the server has insufficient resources"),
     throttled("10028", "the server has insufficient memory"),
     throttled("10047", "the server has insufficient storage"),
@@ -44,7 +44,7 @@ pub(super) const RULES: &[Rule] = &[
     throttled("10077", "the stream is full, or could not store the message"),
     throttled(
         CONNECTION_LIMIT,
-        "the server or account has reached its limit of connections or subscriptions",
+        "the server or the NATS account has reached its limit of connections or subscriptions",
     ),
     // This is transient, because a server that is stopping responds in the same way as a server without JetStream.
     transient(
@@ -55,18 +55,19 @@ pub(super) const RULES: &[Rule] = &[
     transient(
         STREAM_UNREACHABLE,
         Cause::Missing,
-        "the server has no stream for the subject, but it may be a leaf node that cannot reach the stream's cluster",
+        "the server has no stream for the subject, but it may be a NATS leaf node that temporarily cannot reach \
+         the cluster with the stream",
     ),
     permanent(
         NO_STREAM,
         Cause::Missing,
-        "no stream captures the subject; the subject must match one of a stream's subjects",
+        "no stream captures the subject; use a subject that a stream is configured to store",
     ),
     permanent("10059", Cause::Missing, "the stream does not exist"),
     permanent(
         NO_JETSTREAM,
         Cause::Missing,
-        "JetStream is not enabled for the account",
+        "JetStream is not enabled for the NATS account",
     ),
     permanent(
         "10109",
@@ -97,7 +98,7 @@ pub(super) const RULES: &[Rule] = &[
     permanent(
         TOO_LARGE,
         Cause::TooLarge,
-        "the message exceeds the `max_payload` of the server or account",
+        "the message exceeds the `max_payload` of the server or the NATS account",
     ),
     rule(On::Done, Class::Delivered, "the stream stored the message"),
 ];

@@ -327,8 +327,8 @@ impl Connection {
         let left = self.bytes_left.checked_sub(bytes);
         self.bytes_left = left.ok_or_else(|| {
             io::Error::other(format!(
-                "the server sent more than the limit of {EXCHANGE_BYTES_MAX} bytes \
-                 plus {BYTES_PER_MESSAGE} for each message"
+                "the server sent more than the limit of {EXCHANGE_BYTES_MAX} bytes, plus {BYTES_PER_MESSAGE} \
+                 bytes for each published message"
             ))
         })?;
         Ok(())
@@ -338,7 +338,7 @@ impl Connection {
         let bytes: usize = bytes.parse().map_err(io::Error::other)?;
         if bytes > MESSAGE_BYTES_MAX || head > bytes {
             return Err(io::Error::other(
-                "the server sent a message that is too large for an acknowledgement",
+                "the server sent a message that is too large to be an acknowledgement",
             ));
         }
         self.count_received(bytes)?;

@@ -27,7 +27,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code(CHANNEL_CLOSED),
         Class::Transient(Cause::FailedWithBatch),
-        "the server closed the channel because of another message in the batch",
+        "the server rejected another message in the batch and closed the channel before it confirmed this one",
     ),
     throttled(
         NACK,

@@ -69,8 +69,8 @@ const fn expired(code: &'static str) -> Rule {
     rule(
         On::Code(code),
         Class::Transient(Cause::Auth),
-        "the session token has expired; rotate the credential, unless the destination uses an IAM role, whose \
-         tokens Pushrail renews automatically",
+        "the session token has expired; if the destination uses an IAM role, Pushrail renews the token \
+         automatically; otherwise, rotate the credential",
     )
 }
 
@@ -142,7 +142,7 @@ pub(super) const RULES: &[Rule] = &[
     rule(
         On::Code("BatchRequestTooLong"),
         Class::Permanent(Cause::TooLarge),
-        "the messages are larger than the queue accepts",
+        "the batch of messages is larger than the queue accepts",
     ),
     rule(
         On::Code(TOO_LONG),

@@ -52,7 +52,8 @@ pub(super) const RULES: &[Rule] = &[
     transient(
         "TemporaryRedirect",
         Cause::Server,
-        "the DNS records of a new bucket are not ready yet",
+        "the store redirected the upload, probably because the bucket is new and its DNS records are not ready \
+         yet",
     ),
     transient(
         "RequestTimeout",

@@ -21,7 +21,7 @@ pub(super) const ACCESS_DENIED: &str = "497";
 pub(super) const RULES: &[Rule] = &[
     transient("159", Cause::Timeout, "the statement timed out in ClickHouse"),
     transient("173", Cause::Server, "the server could not allocate memory"),
-    throttled("201", "the user's quota is exhausted"),
+    throttled("201", "the ClickHouse user's quota is exhausted"),
     throttled("202", "ClickHouse is running too many queries at once"),
     transient("203", Cause::Server, "the server has no free connection"),
     transient(
@@ -96,7 +96,7 @@ pub(super) const RULES: &[Rule] = &[
         "574",
         "the distributed table has too much data waiting to be sent to its shards",
     ),
-    throttled("700", "the user has too many sessions"),
+    throttled("700", "the ClickHouse user has too many sessions"),
     throttled("745", "the server is overloaded"),
     transient(
         "999",

@@ -15,7 +15,8 @@ pub(super) const RULES: &[Rule] = &[
     transient(
         RUNNING,
         Cause::Timeout,
-        "the statement is still running; a retry skips any rows that it has inserted",
+        "the statement is still running in Snowflake; if the table has a column for the event's ID, a retry \
+         skips the rows that this statement inserts",
     ),
     transient(
         "000604",
@@ -27,7 +28,7 @@ pub(super) const RULES: &[Rule] = &[
     // Snowflake reports this error with `sqlState` 22000 (data exception), although the cause is not an invalid value.
     throttled(
         "090073",
-        "the warehouse's resource monitor has exceeded its quota",
+        "the warehouse has used up the credit quota of its resource monitor",
     ),
     transient(
         "390112",

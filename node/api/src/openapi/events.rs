@@ -24,7 +24,7 @@ pub(super) fn payload(receipt: &Json) -> Json {
                   "Events with the same key reach each destination in the order in which they were accepted."),
             query("time", time(), "The time at which the event happened. The default is the time at which Pushrail accepts the event."),
             query("deliver_at", time(), "The earliest time at which to send the event, up to 30 days in the future."),
-            query("expires_at", time(), "The time after which no attempt starts. A replay still sends the event after this time."),
+            query("expires_at", time(), "The time after which no delivery attempt starts. A replay still sends the event after this time."),
             {
                 "name": "attribute", "in": "query", "style": "deepObject", "explode": true,
                 "description": "Name-value pairs that describe the event, such as `attribute[source]=shop`. \
@@ -67,9 +67,9 @@ pub(super) fn lines() -> Json {
         "description": "A batch can have up to 500 events and 4 MiB. Each event needs `type`, and exactly one of `data` (any \
              JSON), `text` and `base64`. The optional fields are `content_type`, `idempotency_key`, `attributes`, \
              `ordering_key`, `time`, `deliver_at` and `expires_at`. If any line cannot be parsed, nothing is \
-             published. To make the whole batch safe to retry, send the `Idempotency-Key` header. Each event that \
-             has no key of its own then gets a key that consists of the header's value and the event's line number. \
-             The resulting keys must not exceed 256 bytes.",
+             published. To make the whole batch safe to retry, send the `Idempotency-Key` header. Each event \
+             without an `idempotency_key` then gets one that consists of the header's value and the event's line \
+             number. The resulting keys must not exceed 256 bytes.",
         "parameters": [tenant(), idempotency_key(IDEMPOTENCY_KEY_BYTES_MAX)],
         "requestBody": { "required": true, "content": content(events) },
         "responses": responses,

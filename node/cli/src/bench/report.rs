@@ -85,7 +85,7 @@ impl Report {
         Output {
             text: format!(
                 "{}\n{LEGEND}\nThis machine: {cores} cores, {fdatasync_per_second:.0} fdatasync/s, \
-                 {http_requests_per_second:.0} bare HTTP requests/s\n",
+                 {http_requests_per_second:.0} bare HTTP requests/s over loopback\n",
                 table(HEADS, self.modes.iter().map(row))
             ),
             json: serde_json::json!(self),

@@ -122,7 +122,10 @@ fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
         }
         0 => chain.first = line.number,
         last if line.number <= last => {
-            return Err(format!("is number {}, but follows number {last}", line.number));
+            return Err(format!(
+                "is number {}, but follows number {last}: it is repeated or out of order",
+                line.number
+            ));
         }
         last if line.number > next => {
             let missing = line.number - next;
@@ -162,8 +165,8 @@ fn output(chains: &BTreeMap<String, Chain>) -> Output {
         if chain.unchecked > 0 {
             let unchecked = chain.unchecked;
             text.push_str(&format!(
-                "{name}: number of changes that cannot be verified because they were recorded before data \
-                 format 2: {unchecked}\n"
+                "{name}: changes that cannot be verified because they were recorded before data format 2, which \
+                 added hashes: {unchecked}\n"
             ));
         }
         if chain.last > 0 {

@@ -76,7 +76,7 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
     }
     let error = CliError::usage(
         tried(),
-        "resuming sends these deliveries to the real destinations, and cannot be undone",
+        "resuming sends the restored deliveries to the real destinations, and cannot be undone",
     );
     Err(error.helping("the same command with --yes, once the old cluster is permanently shut down"))
 }

@@ -90,7 +90,10 @@ async fn wait(session: &Session, index: u64, within: Duration) -> Result<GetVeri
             return Ok(latest);
         }
         if latest.index < index && began.elapsed() > UNKNOWN_MAX {
-            let error = CliError::failed(TRIED, "the node that responded is not part of this comparison");
+            let error = CliError::failed(
+                TRIED,
+                "the node that responded has no record of the state comparison; it may have restarted",
+            );
             return Err(error.exiting(Exit::Unavailable).helping("the same command again"));
         }
         tokio::time::sleep(LOOK_EVERY).await;

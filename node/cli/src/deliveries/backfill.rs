@@ -124,7 +124,7 @@ fn render(counted: &CountBackfillResponse, rate_limit: u32) -> String {
     if counted.filter_failed > 0 {
         let failed = counted.filter_failed;
         text.push_str(&format!(
-            "a filter fails on {failed} of the events, so their deliveries would become dead letters\n"
+            "a route's filter fails on {failed} of the events, so their deliveries would become dead letters\n"
         ));
     }
     let takes = times::length(Duration::from_secs(counted.to_send.div_ceil(rate_limit.into())));

@@ -146,7 +146,9 @@ pub(super) fn once(
 ) -> Result<(), CliError> {
     let made = registry::made_fields(kind, credential.as_bytes());
     if credential.is_empty() {
-        session.warn("the credential from this request is not shown, because it has since been replaced");
+        session.warn(
+            "the credential is not shown, because it has been replaced since this request was first made",
+        );
     } else if made.is_some()
         && let Some(again) = session.unseen()
     {

@@ -193,7 +193,7 @@ fn disabled(destination: &Destination) -> String {
         .and_then(|after| Duration::try_from(after).ok());
     let condition = match after.filter(|after| !after.is_zero()) {
         Some(after) => format!("if every attempt fails for {}", show_duration(after)),
-        None => "only if the receiver requests it".to_owned(),
+        None => "only if the receiver requests it, as a webhook does with 410 Gone".to_owned(),
     };
     match destination.state() {
         DestinationState::Disabled => format!("yes; once resumed, it will be disabled again {condition}"),

@@ -143,7 +143,7 @@ pub(super) fn retries(policy: Option<&RetryPolicy>) -> String {
         Some(retry_policy::Waits::Explicit(waits)) if waits.waits.is_empty() => return "none".to_owned(),
         Some(retry_policy::Waits::Explicit(waits)) => {
             let waits: Vec<String> = waits.waits.iter().map(|wait| length(Some(*wait))).collect();
-            format!("within {window}, with delays of {}", waits.join(", "))
+            format!("within {window}, with successive delays of {}", waits.join(", "))
         }
         None => format!("within {window}"),
     };

@@ -86,7 +86,9 @@ pub(super) async fn explain_empty(session: &Session, job: &DeadLetterJob) {
             "no delivery is waiting for a later retry; to send the dead letters too, run: \
              pushrail deliveries recover {flags}"
         )),
-        DeadLetterJobKind::Recover => session.note("nothing is waiting, and there are no dead letters"),
+        DeadLetterJobKind::Recover => {
+            session.note("no deliveries are waiting, and there are no dead letters")
+        }
         DeadLetterJobKind::Backfill | DeadLetterJobKind::Discard | DeadLetterJobKind::Unspecified => {}
     }
 }
@@ -124,7 +126,8 @@ fn why_empty(request: &CountReplayRequest, found: ReplayPart) -> String {
     ) {
         (0, "") => "no event in this time range was routed to an active destination".to_owned(),
         (0, name) => format!("no event in this time range was routed to {name}"),
-        _ => "the deliveries in this time range are discarded, erased or private, so they cannot be replayed"
+        _ => "the deliveries in this time range were discarded, or their events are erased or private, so they \
+             cannot be replayed"
             .to_owned(),
     };
     let excluded = match request.refilter {

@@ -34,8 +34,9 @@ pub async fn examine(client: &Client) -> Result<Report, CliError> {
     let status = status(client).await.trying(|| "examine the cluster".to_owned());
     let status = status.map_err(|error| match error.may_pass() {
         true => error.advising(
-            "check --server, and start a majority of the nodes. Without a majority, only the key in \
-             auth.bootstrap_key_file is accepted. `pushrail doctor --data-dir DIR` shows why a node does not start",
+            "check --server, and make sure that a majority of the nodes is running. Without a majority, the \
+             only API key that works is the one in auth.bootstrap_key_file. `pushrail doctor --data-dir DIR` \
+             shows why a node does not start",
         ),
         false => error,
     })?;
@@ -91,8 +92,8 @@ async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatus
         } else if status.locked_destinations > 0 {
             report.error(
                 format!("number of destinations whose credentials node {node} cannot decrypt: {}", status.locked_destinations),
-                "add the missing key to credentials.keys_file, and restart the node; if the key is lost, rotate the \
-                 credentials of those destinations",
+                "add the missing encryption key to credentials.keys_file, and restart the node; if the key is \
+                 lost, rotate the credentials of those destinations",
             );
         }
     }
@@ -114,8 +115,10 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
     }
     if status.disk_reserve_reached {
         report.error(
-            "publishing is blocked: too few live nodes have free disk space above their reserve",
-            "free up disk space on the nodes that are below their reserve; publishing then resumes automatically",
+            "publishing is blocked: too few live nodes have more free disk space than the required reserve \
+             (`disk.reserve`)",
+            "free up disk space on the nodes that have less than the reserve; publishing then resumes \
+             automatically",
         );
     }
     if status.awaits_resume {
@@ -134,14 +137,16 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
     }
     if status.members.iter().filter(|member| !member.joining).count() < 3 {
         report.warning(
-            "the cluster has fewer than three voters, so it stops working if one of them fails",
+            "the cluster has fewer than three voters (nodes that have finished joining), so it stops working if \
+             one of them fails",
             "add nodes with `pushrail cluster add`",
         );
     }
     if status.members.iter().any(|member| member.format > status.format) {
         report.warning(
             format!(
-                "an upgrade is unfinished: the data format is still {}, and the Raft log is not being purged",
+                "an upgrade is unfinished: the data format is still {}, so features that need a newer format \
+                 are unavailable (in format 1, the Raft log is not being purged either)",
                 status.format
             ),
             "start all nodes on the new version, take a backup, and run `pushrail cluster raise-format`",
@@ -153,7 +158,7 @@ fn member(report: &mut Report, member: &Member) {
     let node = node(member);
     if let (Some(free), Some(reserve)) = (member.disk_free_bytes, member.disk_reserve_bytes) {
         let problem = format!(
-            "node {node} has {} of free disk space, and its reserve is {}",
+            "node {node} has {} of free disk space, and its reserve is {} (the minimum that it must keep free)",
             disk_bytes(free),
             disk_bytes(reserve)
         );
@@ -191,7 +196,7 @@ fn member(report: &mut Report, member: &Member) {
     } else if member.live == Some(true) && member.lease_remaining.is_none() {
         report.warning(
             format!("node {node} has no lease from the leader, so it is not delivering events"),
-            "if this persists, check that the leader can reach its peer address",
+            "if this persists, check that the leader can reach this node's peer address",
         );
     }
     if member.drained {
@@ -212,8 +217,8 @@ fn member(report: &mut Report, member: &Member) {
     if let Some(age) = times::length_of(member.oldest_due_age).filter(|age| *age > DUE_AGE_MAX) {
         report.warning(
             format!("a delivery on node {node} is overdue by {}", times::length(age)),
-            "run `pushrail destinations list --health failing,degraded`, and look for missing credential keys in the \
-             node's log",
+            "run `pushrail destinations list --health failing,degraded`, and check the node's log for a missing \
+             key that it needs to decrypt credentials",
         );
     }
 }
@@ -223,7 +228,8 @@ fn verification(report: &mut Report, latest: &GetVerificationResponse) {
     for member in latest.digests.iter().filter(|member| member.differs) {
         report.error(
             format!(
-                "the state of node {} differed from the majority at log index {}",
+                "the state of node {} differed from the majority at log index {}, when the nodes last compared \
+                 their data",
                 member.node, latest.index
             ),
             "move its data directory aside, start the node on an empty one, and run `pushrail cluster verify`",
@@ -235,8 +241,8 @@ fn verification(report: &mut Report, latest: &GetVerificationResponse) {
                 "the nodes' states differed at log index {}, and no majority agreed",
                 latest.index
             ),
-            "start all nodes, and run `pushrail cluster verify`. If that finds no majority either, take a \
-             backup from each node, and restore the backup of the node whose data you trust",
+            "start all nodes, and run `pushrail cluster verify`. If there is still no majority with the same \
+             data, take a backup from each node, and restore the backup of the node whose data you trust",
         );
     }
 }

@@ -107,13 +107,15 @@ impl Help {
             "ROUTE_NOT_FOUND" => "pushrail routes list --tenant <tenant>",
             "EVENT_TYPE_NOT_FOUND" => "pushrail event-types list",
             "EVENT_NOT_FOUND" => {
-                "the same command with --consistency linearizable, or without --tenant and PUSHRAIL_TENANT; events \
-                 are deleted after their retention period"
+                "the same command with --consistency linearizable if the event is new, or without --tenant and \
+                 PUSHRAIL_TENANT if it may belong to another tenant; events are deleted after their retention \
+                 period"
             }
             "DEAD_LETTER_NOT_FOUND" => {
                 return Some(Self::Words(
                     "the dead letter may have been replayed or discarded, or may have expired (see `pushrail \
-                     events explain <event>`); if it is new, use --consistency linearizable"
+                     events explain <event>`); if the delivery has only just failed, use --consistency \
+                     linearizable to read the latest data"
                         .to_owned(),
                 ));
             }
@@ -134,7 +136,8 @@ impl Help {
             }
             "FENCE_PENDING" => {
                 return Some(Self::Words(
-                    "run the command again with the same request ID to continue waiting".to_owned(),
+                    "run the command again with the same request ID to continue waiting for the confirmation"
+                        .to_owned(),
                 ));
             }
             _ => return Reason::named(reason).map(|reason| Self::Words(fragment(reason.remedy))),

@@ -82,8 +82,8 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
         .any(|result| result.outcome() == Outcome::Underway)
     {
         session.note(
-            "deliveries marked `underway` keep their schedule; to send one now: pushrail deliveries retry \
-             DELIVERY",
+            "deliveries marked `underway` are not replayed, because they are still scheduled; to send one now: \
+             pushrail deliveries retry DELIVERY",
         );
     }
     let help = format!(

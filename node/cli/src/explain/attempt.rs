@@ -127,7 +127,7 @@ fn refusal(refusal: &Refusal, delivery: &str) -> String {
         }
     };
     format!(
-        "an earlier batch of {} was rejected because of one event: {}{}",
+        "an earlier batch of {} was rejected because of one event other than this one: {}{}",
         format::count(
             usize::try_from(refusal.events).unwrap_or_default(),
             "event",

@@ -148,8 +148,10 @@ impl Target {
 
 fn read(path: &Path, bytes: &[u8]) -> Result<Position, CliError> {
     serde_json::from_slice(bytes).map_err(|error| {
-        CliError::failed(format!("read {}", path.display()), error.to_string())
-            .advising("delete this position file and the exported file, then export again")
+        CliError::failed(format!("read {}", path.display()), error.to_string()).advising(
+            "delete both this file, which records the export's progress, and the exported file; then export \
+                 again",
+        )
     })
 }
 

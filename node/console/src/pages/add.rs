@@ -154,7 +154,7 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
         _ => "The destination will receive new events of the types that you selected.".to_owned(),
     };
     if form.has(FILTER) {
-        lead.push_str(" Only those that match your filter are sent.");
+        lead.push_str(" Only events that match your filter are sent.");
     }
     let request = CreateDestinationRequest {
         destination: form.text("destination"),

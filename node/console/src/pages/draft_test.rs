@@ -58,11 +58,13 @@ pub(super) async fn run(visit: &Visit, kind: &Kind, known_types: &[EventType]) -
         }
         Some(Cause::Auth) => "Check the credential and its permissions. Then test again.",
         Some(_) if kind.family != "webhooks" && !form.has("event_type") && depends_on_type(kind, form) => {
-            "With these settings, where an event goes depends on its type. If the error is about a missing table, \
-             topic or queue, enter one of your event types above, complete step 1 for it, and test again."
+            "With these settings, where an event goes depends on its type. If the error is about a missing \
+             table, topic or queue, enter one of your event types under Test event type, complete step 1 for \
+             that type, and test again."
         }
         Some(Cause::Missing) if kind.family != "webhooks" => {
-            "Complete step 1, and check that the names there match your settings. Then test again."
+            "Follow the setup instructions in step 1, and check that the names that you used there match your \
+             settings. Then test again."
         }
         Some(_) => "",
     };

@@ -160,7 +160,7 @@ fn started(visit: &Visit, id: &str, results: &[DeliveryResult]) -> Result<(), St
             Delivery::PayloadGone => "the payload is no longer stored",
             Delivery::KeyNeeded => &private,
             Delivery::Cancelled => "the transform cancelled the delivery",
-            Delivery::Excluded => "the current filters excluded the event",
+            Delivery::Excluded => "the current routes and filters excluded the event",
             Delivery::Unknown | Delivery::Unspecified => "the delivery was not found",
         });
     }

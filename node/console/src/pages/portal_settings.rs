@@ -19,7 +19,7 @@ use crate::view::{type_names, words};
 use crate::visit::Visit;
 
 const THEMES: [(Theme, &str, &str); 3] = [
-    (Theme::System, "system", "Follow the visitor's system"),
+    (Theme::System, "system", "Match the visitor's system setting"),
     (Theme::Light, "light", "Light"),
     (Theme::Dark, "dark", "Dark"),
 ];

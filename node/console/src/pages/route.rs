@@ -266,13 +266,13 @@ pub(super) fn recent(recent: &RecentEvents) -> String {
     )];
     if recent.failed > 0 {
         lines.push(format!(
-            "The script failed for {} of them. The latest failure was for {}: {}",
+            "The script failed for {} of the checked events. The latest failure was for {}: {}",
             recent.failed, recent.failed_event, recent.error
         ));
     }
     if recent.unreadable > 0 {
         lines.push(format!(
-            "{} of them could not be tested because the payload is private or no longer stored.",
+            "{} of the recent events could not be tested because the payload is private or no longer stored.",
             recent.unreadable
         ));
     }

@@ -82,10 +82,12 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     let filters = ["q", "outcome", "range", "since", "until"];
     let table = Table::new(COLUMNS, found.events.iter().map(|event| row(visit, event)));
     let table = match Query::parse(params.get("q")) {
-        Some(Query::Event(_)) => table.empty("No event has this ID. If the event is old, it may have been deleted after its retention period."),
+        Some(Query::Event(_)) => table.empty(
+            "No event has this ID. If the event is old, it may have been deleted after its retention period.",
+        ),
         Some(_) | None if filters.iter().any(|name| params.has(name)) => table.empty(
-            "No events match. Search for a value such as an order number or an email address, an event type such as \
-             order.*, or an event ID. Payloads are not searched.",
+            "No events match. Search for an attribute value such as an order number or an email address, an \
+             event type such as order.*, or an event ID. Payloads are not searched.",
         ),
         Some(_) | None => table
             .empty("Events appear here once they are published.")

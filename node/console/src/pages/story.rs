@@ -129,7 +129,10 @@ fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
                 )
             }
             DecisionReason::AlreadyChosen => {
-                format!("The pattern {pattern} also matches, but {destination} receives the event only once")
+                format!(
+                    "Another route to {destination} also matches ({pattern}), but the destination receives the \
+                     event only once"
+                )
             }
             DecisionReason::FilterFalse => {
                 format!("Not routed to {destination}: the filter returned false: {filter}")

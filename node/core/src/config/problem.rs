@@ -128,8 +128,8 @@ impl fmt::Display for Problem {
             Self::NotText { name } => write!(f, "{name} is not valid UTF-8"),
             Self::Exposed { key } => write!(
                 f,
-                "{key} is a secret, and other users of this machine can see the command line; set it with {} or in a \
-                 file",
+                "{key} is a secret and must not be passed with --set, because other users of this machine can \
+                 see the command line; set it with {} or in a file",
                 variable(key)
             ),
             Self::Set { place } => write!(

@@ -50,7 +50,9 @@ fn why(signs: &Signs, reason: Reason, state: &DestinationState) -> String {
                 signs.recent.failed
             )
         }
-        Reason::Blocked => "events are blocked by a dead letter with the same ordering key".to_owned(),
+        Reason::Blocked => {
+            "a dead letter is blocking later events that have the same ordering key".to_owned()
+        }
         Reason::Overdue(overdue) => format!(
             "deliveries are late by {} min",
             overdue.as_duration().as_secs() / 60

@@ -198,7 +198,8 @@ impl OwnedShards {
             if self.generation.is_some() {
                 info!(
                     generation,
-                    "the state store was replaced; rebuilding all delivery queues"
+                    "this node's copy of the state was replaced; rebuilding all delivery queues from the new \
+                     copy"
                 );
             }
             self.generation = Some(generation);

@@ -265,7 +265,8 @@ async fn record(
                     } else {
                         warn!(
                             ?response,
-                            "attempts were not recorded: the state machine returned an unexpected response"
+                            "attempts were not recorded: the state machine returned an unexpected response; \
+                             retrying"
                         );
                     }
                 }

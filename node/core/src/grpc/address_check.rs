@@ -53,7 +53,7 @@ fn check_answer(node: NodeId, address: &str, port: &str, found: Result<NodeId, S
     let why = match found {
         Ok(found) if found == node => return Ok(()),
         Ok(found) => format!("is node {found}: correct the node id or the {port} address"),
-        Err(why) => format!("does not respond ({why}): start it, or correct its {port} address"),
+        Err(why) => format!("does not respond as expected ({why}): start it, or correct its {port} address"),
     };
     let address = address.to_owned();
     Err(Unfit { node, address, why })

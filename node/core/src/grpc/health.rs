@@ -141,11 +141,11 @@ impl Health {
                 continue;
             }
             match why {
-                None => info!("all services are available"),
+                None => info!("all gRPC services are available on this node"),
                 Some(why) if level == ServingLevel::Nothing => {
-                    info!(%why, "all services are unavailable on this node")
+                    info!(%why, "all gRPC services are unavailable on this node")
                 }
-                Some(why) => warn!(%why, "services that need a quorum are unavailable"),
+                Some(why) => warn!(%why, "gRPC services that need a quorum are unavailable on this node"),
             }
             self.report(level).await;
             reported = level;

@@ -184,8 +184,8 @@ impl Members {
                     // Reject the removal of a node that is replacing another member. The replaced member would still
                     // leave, with no node to take its place.
                     let why = format!(
-                        "node {node} is replacing node {replaced}: replace node {replaced} with another \
-                         node, or remove it first"
+                        "node {node} is replacing node {replaced}: first replace node {replaced} with another \
+                         node, or remove node {replaced}"
                     );
                     return Err(ApiError::invalid("node", why));
                 }

@@ -29,7 +29,8 @@ pub(super) fn object(body: &[u8]) -> Result<CloudEvent, Problem> {
     let members = json::length(body);
     if members > limits::JSON_MEMBERS_MAX {
         let why = format!(
-            "a CloudEvent can have at most {} attributes, but this one has {members} top-level fields",
+            "the CloudEvent has too many fields: it can have at most {} attributes, but has {members} top-level \
+             fields",
             limits::TEXTS_MAX
         );
         return Err(Problem::invalid("", &why));

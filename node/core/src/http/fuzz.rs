@@ -95,7 +95,7 @@ fn any_query_and_headers_of_an_event_are_parsed_within_limits() {
          ce-datacontentencoding:base64\naccept-encoding:gzip;q=0.5, *\nidempotency-key:k",
     ];
     let Found::Method(binding, _) = http::find("PATCH", "/v1/tenants/acme") else {
-        panic!("the HTTP API has a method for updating a tenant");
+        panic!("the HTTP API should have a method for updating a tenant");
     };
 
     Fuzzer::new(samples).memory(128 * 1024, 48).run_text(|head| {

@@ -62,7 +62,9 @@ pub(crate) async fn call(
     }
     let answer = collected.to_bytes();
     match answer.len() {
-        ..GRPC_PREFIX_BYTES => Err(Status::internal("the response has no message")),
+        ..GRPC_PREFIX_BYTES => Err(Status::internal(
+            "the node's internal gRPC response has no message",
+        )),
         _ => Ok(answer.slice(GRPC_PREFIX_BYTES..)),
     }
 }

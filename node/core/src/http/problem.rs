@@ -77,7 +77,9 @@ impl Problem {
 
     /// Creates the error that is returned when the response of a gRPC service cannot be decoded.
     pub(super) fn unreadable_answer() -> Self {
-        Self::of(&Status::internal("the response could not be decoded"))
+        Self::of(&Status::internal(
+            "the node's internal gRPC response could not be decoded",
+        ))
     }
 
     /// Creates the error for an invalid field. An empty name refers to the whole request.

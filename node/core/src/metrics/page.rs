@@ -68,13 +68,14 @@ pub const ALL: &[Metric] = &[
         DELIVERIES_TOTAL,
         MetricType::Counter,
         &["kind", "outcome"],
-        "Deliveries completed by this node. `outcome` is `delivered` or `dead`.",
+        "Deliveries completed by this node. `kind` is the destination type. `outcome` is `delivered` or `dead`.",
     ),
     metric(
         ATTEMPTS_TOTAL,
         MetricType::Counter,
         &["kind", "outcome", "class", "cause"],
-        "Attempts made by this node. `class` and `cause` are `none` for a successful attempt.",
+        "Attempts made by this node. `class` and `cause` categorize a failure, and are `none` for a successful \
+         attempt.",
     ),
     metric(
         ATTEMPT_DURATION_SECONDS,
@@ -168,13 +169,14 @@ pub const ALL: &[Metric] = &[
         raft::LEASE_REMAINING_SECONDS,
         MetricType::Gauge,
         &[],
-        "How long this node can still start attempts without hearing from the leader.",
+        "Time left on this node's lease: how long it can keep starting attempts without hearing from the \
+         leader.",
     ),
     metric(
         raft::DRAINED,
         MetricType::Gauge,
         &[],
-        "1 if this node is drained, otherwise 0.",
+        "1 if this node is drained (taken out of service until it is resumed or restarted), otherwise 0.",
     ),
     metric(
         raft::CLOCK_OFFSET_SECONDS,
@@ -194,8 +196,8 @@ pub const ALL: &[Metric] = &[
         raft::STATE_TIME_OFFSET_SECONDS,
         MetricType::Gauge,
         &[],
-        "How far the replicated state's clock is ahead of the median clock of a majority of the nodes. Reported \
-         by the leader; 0 on other nodes.",
+        "How far the cluster's time, which is kept in the replicated state, is ahead of the median clock of a \
+         majority of the nodes. Reported by the leader; 0 on other nodes.",
     ),
     metric(
         raft::RAFT_IS_LEADER,
@@ -238,14 +240,14 @@ pub const ALL: &[Metric] = &[
         raft::APPLY_DURATION_SECONDS,
         MetricType::Histogram,
         &[],
-        "Time to apply one group of log entries.",
+        "Time to apply one group of Raft log entries to this node's state.",
     ),
     metric(
         raft::RAFT_SNAPSHOT_INDEX,
         MetricType::Gauge,
         &[],
-        "Index of the last entry in the latest snapshot, up to which the log can be purged. 0 if no snapshot was \
-         needed yet.",
+        "Index of the last Raft log entry that the latest snapshot includes. The log can be purged up to this \
+         index. 0 if no snapshot has been needed yet.",
     ),
     metric(
         raft::SNAPSHOTS_INSTALLED_TOTAL,
@@ -263,7 +265,8 @@ pub const ALL: &[Metric] = &[
         raft::SCRUB_BYTES_TOTAL,
         MetricType::Counter,
         &[],
-        "Bytes of the state that the scrub (a background check for corruption) has read and verified.",
+        "Bytes of this node's stored state that the scrub (a background check for corruption) has read and \
+         verified.",
     ),
     metric(
         raft::SCRUB_ROUNDS_TOTAL,
@@ -287,7 +290,7 @@ pub const ALL: &[Metric] = &[
         raft::PROPOSE_DURATION_SECONDS,
         MetricType::Histogram,
         &[],
-        "Time from proposing a command to receiving its response.",
+        "Time from proposing a command (a write) to the Raft log until its result arrives.",
     ),
     metric(
         raft::PROPOSE_FAILED_TOTAL,
@@ -306,7 +309,7 @@ pub const ALL: &[Metric] = &[
         raft::ENTRY_BATCHES,
         MetricType::Histogram,
         &[],
-        "Batches per log entry created by this node as the leader.",
+        "Batches of commands in each log entry that this node created as the leader.",
     ),
     metric(
         raft::ENTRY_BYTES,
@@ -340,8 +343,8 @@ pub const ALL: &[Metric] = &[
         raft::CONNECTIONS_CLOSED_TOTAL,
         MetricType::Counter,
         &["kind", "reason"],
-        "Connections closed by this node. `kind` is the port: `client` (gRPC), `http` or `peer`. `reason` is `limit` \
-         (to make room for others) or `timeout`.",
+        "Connections closed by this node. `kind` is the port: `client` (gRPC), `http` or `peer`. `reason` is \
+         `limit` (closed to make room for other connections) or `timeout`.",
     ),
     metric(
         raft::PLAIN_CONNECTIONS_TOTAL,
@@ -360,7 +363,8 @@ pub const ALL: &[Metric] = &[
         raft::DISK_RESERVE_BYTES,
         MetricType::Gauge,
         &[],
-        "The value of `disk.reserve` on this node.",
+        "The value of the `disk.reserve` setting on this node. The cluster accepts new events only while a \
+         majority of the nodes have more free space than their reserve.",
     ),
     metric(
         raft::DISK_RESERVE_REACHED,
@@ -372,7 +376,7 @@ pub const ALL: &[Metric] = &[
         raft::STATE_MISMATCH,
         MetricType::Gauge,
         &[],
-        "1 if the nodes' states differed at their last comparison, otherwise 0.",
+        "1 if the nodes' copies of the replicated state differed when they were last compared, otherwise 0.",
     ),
     metric(
         raft::STATE_VERIFIED_TIMESTAMP_SECONDS,
@@ -392,7 +396,7 @@ pub const ALL: &[Metric] = &[
         AWAITS_RESUME,
         MetricType::Gauge,
         &[],
-        "1 if a restored cluster is waiting for `pushrail cluster resume`, otherwise 0.",
+        "1 if the cluster was restored from a backup and is waiting for `pushrail cluster resume`, otherwise 0.",
     ),
     metric(
         ROCKSDB_MEMTABLE_BYTES,
@@ -428,7 +432,7 @@ pub const ALL: &[Metric] = &[
         ROCKSDB_LEVEL0_FILES,
         MetricType::Gauge,
         &[],
-        "RocksDB level 0 files, in the column family that has the most.",
+        "Number of level 0 files in the RocksDB column family that has the most of them.",
     ),
     metric(
         ROCKSDB_LEVEL_FILES,
@@ -458,8 +462,8 @@ pub const ALL: &[Metric] = &[
         LOG_LINES_DROPPED_TOTAL,
         MetricType::Counter,
         &[],
-        "Log lines dropped because stderr did not accept them: its reader is slow, stuck or has exited, or its disk is \
-         full.",
+        "Log lines dropped because they could not be written to stderr: the process that reads stderr is slow, \
+         stuck or has exited, or the disk is full.",
     ),
     metric(
         BUILD_INFO,

@@ -78,7 +78,7 @@ impl Operations {
     ) -> Result<Selection, ApiError> {
         let slot = self.inner.previews.take(tenant.as_str(), 1);
         let _slot = slot.ok_or(ApiError::Busy {
-            with: "counts, previews and route tests (at most 8 for one tenant)",
+            with: "backfill counts, previews and route tests in progress (at most 8 for one tenant)",
         })?;
         self.select_backfill(tenant, search).await
     }

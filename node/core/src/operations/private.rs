@@ -19,7 +19,8 @@ impl Operations {
     pub(super) fn recipients(&self, given: &[String]) -> Result<Vec<String>, ApiError> {
         let recipients = private::recipients(given).map_err(|why| ApiError::invalid("recipients", why))?;
         if !recipients.is_empty() && !self.inner.keyring.seals() {
-            let why = "private payloads need the cluster's encryption keys: set credentials.keys_file on every node";
+            let why = "private payloads require the cluster to have an encryption key: set credentials.keys_file on every \
+                 node";
             return Err(ApiError::invalid("recipients", why));
         }
         Ok(recipients)
@@ -68,7 +69,10 @@ pub(super) fn seal(
     plain: &[u8],
 ) -> Result<(Payload, WorkingKey), ApiError> {
     let (payload, key) = private::seal_payload(recipients, plain).ok_or_else(|| ApiError::Unreadable {
-        why: "this version of Pushrail does not support the tenant's recipient keys".to_owned(),
+        why:
+            "this version of Pushrail does not support the tenant's recipient keys, so it cannot encrypt the \
+             private payload"
+                .to_owned(),
     })?;
     Ok((payload, working_key(keyring, tenant, recipients, key)?))
 }

@@ -214,8 +214,8 @@ fn message(error: &ApiError) -> String {
         },
         ApiError::RequestTooLarge { bytes, limit } => {
             format!(
-                "the request is too large: it has at least {bytes} bytes, and this call accepts at most \
-                 {limit}"
+                "the request is too large: it has at least {bytes} bytes, and this call accepts at most {limit} \
+                 bytes"
             )
         }
         ApiError::RequestTimeout { received } => {
@@ -247,7 +247,7 @@ fn message(error: &ApiError) -> String {
         }
         ApiError::TenantDeleting { id } => format!("tenant `{id}` is being deleted"),
         ApiError::Removed { what } => {
-            format!("this request was already applied, and its {what} has since been deleted")
+            format!("this request was already applied, but the {what} has since been deleted")
         }
         ApiError::Locked { why } => format!("this node cannot read a credential: {why}"),
         ApiError::ClusterExists => "the cluster has already been formed with different members".to_owned(),
@@ -263,9 +263,9 @@ fn message(error: &ApiError) -> String {
         }
         ApiError::LastInService(unfit) => format!("no other node could take over: {}", each(unfit)),
         ApiError::FormatNeeded { needed, present } => format!(
-            "this request needs data format {needed}, but the cluster has format {present}. These features, \
-             among others, need a newer format: membership changes; state verification; destination types other \
-             than webhook; following attempts; and ids that are longer than 64 characters or contain characters \
+            "this request needs data format {needed}, but the cluster has format {present}. Features that need \
+             a newer format include membership changes; state verification; destination types other than \
+             webhook; following attempts; and ids that are longer than 64 characters or contain characters \
              other than a-z, 0-9 and -"
         ),
         ApiError::FieldNeedsFormat {
@@ -317,16 +317,16 @@ fn message(error: &ApiError) -> String {
             format!("the tenant has reached its quota of {limit} {what}")
         }
         ApiError::DiskReserve => {
-            "not accepted: too many nodes are low on disk space; a majority must have more free space than the \
-             `disk.reserve` setting"
+            "not accepted: too many nodes are low on disk space; a majority of the nodes must have more free \
+             space than the `disk.reserve` setting"
                 .to_owned()
         }
         ApiError::Restored => {
-            "the cluster was restored and does not accept or send events until it is resumed".to_owned()
+            "the cluster was restored from a backup and does not accept or send events until it is resumed".to_owned()
         }
         ApiError::KeyBeforeRestore => {
-            "the cluster was restored and rejects old API keys until it is resumed: use the key in \
-             auth.bootstrap_key_file"
+            "the cluster was restored from a backup and rejects old API keys until it is resumed: use the key \
+             in auth.bootstrap_key_file"
                 .to_owned()
         }
         ApiError::KeyRequired => "an API key is required: send it as `authorization: Bearer …`".to_owned(),

@@ -24,7 +24,8 @@ pub(super) fn remedy(error: &ServeError) -> String {
                 .to_owned()
         }
         ServeError::Replica(StartError::Damaged { .. }) => {
-            "follow the steps in the error; data_dir was not changed, and the other nodes are not affected".to_owned()
+            "follow the recovery steps in the error message; data_dir was not changed, and the other nodes are \
+             not affected".to_owned()
         }
         ServeError::Replica(StartError::Removed { .. }) => {
             "start with a new node_id and an empty data_dir; the old directory is no longer needed".to_owned()
@@ -49,7 +50,7 @@ pub(super) fn remedy(error: &ServeError) -> String {
                 .to_owned()
         }
         ServeError::Egress(_) => {
-            "check that the file is valid and that the node's user can read it".to_owned()
+            "check that the file named in the error is valid and that the node's user can read it".to_owned()
         }
         ServeError::Net(_) => {
             "check delivery.allowed_networks, delivery.refused_networks and egress.ca_file; `pushrail config print` \

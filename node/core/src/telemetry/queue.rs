@@ -80,7 +80,7 @@ impl LogQueue {
             if dropped > told && self.lock().lines.is_empty() {
                 tracing::warn!(
                     lines = dropped - told,
-                    "log lines were dropped because stderr did not accept them"
+                    "log lines were dropped because stderr was too slow or could not be written to"
                 );
                 told = dropped;
             }

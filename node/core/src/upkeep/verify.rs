@@ -34,7 +34,7 @@ pub(crate) async fn run(replica: Replica, every: Duration) -> String {
                     .propose_leading(leadership.term, Command::VerifyState(VerifyState))
                     .await
                 {
-                    debug!(%error, "failed to start a state comparison; retrying");
+                    debug!(%error, "failed to start the periodic comparison of the nodes' data; retrying");
                 }
             }
             Err(error) => return chain(&error),

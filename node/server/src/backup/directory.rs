@@ -216,8 +216,8 @@ impl BackupDir {
             .map_err(|error| BackupError::Damaged(format!("{} is damaged: {error}", path.display())))?;
         if manifest.version > VERSION || manifest.state.format > NEWEST {
             return Err(BackupError::Refused(format!(
-                "{} has version {} and data format {}, but this pushrail supports only backups up to version \
-                 {VERSION} and data format {NEWEST}",
+                "{} has version {} and data format {}, but this version of pushrail supports only backups up to \
+                 version {VERSION} and data format {NEWEST}",
                 path.display(),
                 manifest.version,
                 manifest.state.format

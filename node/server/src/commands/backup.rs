@@ -78,8 +78,8 @@ pub(super) async fn run(session: &Session, args: Backup) -> Result<(), CliError>
     })?;
     if !state.credential_keys.is_empty() {
         session.note(
-            "keep these keys from credentials.keys_file: a restore needs them to decrypt credentials, and they \
-             are not in the backup",
+            "keep a copy of this backup's credential keys, which are in credentials.keys_file: a restore needs \
+             them to decrypt credentials, and they are not in the backup",
         );
     }
     Ok(())

@@ -131,8 +131,8 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
                 CliError::failed(tried(), format!("{} already exists", path.display()))
                     .exiting(Exit::Conflict)
                     .advising(
-                        "nothing was changed: omit this node, or move its files away if you want to renew its \
-                         certificate",
+                        "nothing was changed: omit this node from the command, or move its files away if you \
+                         want to renew its certificate",
                     ),
             );
         }

@@ -34,7 +34,7 @@ pub(super) fn examine(dir: &Path) -> Report {
         let is_unread = matches!(error, BackupError::Refused(_))
             || matches!(&error, BackupError::Io { source, .. } if source.kind() == ErrorKind::PermissionDenied);
         let remedy = if is_unread {
-            "fix this and run the command again; the backup itself may be intact"
+            "fix this problem and run the command again; the backup itself may be intact"
         } else {
             "take a new backup with `pushrail cluster backup`, or use another backup"
         };
@@ -80,7 +80,7 @@ fn stopped_node(report: &mut Report, node: &StoppedNode) {
     if node.cluster().is_none() {
         report.warning(
             "the node does not belong to a cluster",
-            "start it, and run `pushrail cluster init` or `pushrail cluster add`",
+            "start the node, and run `pushrail cluster init` or `pushrail cluster add`",
         );
     }
 }

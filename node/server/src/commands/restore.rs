@@ -144,10 +144,10 @@ impl RestoreArgs {
         let wrong = match read.map_err(|error| self.failed(error.into()))? {
             (Some(source), state) if state.format <= NEWEST => return Ok((source, state)),
             (Some(_), state) => format!(
-                "the data has format {}, but this pushrail supports only formats up to {NEWEST}",
+                "the data has format {}, but this version of pushrail supports only formats up to {NEWEST}",
                 state.format
             ),
-            (None, _) => "the node never belonged to a cluster".to_owned(),
+            (None, _) => "the data comes from a node that never belonged to a cluster".to_owned(),
         };
         Err(CliError::failed(self.tried(), wrong))
     }

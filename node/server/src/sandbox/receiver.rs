@@ -141,7 +141,7 @@ async fn only_ours(State(shared): State<Arc<Shared>>, request: Request, next: Ne
     if host.is_some_and(|host| ours.iter().any(|one| one == host)) {
         next.run(request).await
     } else {
-        let why = format!("this page is at http://{}/\n", shared.address);
+        let why = format!("open this page at http://{}/\n", shared.address);
         (StatusCode::MISDIRECTED_REQUEST, why).into_response()
     }
 }

@@ -44,8 +44,12 @@ impl fmt::Display for Step {
             names.join(", ")
         };
         match self {
-            Self::Finish => f.write_str("finish a change of the voters"),
-            Self::Place(places) => write!(f, "send the log to {}", named(places.keys().collect())),
+            Self::Finish => f.write_str("finish the change of voters that is in progress"),
+            Self::Place(places) => write!(
+                f,
+                "add or update the addresses of nodes that receive the log: {}",
+                named(places.keys().collect())
+            ),
             Self::Vote(voters) => write!(f, "set the voters to {}", named(voters.iter().collect())),
             Self::Forget(gone) => write!(f, "remove {}", named(gone.iter().collect())),
         }

@@ -75,7 +75,7 @@ impl Open {
             copies: Vec::new(),
             unknown: false,
             sent_before: false,
-            last_why: "the batch has not been sent yet".to_owned(),
+            last_why: "the command has not been sent to the leader yet".to_owned(),
             waiters,
         })
     }
@@ -149,7 +149,7 @@ impl Open {
                 "{commands} commands received {} responses",
                 answers.responses.len()
             );
-            tracing::error!(batch = %number, why, "the responses do not match the batch");
+            tracing::error!(batch = %number, why, "the number of responses does not match the number of commands in the batch");
             self.refuse(&ProposeError::Unknown { why });
             return;
         }

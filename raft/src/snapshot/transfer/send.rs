@@ -71,7 +71,7 @@ pub(crate) async fn send(
                 continue;
             }
             Some(Wish::Installed(vote)) => {
-                tracing::info!(node = %target, "the snapshot is installed");
+                tracing::info!(node = %target, "the other node has installed the snapshot");
                 return Ok(wire::vote_from(vote));
             }
             None => {

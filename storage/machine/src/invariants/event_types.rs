@@ -24,7 +24,10 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
     for (name, registered) in types {
         let highest_first = registered.version.min(counts.spent_version + 1);
         check.expect((1..=highest_first).contains(&registered.first_version), || {
-            format!("event type {name} has impossible versions: {registered:?}")
+            format!(
+                "event type {name} has a `first_version` that is 0, above its current version, or above \
+                 `spent_version` + 1: {registered:?}"
+            )
         });
         wanted.push((name, registered.schema_hash, registered.example_hash));
     }

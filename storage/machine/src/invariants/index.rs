@@ -32,7 +32,9 @@ pub(super) fn events(check: &mut Check, read: &dyn Read) -> Result<(), StoreErro
             .push(format!("the search index row {key:?} matches no stored event"));
     }
     for key in wanted.difference(&found).filter(|key| key.seq.index >= from) {
-        check.wrong.push(format!("the index of events lacks {key:?}"));
+        check.wrong.push(format!(
+            "the search index lacks the row {key:?} of a stored event"
+        ));
     }
     Ok(())
 }
@@ -52,9 +54,9 @@ pub(super) fn attempts(check: &mut Check, read: &dyn Read) -> Result<(), StoreEr
         });
     }
     for key in found {
-        check
-            .wrong
-            .push(format!("the index row {key:?} matches no stored attempt"));
+        check.wrong.push(format!(
+            "the row {key:?} in the index of failed attempts matches no stored failed attempt"
+        ));
     }
     Ok(())
 }

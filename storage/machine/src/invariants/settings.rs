@@ -140,7 +140,7 @@ fn tenant_removals(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
     }
     for key in api_keys::all(read)? {
         let fits = key.tenant.as_ref().is_none_or(|id| may_have_keys.contains(id));
-        check.expect(fits, || format!("API key {} has outlived its tenant", key.id));
+        check.expect(fits, || format!("API key {} still exists, although its tenant is missing, was removed or has had its keys revoked", key.id));
     }
     Ok(())
 }

@@ -55,7 +55,8 @@ pub(super) async fn start(
     let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
     let (destination, waiting) = found.await?.value.ok_or_else(|| no_destination(id.as_str()))?;
     if destination.state == DestinationState::Paused && !request.resume {
-        let why = "required because the destination is paused, and nothing can be sent until it is resumed";
+        let why =
+            "must be true because the destination is paused, and nothing can be sent until it is resumed";
         return Err(ApiError::invalid("resume", why));
     }
 

@@ -214,7 +214,10 @@ fn definition(fields: &Map<String, Value>) -> Result<Definition, String> {
         // A brief list omits schemas and examples. Reject such an entry, because importing it would delete the stored
         // schema or example.
         if given(name).is_none() && given(&format!("has_{name}")).is_some_and(|has| *has == true) {
-            return Err(format!("{name}: missing although `has_{name}` is true"));
+            return Err(format!(
+                "{name}: missing although `has_{name}` is true; include the {name}, because importing the entry \
+                 without it would delete the stored one"
+            ));
         }
     }
     let description = given("description").map_or(Some(""), Value::as_str);

@@ -67,8 +67,8 @@ fn grown(asked: &v1::ExponentialWaits, present: Waits, validator: &mut Validator
         (Waits::Explicit(_), ..) => {
             validator.reject(
                 "retry.exponential",
-                "the current policy is an explicit list of waits: provide a new list, or set first, \
-                 factor, cap and retries together",
+                "the current policy is an explicit list of waits: provide a new list, or switch to exponential \
+                 backoff by setting first, factor, cap and retries together",
             );
             return present;
         }

@@ -157,8 +157,8 @@ fn cannot_keep(locked: ApiError, kept: &[(&str, &str)]) -> ApiError {
         .collect();
     ApiError::Locked {
         why: format!(
-            "{why}; a rotation keeps the stored values of the fields that you omit, so if the encryption key is \
-             lost, also specify {}",
+            "{why}; a rotation reads the stored credential to fill in the fields that you omit, so if the \
+             encryption key is lost, also specify {}",
             fields.join(", ")
         ),
     }

@@ -75,7 +75,7 @@ impl Validator {
         if version == 0 {
             self.reject(
                 "version",
-                "required: use the version returned by get, list or your last change",
+                "required: use the object's current version, as returned by get, list or your last change",
             );
         }
     }

@@ -64,7 +64,7 @@ impl Backfills {
                 },
                 Ok(None) => {}
                 Err(error) => {
-                    warn!(%job, ?error, "cannot select the events of a backfill; retrying");
+                    warn!(%job, ?error, "failed to select the events that a backfill job should send; retrying");
                     tokio::time::sleep(REPLAN_AFTER).await;
                 }
             }
