@@ -5,24 +5,27 @@ use pushrail_api::v1::{CountReplayRequest, DeadLetterJob, DeadLetterJobKind, Job
 use crate::error::{CliError, Exit};
 use crate::session::Session;
 
-/// Describes how many deliveries succeeded, how many failed again, and how many are still waiting.
+/// Describes how many deliveries succeeded, how many failed, and how many have not been attempted yet.
 pub(super) fn describe(outcome: JobOutcome) -> String {
+    let ended = "failed (became dead letters or were taken over by a later job)";
     let failed = match (outcome.failed, outcome.retrying) {
         (0, 0) => "0 failed".to_owned(),
-        (failed, 0) => format!("{failed} failed permanently"),
+        (failed, 0) => format!("{failed} {ended}"),
         (0, retrying) => format!("{retrying} failed and will be retried"),
-        (failed, retrying) => format!("{failed} failed permanently, {retrying} failed and will be retried"),
+        (failed, retrying) => format!("{failed} {ended}, {retrying} failed and will be retried"),
     };
     let cancelled = match outcome.cancelled {
         0 => String::new(),
-        cancelled => format!(", {cancelled} cancelled"),
+        cancelled => format!(
+            ", {cancelled} cancelled (excluded by a filter or a transform, discarded, or taken over by a later job)"
+        ),
     };
     let untracked = match outcome.untracked {
         0 => String::new(),
         others => format!("; {others} more are sent without the job, which does not track their results"),
     };
     format!(
-        "{} delivered, {failed}, {} waiting{cancelled}{untracked}",
+        "{} delivered, {failed}, {} not attempted yet{cancelled}{untracked}",
         outcome.delivered, outcome.pending
     )
 }

@@ -195,7 +195,11 @@ fn refused(url: &str, invalid: &[Invalid]) -> CliError {
     let why: Vec<String> = invalid
         .iter()
         .map(|invalid| match invalid.field.as_str() {
-            "settings.url" => format!("the URL {}", invalid.why),
+            "settings.url" => match invalid.why.strip_prefix("not a URL: ") {
+                Some("invalid port number") => "the port must be a number from 1 to 65535".to_owned(),
+                Some(why) => format!("the URL is invalid: {why}"),
+                None => format!("the URL {}", invalid.why),
+            },
             "credential.secret" => format!("the secret {}", invalid.why),
             field => format!("{field} {}", invalid.why),
         })
@@ -206,6 +210,17 @@ fn refused(url: &str, invalid: &[Invalid]) -> CliError {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_invalid_url_is_explained_in_a_sentence() {
+        for (typed, why) in [
+            ("99999", "from 1 to 65535"),
+            ("http://<host>/", "the URL is invalid: "),
+        ] {
+            let error = Forwarder::open(typed, Options::default()).err().unwrap().text();
+            assert!(error.contains(why), "{error}");
+        }
+    }
 
     #[test]
     fn a_port_alone_is_on_localhost() {
