@@ -7,7 +7,7 @@ import { inspectPortal, openPortal } from "./portal.js";
 
 scenario("a customer tests a webhook with a secret header, and then saves it for one event type", async (page) => {
   const [shop, hook] = [await tenant("adding"), await receiver(401)];
-  await api("event-types", { event_type: "parcel.sent", description: "A parcel left.", example: { parcel: 7 } });
+  await api("event-types", { event_type: "parcel.sent", description: "A `parcel` left.", example: { parcel: 7 } });
   const portal = await openPortal(page, shop, { start_page: "destinations" });
   await press(portal, "Add destination");
   await sees(portal, "Choose the type");
@@ -18,6 +18,7 @@ scenario("a customer tests a webhook with a secret header, and then saves it for
   await portal.getByText("Credential options").click();
   await portal.locator("[name='credential.headers']").fill('{"authorization": "Bearer confidential"}');
   await portal.getByRole("checkbox", { name: "parcel.sent" }).check();
+  assert.equal(await portal.innerText(".options label:has([name$='parcel.sent']) small code"), "parcel");
   const source = await portal.innerText(".snippet pre");
 
   await press(portal, "Send test event");
@@ -34,6 +35,7 @@ scenario("a customer tests a webhook with a secret header, and then saves it for
   await sees(portal, "Destination shop created");
   const secret = await portal.innerText(".copyable pre");
   await inspectPortal(portal, "add-created");
+  assert.match(await portal.getByRole("link", { name: "Backfill" }).getAttribute("href"), /destination=shop$/);
 
   await shop.publish("order.paid");
   await shop.publish("parcel.sent");
@@ -55,6 +57,8 @@ scenario(
     const portal = await openPortal(page, shop);
     await portal.goto(`${shop.base}/catalogue/postgres`);
     const steps = portal.locator(".snippet pre");
+    await sees(portal, 'CREATE USER "event_writer"');
+    assert.match(await portal.innerText("[id='credential.user-hint']"), /event_writer/);
 
     await field(portal, "Table").fill(MARKUP);
     await eventually(async () => assert.ok((await steps.innerText()).includes(`"${MARKUP.replaceAll('"', '""')}"`)));
@@ -77,6 +81,28 @@ scenario(
     await field(portal, "Key file").setInputFiles(file);
     await sees(portal, `serviceAccount:${key.client_email}`);
     assert.equal(await field(portal, "Private key").inputValue(), key.private_key);
+  },
+  /status of 400/,
+);
+
+scenario(
+  "a typed pattern replaces all events, and the two are never saved together",
+  async (page) => {
+    const [shop, hook] = [await tenant("narrowing"), await receiver()];
+    const portal = await openPortal(page, shop, { start_page: "catalogue/webhook" });
+    const all = portal.getByRole("checkbox", { name: "All events" });
+    await field(portal, "Name").fill("shop");
+    await field(portal, "URL").fill(hook.url);
+
+    await portal.locator("[data-typed]").fill("invoice.*");
+    assert.equal(await all.isChecked(), false);
+    await all.check();
+    await press(portal, "Create destination");
+    await sees(portal, "is selected together with other types");
+    await all.uncheck();
+    await press(portal, "Create destination");
+
+    await sees(portal, "new events of these types: invoice.*.");
   },
   /status of 400/,
 );

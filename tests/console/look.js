@@ -144,6 +144,27 @@ branded(
   /status of 40[0-4]/,
 );
 
+branded(
+  "a visitor without a session sees the product's page, from which staff can sign in",
+  {},
+  async (page) => {
+    const shop = await tenant("look-5");
+    for (const url of [`${nodes[0]}/console`, `${shop.base}/events?q=order.paid`]) {
+      await page.goto(url);
+      await sees(page, "open this page again from Acme Cloud");
+      assert.doesNotMatch(await page.innerText("body"), /pushrail/i);
+    }
+    await inspect(page, "look-no-session");
+
+    await press(page, "Staff sign-in");
+    await field(page, "API key").fill(ADMIN);
+    await press(page, "Sign in");
+
+    assert.equal(page.url(), `${shop.base}/events?q=order.paid`);
+  },
+  /status of 401/,
+);
+
 scenario(
   "a link from a tenant's own key returns only after a click",
   async (page) => {

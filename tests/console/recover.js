@@ -23,6 +23,9 @@ scenario("a customer recovers an endpoint, and sees whether the events arrived",
 
   await press(portal, "Retry all now");
   await shows(portal, "Failed again", 1);
+  await shows(portal, "Not attempted yet", 0);
+  await shows(portal, "State", "retrying");
+  const firstJob = portal.url();
   await inspectPortal(portal, "job-failed");
   await shop.call("destinations/shop:pause", {});
   await press(portal, "recover the destination");
@@ -32,6 +35,9 @@ scenario("a customer recovers an endpoint, and sees whether the events arrived",
 
   await shows(portal, "Arrived", 2);
   await shop.counts("shop", "delivered", 2);
+  await portal.goto(firstJob);
+  await sees(portal, "taken over by a later job: 1");
+  await shows(portal, "State", "done with errors");
 });
 
 scenario("a customer backfills a new destination from an empty replay", async (page) => {

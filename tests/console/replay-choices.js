@@ -31,6 +31,7 @@ scenario("a customer replays dead letters after fixing a filter and a transform"
   hook.status = 200;
   await press(portal, "Replay 2 dead letters");
 
+  await sees(portal, "Not sent: 1. These deliveries were excluded by a filter");
   await shop.counts("shop", "delivered", 1);
   await portal.goto(`${shop.base}/events/${unwanted}`);
   await sees(portal, "shop: excluded");

@@ -101,6 +101,15 @@ fn label(path: &str) -> String {
     words::capital(&parts.collect::<Vec<_>>().join(" "))
 }
 
+/// Returns a field's example. For an account, it is the name that the setup steps create while the field is empty.
+pub(super) fn example(field: &KindField) -> String {
+    match field.name.as_str() {
+        "user" | "role" if field.example.eq_ignore_ascii_case("pushrail") => "event_writer".to_owned(),
+        "client_email" => field.example.replace("pushrail@", "event-writer@"),
+        _ => field.example.clone(),
+    }
+}
+
 fn hint(field: &KindField) -> String {
     let has_example = !field.example.is_empty()
         && !matches!(
@@ -109,7 +118,7 @@ fn hint(field: &KindField) -> String {
         );
     match (field.presence(), has_example) {
         (Presence::Made, _) => format!("{} Leave it empty to generate one.", field.description),
-        (_, true) => format!("{} Example: `{}`", field.description, field.example),
+        (_, true) => format!("{} Example: `{}`", field.description, example(field)),
         (_, false) => field.description.clone(),
     }
 }

@@ -54,17 +54,36 @@ pub(super) fn admit(visit: &mut Visit) -> Result<bool, Status> {
     Ok(visit.is_admitted)
 }
 
-/// Responds to a visitor who has no session.
+/// Responds to a visitor who has no session. Anyone who may be a customer gets the product's page instead of the
+/// sign-in form.
 pub(super) fn turn_away(visit: &mut Visit) -> Outcome {
     let tokens = portal_tokens(visit);
-    if visit.header("sec-fetch-dest") == "iframe" || !tokens.is_empty() {
+    if visit.header("sec-fetch-dest") == "iframe" || !visit.console.backend.requires_key() {
         return entry::ended(visit, &tokens);
     }
     let wanted = visit.parts.uri.path_and_query().filter(|_| !visit.is_post());
-    frame::redirect(&address(
+    let sign_in = address(
         "/console/sign-in",
         &[("next", wanted.map_or("", |wanted| wanted.as_str()))],
-    ))
+    );
+    match !tokens.is_empty() || may_be_customer(visit) {
+        true => entry::closed(visit, &tokens, &sign_in),
+        false => frame::redirect(&sign_in),
+    }
+}
+
+/// Returns whether a visitor without a portal cookie may be a customer. A browser sends that cookie only to its own
+/// tenant's pages, and deletes it when it closes.
+fn may_be_customer(visit: &Visit) -> bool {
+    let path = visit.parts.uri.path();
+    let is_for_staff = ["/console/cluster", "/console/tenants", "/console/portal"].contains(&path);
+    !is_for_staff
+        && cookies(&visit.parts.headers, CONSOLE).is_empty()
+        && visit
+            .console
+            .backend
+            .portal_settings()
+            .is_ok_and(|portal| !portal.name.is_empty())
 }
 
 /// Shows the sign-in form, and exchanges the submitted API key for a session.

@@ -7,9 +7,13 @@ const SEARCH_FROM = 8;
 
 /** @param {Element} picker */
 export function startTypePicker(picker) {
+  const all = one("[data-all]", HTMLInputElement, picker);
+  const typed = one("[data-typed]", HTMLInputElement, picker);
+  typed.addEventListener("input", () => {
+    if (typed.value.trim()) all.checked = false;
+  });
   const tools = picker.querySelector(".tools");
   if (!tools) return;
-  const all = one("[data-all]", HTMLInputElement, picker);
   const search = one("[type=search]", HTMLInputElement, picker);
   const tick = one("[data-tick]", HTMLButtonElement, picker);
   const options = [...picker.querySelectorAll(".options label")].map((label) => ({

@@ -9,11 +9,11 @@ use pushrail_api::v1::{
 };
 use tonic::Status;
 
-use crate::frame::{Outcome, Reply};
+use crate::frame::{self, Outcome, Reply};
 use crate::pages::draft_test::{self, Tested};
 use crate::pages::setup::{self, Steps};
 use crate::pages::{credential, route};
-use crate::params::{Params, invalid};
+use crate::params::Params;
 use crate::view::form::{Control, Field, Form, Section};
 use crate::view::marks::Shape;
 use crate::view::table::{Cell, Row, Table};
@@ -139,10 +139,7 @@ fn rule(rule: &KindRule) -> Row {
 async fn create(visit: &Visit, kind: &Kind) -> Outcome {
     let form = &visit.params;
     let (settings, credential) = draft_test::entered(kind, form)?;
-    let patterns = type_picker::chosen(form, PATTERNS);
-    if patterns.is_empty() {
-        return Err(invalid(PATTERNS, "select at least one event type"));
-    }
+    let patterns = type_picker::submitted(form, PATTERNS, &[])?;
     let mut lead = match patterns.as_slice() {
         all if all.iter().any(|pattern| pattern == "**") => {
             "The destination will receive all new events.".to_owned()
@@ -177,7 +174,9 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
     };
     let id = made.destination.unwrap_or_default().destination;
     let title = format!("Destination {id} created");
-    credential::show(visit, kind, &id, title, lead, &made.credential)
+    let mut page = credential::made(visit, kind, &id, title, lead, &made.credential);
+    page.backfill = visit.list("backfill", &[("destination", &id)]);
+    frame::page(&page.title, &page)
 }
 
 /// Creates the destination and then its route, because a cluster below data format 3 cannot create both at once.

@@ -12,10 +12,13 @@ use crate::view::form::{Control, Field, Form};
 use crate::visit::Visit;
 use crate::{kind_fields, typed_secrets};
 
+/// The page that confirms a new destination or credential.
 #[derive(Template)]
 #[template(path = "console/credential.html")]
-struct Made {
-    title: String,
+pub(super) struct Made {
+    pub(super) title: String,
+    /// The URL of the Backfill page, or empty if the page does not offer it.
+    pub(super) backfill: String,
     lead: String,
     href: String,
     secrets: Vec<(String, String)>,
@@ -65,14 +68,15 @@ async fn save(visit: &Visit, id: &str, kind: &Kind) -> Outcome {
     };
     let answer = visit.call(request).await?;
     let lead = "All new attempts use the new credential.".to_owned();
-    show(
+    let page = made(
         visit,
         kind,
         id,
         format!("Credential of {id} rotated"),
         lead,
         &answer.credential,
-    )
+    );
+    frame::page(&page.title, &page)
 }
 
 /// Converts the form's credential fields to the JSON that the API accepts.
@@ -80,20 +84,20 @@ pub(super) fn given(kind: &Kind, form: &Params) -> Result<String, Status> {
     Ok(Value::Object(kind_fields::read("credential", &kind.credential, form)?).to_string())
 }
 
-/// Shows the secrets of a new credential that Pushrail generated.
-pub(super) fn show(
+/// Returns the page that shows the secrets of a new credential that Pushrail generated.
+pub(super) fn made(
     visit: &Visit,
     kind: &Kind,
     id: &str,
     title: String,
     lead: String,
     credential: &str,
-) -> Outcome {
+) -> Made {
     let credential = kind_fields::object(credential);
-    let made = kind.credential.iter().filter(|field| {
+    let generated = kind.credential.iter().filter(|field| {
         field.presence() == Presence::Made && !visit.params.has(&format!("credential.{}", field.name))
     });
-    let secrets = made
+    let secrets = generated
         .filter_map(|field| {
             Some((
                 field.name.clone(),
@@ -101,11 +105,11 @@ pub(super) fn show(
             ))
         })
         .collect();
-    let page = Made {
+    Made {
         title,
+        backfill: String::new(),
         lead,
         href: visit.object("destinations", id),
         secrets,
-    };
-    frame::page(&page.title, &page)
+    }
 }

@@ -158,8 +158,9 @@ fn title(job: &DeadLetterJob) -> String {
 fn state(job: &DeadLetterJob) -> State {
     let counts = job.outcome.unwrap_or_default();
     match job.state() {
-        DeadLetterJobState::Done if counts.failed + counts.retrying > 0 => Shape::Dead.says("failures"),
+        DeadLetterJobState::Done if counts.retrying > 0 => Shape::Retrying.says("retrying"),
         DeadLetterJobState::Done if counts.pending > 0 => Shape::Waiting.says("waiting"),
+        DeadLetterJobState::Done if counts.failed > 0 => Shape::Dead.says("done with errors"),
         DeadLetterJobState::Running | DeadLetterJobState::Unspecified => Shape::Retrying.says("running"),
         DeadLetterJobState::Paused => Shape::Waiting.says("paused"),
         DeadLetterJobState::Done => Shape::Delivered.says("done"),
@@ -187,7 +188,7 @@ fn outcome(job: &DeadLetterJob) -> Vec<(&'static str, String)> {
     let mut all = vec![
         ("Arrived", counts.delivered),
         (failed, counts.failed + counts.retrying),
-        ("Still waiting", counts.pending),
+        ("Not attempted yet", counts.pending),
     ];
     all.extend((counts.cancelled > 0).then_some(("Not sent", counts.cancelled)));
     all.into_iter()

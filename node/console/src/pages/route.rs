@@ -120,7 +120,7 @@ pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
 }
 
 /// Returns the form field that selects a route's patterns from the tenant's known event types. Read the submitted
-/// patterns with [`type_picker::chosen`].
+/// patterns with [`type_picker::submitted`].
 pub(super) async fn event_types(visit: &Visit, name: &str) -> Result<Field, Status> {
     Ok(type_picker::field(name, known_types(visit).await?))
 }
@@ -185,10 +185,7 @@ async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
 
 /// Returns the submitted patterns. The route's existing patterns come first, in their original order.
 fn submitted_patterns(visit: &Visit, present: &Route) -> Result<Vec<String>, Status> {
-    let mut patterns = type_picker::chosen(&visit.params, PATTERNS);
-    if patterns.is_empty() {
-        return Err(invalid(PATTERNS, "select or enter at least one event type"));
-    }
+    let mut patterns = type_picker::submitted(&visit.params, PATTERNS, &present.patterns)?;
     let position = |pattern: &String| present.patterns.iter().position(|own| own == pattern);
     patterns.sort_by_cached_key(|pattern| position(pattern).unwrap_or(usize::MAX));
     Ok(patterns)

@@ -23,7 +23,10 @@ struct Blocked {
 #[derive(Template)]
 #[template(path = "console/portal/ended.html")]
 struct Ended<'a> {
+    title: &'a str,
     product: &'a str,
+    /// The URL of the console's sign-in form, or empty if the page does not link to it.
+    sign_in: &'a str,
     return_url: &'a str,
     /// The name of the site that the return URL leads to.
     site: String,
@@ -69,6 +72,11 @@ pub(crate) fn confirm(visit: &mut Visit) -> Outcome {
 
 /// Reports that the session has ended. `tokens` are the link or the cookies that the visitor presented.
 pub(crate) fn ended(visit: &mut Visit, tokens: &[String]) -> Outcome {
+    closed(visit, tokens, "")
+}
+
+/// Like [`ended`], but with a link for staff to the URL `sign_in`, unless that is empty.
+pub(crate) fn closed(visit: &mut Visit, tokens: &[String], sign_in: &str) -> Outcome {
     let backend = &visit.console.backend;
     let former = tokens.iter().find_map(|token| backend.former_session(token));
     let (origins, link) = former.map(|one| (one.origins, one.link)).unwrap_or_default();
@@ -86,7 +94,13 @@ pub(crate) fn ended(visit: &mut Visit, tokens: &[String]) -> Outcome {
     let name = visit.portal.as_ref().map_or("", |portal| portal.name.as_str());
     let host = url::Url::parse(&link.return_url).ok();
     let host = host.and_then(|url| url.host_str().map(str::to_owned));
+    let title = match tokens.is_empty() && !sign_in.is_empty() {
+        true => "You are not signed in to this page",
+        false => "Your session has ended",
+    };
     let page = Ended {
+        title,
+        sign_in,
         product: if name.is_empty() { "the application" } else { name },
         return_url: &link.return_url,
         site: match link.is_from_product && !name.is_empty() {
@@ -95,7 +109,7 @@ pub(crate) fn ended(visit: &mut Visit, tokens: &[String]) -> Outcome {
         },
     };
     let page = Reply::Page {
-        title: "Your session has ended".to_owned(),
+        title: title.to_owned(),
         html: page.to_string(),
         status: StatusCode::UNAUTHORIZED,
     };

@@ -11,6 +11,7 @@ use pushrail_api::{failure, reasons};
 use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
+use crate::kind_fields;
 use crate::visit::Visit;
 
 /// Phrases of the API's messages that only an operator understands, each with its replacement.
@@ -142,6 +143,33 @@ fn anonymize(event: &mut v1::Event) {
     event.tenant.clear();
 }
 
+/// Gives a changed field the name that a customer knows it by, and returns whether to show it. A job's internal
+/// counters and unused options are hidden.
+fn changed_field(field: &mut v1::FieldChange, is_job: bool) -> bool {
+    if is_job {
+        // A job's earlier values only describe its progress.
+        field.before = None;
+        let value = field.after.as_deref().unwrap_or_default();
+        if matches!(field.field.as_str(), "taken" | "passed" | "state")
+            || matches!(value, "" | "any" | "unknown" | "false" | "its beginning")
+        {
+            return false;
+        }
+    }
+    field.field = match field.field.as_str() {
+        "kind" => "type",
+        "total" => "deliveries",
+        "pattern" => "event types",
+        "refilter" => "apply the current filters",
+        "retransform" => "use the current transform",
+        "failed_only" => "failed deliveries only",
+        "hold_behind_dead" => "hold events behind a dead letter",
+        other => other,
+    }
+    .replace('_', " ");
+    true
+}
+
 /// Rewrites the detail of a failure for the portal. Any quoted response from the receiver is left unchanged.
 fn detail(text: &mut String) {
     for (phrase, replacement) in DETAIL_PHRASES {
@@ -224,6 +252,7 @@ impl Wording<'_> {
     fn fields(&self, fields: &mut [v1::KindField]) {
         for field in fields {
             self.prose(&mut field.description);
+            field.example = kind_fields::example(field);
             self.example(&mut field.example);
             // Hide a default that contains "pushrail". It cannot be reworded, because the receiver gets that exact
             // value.
@@ -291,6 +320,8 @@ impl Wording<'_> {
         changes.retain(|change| !internal.contains(&change.fact()));
         for change in changes {
             change.tenant.clear();
+            let is_job = !change.job.is_empty();
+            change.fields.retain_mut(|field| changed_field(field, is_job));
             let actor = change.actor.get_or_insert_default();
             if actor.name.is_empty() {
                 // Without a name, the page would show the caller's address.
@@ -304,6 +335,24 @@ impl Wording<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_jobs_internal_fields_are_hidden() {
+        let mut fields = Vec::from(
+            [("taken", "3"), ("passed", "0"), ("cause", "any"), ("total", "3")].map(|(name, value)| {
+                v1::FieldChange {
+                    field: name.to_owned(),
+                    after: Some(value.to_owned()),
+                    ..Default::default()
+                }
+            }),
+        );
+
+        fields.retain_mut(|field| changed_field(field, true));
+
+        let names: Vec<_> = fields.iter().map(|one| one.field.as_str()).collect();
+        assert_eq!(names, ["deliveries"]);
+    }
 
     #[test]
     fn quoted_values_are_not_reworded() {

@@ -1,14 +1,15 @@
 //! A form control that selects event types. It has a checkbox for all events, a checkbox for each known type, and a
 //! text field for any other patterns. It works without JavaScript, and `type-picker.js` adds a search box.
 //!
-//! To use it, add [`field`] to a form and read the submitted patterns with [`chosen`]. To preselect patterns, set the
+//! To use it, add [`field`] to a form and read the patterns with [`submitted`]. To preselect patterns, set the
 //! form value with the field's name to a comma-separated list.
 
 use std::collections::BTreeSet;
 
 use pushrail_api::v1::EventType;
+use tonic::Status;
 
-use crate::params::Params;
+use crate::params::{Params, invalid};
 use crate::view::form::{Control, Field};
 use crate::view::words;
 
@@ -35,6 +36,26 @@ pub(crate) fn chosen(values: &Params, name: &str) -> Vec<String> {
         .filter(|pattern| seen.insert(*pattern))
         .map(str::to_owned)
         .collect()
+}
+
+/// Returns the patterns to save. `present` are the patterns that are already saved.
+///
+/// Rejects "All events" together with other patterns, unless exactly these are already saved. New forms have that box
+/// ticked, so a visitor who overlooks it would otherwise receive events that they did not ask for.
+pub(crate) fn submitted(values: &Params, name: &str, present: &[String]) -> Result<Vec<String>, Status> {
+    let patterns = chosen(values, name);
+    if patterns.is_empty() {
+        return Err(invalid(name, "select or enter at least one event type"));
+    }
+    let is_unchanged = patterns.len() == present.len() && patterns.iter().all(|one| present.contains(one));
+    if values.has(&format!("{name}:{ALL}")) && patterns.len() > 1 && !is_unchanged {
+        return Err(invalid(
+            name,
+            "\"All events\" is selected together with other types. Clear it to receive only those types, or \
+             remove them to receive all events",
+        ));
+    }
+    Ok(patterns)
 }
 
 fn split(list: &str) -> impl Iterator<Item = &str> {
@@ -96,6 +117,21 @@ impl TypePicker {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn all_events_cannot_be_added_to_other_patterns() {
+        let saved = ["order.paid".to_owned(), ALL.to_owned()];
+        for form in ["p:**=on&p=order.paid", "p:**=on&p:order.paid=on"] {
+            let values = Params::parse(form.as_bytes());
+
+            assert!(submitted(&values, "p", &[]).is_err(), "{form}");
+            assert_eq!(submitted(&values, "p", &saved).unwrap().len(), 2);
+        }
+        assert_eq!(
+            submitted(&Params::parse(b"p:**=on&p=+"), "p", &[]).unwrap(),
+            [ALL]
+        );
+    }
 
     #[test]
     fn patterns_without_a_checkbox_stay_in_the_line_of_text() {
