@@ -68,13 +68,19 @@ fn sender<T>(request: &Request<T>) -> TestSender {
 fn message(node: NodeId, result: TestResult) -> TestDestinationResponse {
     let answer = convert::answer(&result.reply.observed, result.reply.shown_head());
     let observed = result.reply.observed;
+    let mut detail = observed.detail;
+    // A database's error has no status, so it is not in `answer`. It may quote the event, but a test event is not secret.
+    if answer.is_none() && !observed.excerpt.is_empty() {
+        detail = format!("{detail}: {}", String::from_utf8_lossy(&observed.excerpt));
+        detail.truncate(detail.floor_char_boundary(pushrail_model::limits::DETAIL_BYTES_MAX));
+    }
     TestDestinationResponse {
         node: node.0,
         event: result.event_id,
         request: result.request.map(request),
         answer,
         failure: convert::failure(&result.outcome),
-        detail: observed.detail,
+        detail,
         took: convert::span(result.took),
         retry_after: observed.retry_after.and_then(convert::span),
         remote: observed.remote,
