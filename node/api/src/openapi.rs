@@ -121,10 +121,8 @@ fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
                 parameters.extend(query(schemas, &field));
                 continue;
             }
-            let content = json!({
-                "application/json": { "schema": { "type": "object" } },
-                "application/yaml": { "schema": { "type": "string" } },
-            });
+            // YAML is accepted too, but it is not listed, because some client generators fail on that media type.
+            let content = json!({ "application/json": { "schema": { "type": "object" } } });
             let description = comment(field.full_name());
             operation["requestBody"] =
                 json!({ "description": description, "required": true, "content": content });
