@@ -136,21 +136,21 @@ pub enum Rejection {
     },
     /// The request repeats an earlier request, but the object that the earlier request applied to has since been
     /// removed.
-    #[error("{kind} `{id}` has been removed since this request was first applied")]
+    #[error("{kind} `{id}` has been removed since")]
     RemovedSince {
         /// The kind of object.
         kind: String,
         /// The object's id.
         id: String,
     },
-    /// The tenant and all its contents are being removed.
+    /// The tenant is being removed with everything in it.
     #[error("tenant `{id}` is being removed")]
     TenantDeleting {
         /// The tenant's id.
         id: String,
     },
     /// A limit has been reached.
-    #[error("the limit of {limit} {what} has been reached")]
+    #[error("the limit of {limit} {what} is reached")]
     LimitReached {
         /// The name of the limited resource, for the error message.
         what: String,
@@ -158,7 +158,7 @@ pub enum Rejection {
         limit: u64,
     },
     /// The object has changed since the caller read it.
-    #[error("the object has changed and is now at version {present}")]
+    #[error("the object is at version {present}")]
     VersionMoved {
         /// The current version.
         present: u64,
