@@ -97,6 +97,7 @@ async fn everything_can_be_done_and_asked_from_a_shell() {
         shell.json("publish --type order.paid --data {\"total\":12} --attribute order=4711 -o json");
     let event = published["event"].as_str().unwrap().to_owned();
     settled_path(&world, "/shell", 1).await;
+    world.comes_to_rest().await;
 
     let found = shell.json("events list --attribute order=4711 --consistency linearizable -o json");
     assert_eq!(found["events"][0]["event"], event.as_str(), "{found}");

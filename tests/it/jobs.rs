@@ -228,7 +228,11 @@ async fn a_replay_does_not_flood_a_queue_that_rests_and_can_be_cancelled() {
         .unwrap()
         .into_inner()
         .jobs;
-    assert_eq!(jobs, [cancelled]);
+    let outcome = Some(v1::JobOutcome {
+        delivered: cancelled.taken,
+        ..v1::JobOutcome::default()
+    });
+    assert_eq!(jobs, [v1::DeadLetterJob { outcome, ..cancelled }]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

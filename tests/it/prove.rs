@@ -57,7 +57,10 @@ fn is_valid(args: &[&str]) {
         );
     }
     assert!(said.contains("valid: every promise was kept"), "{said}");
-    assert!(said.contains("kept    A restored backup"), "{said}");
+    assert!(
+        said.contains("kept    A cluster restored from a backup"),
+        "{said}"
+    );
 }
 
 /// Checks that the suite notices if a restored cluster starts delivering too early. To cause that, a wrapper script

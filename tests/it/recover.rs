@@ -39,7 +39,10 @@ async fn a_recovery_sends_what_waits_and_what_is_dead_and_reports_what_arrived()
 
     world.receiver.script("/shop", Behaviour::always(503));
     let refused = terminal.exits(1, &format!("{RECOVER} --wait"));
-    has(&refused, "0 delivered, 2 failed and will be retried, 0 waiting");
+    has(
+        &refused,
+        "0 delivered, 2 failed and will be retried, 0 not attempted yet",
+    );
     let replay = "pushrail deliveries replay --destination shop --since 1h";
     has(&terminal.exits(0, replay), "pushrail deliveries recover");
 
@@ -62,7 +65,7 @@ async fn a_recovery_sends_what_waits_and_what_is_dead_and_reports_what_arrived()
     has(&terminal.runs("pushrail destinations get shop"), "paused");
     has(
         &terminal.runs(&format!("{RECOVER} --resume --wait")),
-        "1 delivered, 0 failed, 0 waiting",
+        "1 delivered, 0 failed, 0 not attempted yet",
     );
 }
 
@@ -90,13 +93,16 @@ async fn a_backfill_sends_what_the_current_routes_select_and_counts_the_rest() {
     for reason in ["no_route", "filtered", "private", "erased"] {
         assert_eq!(counted["skipped"][reason], 1, "{counted}");
     }
-    has(&sent, "1 delivered, 1 failed permanently, 0 waiting");
+    has(
+        &sent,
+        "1 delivered, 1 failed (became dead letters or were taken over",
+    );
     assert_eq!(
         world.receiver.taken("/shop").into_keys().collect::<Vec<_>>(),
         [wanted.as_str()]
     );
     terminal
-        .story_says(&wanted, "added later by the backfill job_")
+        .story_says(&wanted, "added later by the backfill job job_")
         .await;
     terminal.story_says(&odd, "its filter failed").await;
     has(&terminal.runs(&format!("{BACKFILL} --wait")), "2 already routed");
@@ -115,7 +121,9 @@ async fn a_backfill_continues_under_a_new_leader_and_sends_each_event() {
 
     let terminal = Terminal::at(&mut world.cluster, leader % 3 + 1);
     let get = format!("pushrail jobs get {job} || true");
-    terminal.says(&get, "150 delivered, 0 failed, 0 waiting").await;
+    terminal
+        .says(&get, "150 delivered, 0 failed, 0 not attempted yet")
+        .await;
     terminal.says(&get, "150 excluded by a filter").await;
     assert_eq!(world.receiver.taken("/shop").len(), 150);
 }
@@ -132,7 +140,7 @@ async fn a_backfill_leaves_half_of_the_quota_of_waiting_deliveries_for_new_event
 
     let get = format!("pushrail jobs get {job} || true");
     terminal
-        .says(&get, "3 failed and will be retried, 0 waiting")
+        .says(&get, "3 failed and will be retried, 0 not attempted yet")
         .await;
     terminal.story_says(&terminal.publish("{}"), "⇒ delivered").await;
     world.receiver.script("/shop", Behaviour::default());

@@ -262,8 +262,9 @@ async fn no_page_prints_a_secret_that_was_typed() {
             let form = [name, fields("settings.", &settings), credential.clone()].concat();
             let (status, page) = shop.portal.post(&add, &form).await;
             assert_eq!(status, expected, "{page}");
+            // The setup steps mention the prefix of a secret, but only in quotes.
             assert_eq!(
-                page.contains("whsec_"),
+                page.split("whsec_").skip(1).any(|rest| !rest.starts_with('&')),
                 kind == "webhook" && status == 200,
                 "{page}"
             );

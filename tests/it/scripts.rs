@@ -40,7 +40,7 @@ async fn a_filter_selects_events_and_what_it_cannot_judge_is_a_dead_letter() {
     ));
     has(
         &tried,
-        "matches\n2 of the last 3 events would match\n1 would be dead letters",
+        "matches\n2 of the last 3 events would match\n1 of the events would be dead letters",
     );
     terminal.runs("pushrail dlq replay --all --destination hook --cause script");
     terminal.story_says(&odd, "⇒ delivered").await;

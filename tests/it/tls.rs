@@ -87,7 +87,7 @@ async fn a_cluster_with_tls_delivers_and_refuses_all_who_do_not_belong() {
     assert!(!certificates.is_answered(peer, None).await);
     assert!(!certificates.is_answered(peer, Some((&foreign, 2))).await);
     let plain = http::get(peer, "/").await.unwrap();
-    assert!(plain.0 == 400 && plain.1.contains("with TLS"), "{plain:?}");
+    assert!(plain.0 == 400 && plain.1.contains("must use TLS"), "{plain:?}");
     world.cluster.check();
 }
 

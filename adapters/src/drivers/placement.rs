@@ -152,7 +152,8 @@ impl Drivers {
             self.memory_bytes_max / SPARE_MEMORY_DIVISOR,
             move |exit, _| {
                 if let Exit::Crashed(reason) = exit {
-                    warn!(%tenant, %reason, "a destination crashed its driver process and remains isolated in a process of its own");
+                    warn!(%tenant, %reason, "the driver crashed or hung while sending to one of this tenant's destinations; that \
+                         destination remains isolated in a process of its own until a delivery succeeds");
                 }
             },
         )?;

@@ -138,7 +138,7 @@ mod tests {
             history.arrivals.last_mut().unwrap().at -= 900_000;
         });
 
-        assert!(found[0].contains("after 200 ms"), "{found:?}");
+        assert!(found[0].contains("after only 200 ms"), "{found:?}");
     }
 
     #[test]
@@ -165,7 +165,7 @@ mod tests {
         });
 
         assert_eq!(in_time, [""; 0]);
-        assert!(early[0].contains("after 200 ms"), "{early:?}");
+        assert!(early[0].contains("after only 200 ms"), "{early:?}");
     }
 
     #[test]
@@ -185,7 +185,7 @@ mod tests {
             });
         });
 
-        assert!(right[0].contains("after 200 ms"), "{right:?}");
+        assert!(right[0].contains("after only 200 ms"), "{right:?}");
         assert_eq!(wrong, [""; 0]);
     }
 }

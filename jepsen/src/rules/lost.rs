@@ -162,8 +162,8 @@ mod tests {
         for (state, why) in [
             ("dead", "never rejected"),
             ("discarded", "never rejected"),
-            ("expired", "no cause"),
-            ("cancelled", "no cause"),
+            ("expired", "nothing in this run"),
+            ("cancelled", "nothing in this run"),
         ] {
             let found = broken(|history| history.deliveries[0].state = state.to_owned());
             assert!(found[0].contains(why), "{found:?}");

@@ -172,7 +172,7 @@ mod tests {
 
         assert_eq!(finding.violations, []);
         assert!(
-            finding.words().contains("1 duplicate, 1 of them"),
+            finding.words().contains("1 duplicate, of which 1"),
             "{}",
             finding.words()
         );

@@ -22,7 +22,7 @@ fn syntax_error(payload: &[u8]) -> Option<String> {
             let error = serde_json::from_str::<IgnoredAny>(text).err()?;
             Some(error.to_string())
         }
-        Err(error) => Some(format!("not UTF-8 after the first {} bytes", error.valid_up_to())),
+        Err(error) => Some(format!("not UTF-8 at byte offset {}", error.valid_up_to())),
     }
 }
 
@@ -74,8 +74,8 @@ mod tests {
             (b"{'a':1}", "line 1 column 2"),
             (b"", "EOF"),
             (b"\xef\xbb\xbf{}", "byte-order mark"),
-            (b"\"\xe9\"", "after 1 bytes"),
-            (b"\xff\xfe{\0}\0", "after 0 bytes"),
+            (b"\"\xe9\"", "byte offset 1"),
+            (b"\xff\xfe{\0}\0", "byte offset 0"),
         ] {
             let fault = of("application/json", payload).unwrap_or_default();
             assert!(fault.contains(said), "{payload:?}: {fault}");

@@ -291,7 +291,7 @@ fn read_metadata(response: &mut Reader<'_>, requested: &[&str]) -> io::Result<Me
         }
         if host.len() > HOST_BYTES_MAX {
             return Err(io::Error::other(format!(
-                "the host of broker {id} has more than {HOST_BYTES_MAX} bytes"
+                "the host name that broker {id} advertises is longer than {HOST_BYTES_MAX} bytes"
             )));
         }
         brokers.insert(id, Broker { host, port });

@@ -191,7 +191,8 @@ impl Connection {
             // batch.
             if limit > 0 && bytes > limit {
                 let detail = format!(
-                    "the message is {bytes} bytes including its headers, and the limit is {limit} bytes"
+                    "the message is {bytes} bytes including its headers, and the server's limit is {limit} \
+                     bytes"
                 );
                 responses.insert(index, Response::rejected(TOO_LARGE, detail));
                 continue;

@@ -284,7 +284,7 @@ mod tests {
             (forged, "line 3, chg_2, does not contain the hash"),
             (
                 without(1),
-                "line 2, chg_2, is number 2, but the changes before it",
+                "line 2, chg_2, is change number 2, but the changes before it",
             ),
             (changed(1, "{", "["), "line 2 is not a valid change record"),
         ] {

@@ -285,7 +285,7 @@ mod tests {
         );
         assert_eq!(
             left(vec![old.clone(), new]).unwrap(),
-            "node 4 is catching up: 30 of 90 entries; node 2 will leave afterwards"
+            "node 4 is catching up: 30 of 90 log entries applied; node 2 will leave afterwards"
         );
         assert_eq!(
             left(vec![old, votes.clone()]).unwrap(),

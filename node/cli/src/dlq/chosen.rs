@@ -459,7 +459,7 @@ mod tests {
         assert_eq!(refused.exit(), Exit::Usage);
         assert_eq!(
             refused.text(),
-            "error: cannot replay dead letters: --request-id is 127 bytes long, but the limit for 2 calls is 126; \
+            "error: cannot replay dead letters: --request-id is 127 bytes long, but the limit for a command that needs 2 calls is 126; \
              nothing was sent\n"
         );
         assert!(order(256, &long).is_ok() && order(257, &"x".repeat(126)).is_ok());

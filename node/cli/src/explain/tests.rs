@@ -171,7 +171,7 @@ dlv_1 → hooks  (webhook https://hooks.example/in)
   #2  14:00:04 +02:00  503 transient (server), took 12 ms, by node 3
       the receiver failed
       response: {\"error\": \"no\"}
-      the receiver asked to wait 7 m 19 s
+      the receiver asked to wait 7 m 19 s before the next attempt
       retry after 7 m 19 s, due at 14:07:23 +02:00
   ⇒ retry 2 of 10, next at 14:07:23 +02:00, in 4 m 12 s, by node 3 (shard 532, epoch 4)
 

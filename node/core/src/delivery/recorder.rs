@@ -289,7 +289,10 @@ async fn await_applied(replica: &Replica, index: LogIndex) -> bool {
         match replica.await_applied(index, APPLY_WAIT).await {
             Ok(()) => return true,
             Err(ReadError::Stopped) => return false,
-            Err(error) => warn!(%error, "still waiting to apply the log entry that records the attempts"),
+            Err(error) => {
+                warn!(%error, "completed attempts are committed to the Raft log, but this node has not applied them yet; still \
+                 waiting")
+            }
         }
     }
 }

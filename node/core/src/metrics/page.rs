@@ -296,8 +296,8 @@ pub const ALL: &[Metric] = &[
         raft::PROPOSE_FAILED_TOTAL,
         MetricType::Counter,
         &["outcome"],
-        "Proposed commands that failed without a response from the state machine. `outcome` is `not_accepted` or \
-         `unknown`.",
+        "Proposed commands that failed without a result. `outcome` is `not_accepted` if the command certainly \
+         had no effect, or `unknown` if it may have been applied.",
     ),
     metric(
         raft::PROPOSE_RESENT_TOTAL,

@@ -185,7 +185,7 @@ fn everything_that_is_wrong_is_said_at_once() {
         format!("log.format = `xml` ({}:3)", path.display()),
         "node_id is required".to_owned(),
         "listen = `here` (PUSHRAIL_LISTEN)".to_owned(),
-        "--set argument 1 is invalid".to_owned(),
+        "--set argument number 1 is invalid".to_owned(),
         "raft.heartbeat = `1` (--set)".to_owned(),
     ] {
         assert!(text.contains(&part), "{part}: {text}");
@@ -207,8 +207,8 @@ fn what_may_be_a_secret_is_not_repeated() {
     ));
 
     for part in [
-        "--set argument 1 is",
-        "--set argument 2 is",
+        "--set argument number 1 is",
+        "--set argument number 2 is",
         "credentials.keys_file = `***` (--set): expected a file path",
         "egress.proxy_credentials_file = `***` (--set)",
         "credentials.keys is a secret",
