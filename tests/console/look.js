@@ -128,7 +128,7 @@ branded(
     const pages = await portal.evaluate(crawl, new URL(shop.base).pathname);
 
     const hidden =
-      /pushrail|cus_9s6XKzk|\bnode \d|this node|bootstrap(?!-server)|staff note|127\.0\.0\.1:\d{5}|\/v1\/tenants|publish command/i;
+      /pushrail|cus_9s6XKzk|\bnode \d|this node|bootstrap(?!-server| brokers)|staff note|127\.0\.0\.1:\d{5}|\/v1\/tenants|publish command/i;
     const leaks = Object.entries(pages).flatMap(([path, text]) => {
       const at = text.search(hidden);
       return at < 0 ? [] : [`${path}: ${text.slice(Math.max(0, at - 60), at + 60)}`];

@@ -49,7 +49,7 @@ scenario("a customer backfills a new destination from an empty replay", async (p
   await press(portal, "Backfill");
   await portal.goto(`${shop.base}/backfill?destination=lake`);
   assert.equal(await portal.locator("#to-send").textContent(), "2");
-  await sees(portal, "Not subscribed to the event type");
+  await sees(portal, /destination is not subscribed to/);
   await inspectPortal(portal, "backfill");
 
   await press(portal, "Send 2 events");

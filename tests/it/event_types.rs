@@ -139,6 +139,16 @@ async fn a_tenant_sees_its_own_recent_types_and_can_test_only_with_registered_ex
     run(&mut world, &format!("{test} order.paid --example"), 2);
     run(&mut world, "event-types delete order.paid --yes", 0);
     run(&mut world, "event-types get order.paid", 3);
+
+    // A type that is not registered is offered only while it is among the tenant's newest 1,000 events.
+    let terminal = Terminal::of(&mut world);
+    for (events, expected) in [(999, "invoice.sent\nuser.made"), (1, "user.made")] {
+        terminal.runs(&format!(
+            r#"seq {events} | sed 's/.*/{{"type":"user.made","data":&}}/' | pushrail publish --batch-file -"#
+        ));
+        let listed = terminal.runs("pushrail event-types list --tenant acme -o name");
+        assert_eq!(listed.trim(), expected);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

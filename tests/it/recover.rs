@@ -6,6 +6,7 @@ use harness::cluster::Shape;
 use serde_json::json;
 
 use crate::private::OLD_KEY;
+use crate::retention::seconds_later;
 use crate::terminal::{Terminal, has};
 use crate::world::World;
 
@@ -147,4 +148,28 @@ async fn a_backfill_leaves_half_of_the_quota_of_waiting_deliveries_for_new_event
     terminal.runs(RECOVER);
     terminal.says(&get, "27 delivered").await;
     assert_eq!(world.receiver.taken("/shop").len(), 30);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retention_keeps_the_payload_that_a_backfill_still_has_to_deliver() {
+    let mut world = World::of(Shape::three().settable_walls()).await;
+    world.webhook("acme", "hook", Behaviour::default()).await;
+    let (terminal, url) = (Terminal::of(&mut world), world.receiver.url("/shop"));
+    terminal.runs("pushrail tenants update acme --keep-events 1d");
+    let [owed, other] = [r#"{"n":1}"#, r#"{"n":2}"#].map(|data| terminal.publish(data));
+    world.comes_to_rest().await;
+    terminal.runs(&format!(
+        "pushrail destinations create shop --url {url} --pattern '**' --filter 'data.n == 1'"
+    ));
+    world.receiver.script("/shop", Behaviour::always(400));
+    terminal.exits(1, &format!("{BACKFILL} --wait"));
+
+    seconds_later(&mut world, 3 * 86_400).await;
+
+    let explain = format!("pushrail events explain {other} 2>&1 || true");
+    terminal.says(&explain, "does not exist").await;
+    world.receiver.script("/shop", Behaviour::default());
+    has(&terminal.runs(&format!("{RECOVER} --wait")), "1 delivered");
+    has(&terminal.runs(&format!("pushrail events explain {owed}")), "backfill");
+    assert_eq!(world.receiver.requests().last().unwrap().body, r#"{"n":1}"#.as_bytes());
 }
