@@ -7,9 +7,9 @@ use pushrail_machine::store::StoreError;
 use pushrail_model::ids::{LogIndex, NodeId};
 
 /// The recovery advice for a data directory that has lost data.
-pub const RECOVERY: &str = "to recover the data from the other nodes, move this directory aside and start the node \
-     with an empty one; if `pushrail cluster status` does not show the node as live within a minute, restart the \
-     leader so that the next leader sends it the data";
+pub const RECOVERY: &str = "to recover the data from the other nodes, move this node's data directory aside and \
+     start the node with an empty one; if `pushrail cluster status` does not show the node as live within a minute, \
+     restart the leader so that the next leader sends it the data";
 
 /// The advice for a node that was removed from its cluster.
 pub const REMOVED: &str = "this node was permanently removed from the cluster, and its id cannot be reused; to add \

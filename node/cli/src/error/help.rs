@@ -107,9 +107,8 @@ impl Help {
             "ROUTE_NOT_FOUND" => "pushrail routes list --tenant <tenant>",
             "EVENT_TYPE_NOT_FOUND" => "pushrail event-types list",
             "EVENT_NOT_FOUND" => {
-                "the same command with --consistency linearizable if the event is new, or without --tenant and \
-                 PUSHRAIL_TENANT if it may belong to another tenant; events are deleted after their retention \
-                 period"
+                "if the event is new, add --consistency linearizable; if it may belong to another tenant, omit \
+                 --tenant and unset PUSHRAIL_TENANT; an old event may have been deleted after its retention period"
             }
             "DEAD_LETTER_NOT_FOUND" => {
                 return Some(Self::Words(

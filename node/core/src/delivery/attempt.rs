@@ -129,8 +129,8 @@ pub(crate) async fn make(
         return (Vec::new(), job.due.iter().map(requeued).collect());
     }
     let start = lease.state_now().max(job.decided);
-    // Order: drop the fence guard only after the attempt counts as started. Once the guard is gone, this node may
-    // report a newer fence, which promises that no attempt will start from the older state that this attempt uses.
+    // Order: check the lease and take the start time before dropping the guard. Once the guard is gone, this node may
+    // report a newer fence, which promises that no more attempts will start from the state that this attempt uses.
     drop(fence_guard);
     let (mut sent, mut unsent, mut behind) = (Vec::new(), Vec::new(), Vec::new());
     let mut stopped = HashSet::new();

@@ -22,7 +22,7 @@ use crate::tables::retained::Retained;
 pub struct Looked {
     /// The command that deletes the events or payloads that are no longer needed, or `None` if all are still needed.
     pub command: Option<DropRetained>,
-    /// The last examined event, or `None` if the search is complete.
+    /// The position after which the next call continues, or `None` if no events remain.
     pub next: Option<EventSeq>,
 }
 
