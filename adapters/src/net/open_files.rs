@@ -1,11 +1,16 @@
-//! Derives the limits on outbound connections from the process's limit on open files. These connections together use
-//! less than half of the file descriptors. The rest are left for the store, the node's ports and attempts in flight.
+//! Derives the limits on outbound connections from the process's limit on open files. The limits leave enough file
+//! descriptors for the store, the node's ports and attempts in flight.
 
 use rustix::process::{Resource, getrlimit};
 
-/// Returns the maximum number of idle HTTP connections to keep for reuse.
+/// The file descriptors that are set aside for the store's open files and for attempts in flight.
+const RESERVED: usize = 2048;
+
+/// Returns the maximum number of idle HTTP connections to keep for reuse. Without an idle connection, a request needs a
+/// TLS handshake, so these connections get the third of the file descriptors that no other limit claims.
 pub(super) fn idle_http_max() -> usize {
-    (limit() / 8).min(4096)
+    let unclaimed = (limit() / 3).saturating_sub(RESERVED);
+    unclaimed.max(limit() / 8).min(8192)
 }
 
 /// Returns the maximum number of idle non-HTTP connections to keep for reuse.
