@@ -150,7 +150,7 @@ async fn measure_all(session: &Session, options: &Options) -> Result<Report, Cli
     for &mode in modes {
         session.note(&format!("measuring {}", mode.name()));
         let tenants = Tenants::new(options);
-        let receiver = Receiver::start(options.listen, options.tls_receiver).await?;
+        let receiver = Receiver::start(options.listen, options.tls_receiver, tenants.webhooks.len()).await?;
         measured.push(match options.nodes {
             Some(count) => {
                 let nodes = Nodes::start(count, options, receiver.certificate.as_deref()).await?;

@@ -38,7 +38,7 @@ pub(super) async fn measure(options: &Options) -> Result<Machine, CliError> {
         "write to the directory {} (--dir)",
         options.dir.display()
     )))?;
-    let receiver = Receiver::start(loopback(0), false).await?;
+    let receiver = Receiver::start(loopback(0), false, 1).await?;
     let began = Instant::now();
     let senders = (0..CONNECTIONS).map(|_| post(receiver.address, &payload, began + time));
     let requests = futures::future::try_join_all(senders)

@@ -36,6 +36,10 @@ const SLOW: Duration = Duration::from_millis(100);
 /// connection that does not fit is retried only after a second.
 const LISTEN_BACKLOG: u32 = 4096;
 
+/// The number of webhooks that share one port. Real receivers have different addresses. If all webhooks had the same
+/// one, the kernel would run short of source ports, and the benchmark would measure its search for a free one.
+const WEBHOOKS_PER_PORT: usize = 2000;
+
 /// How a webhook responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Behavior {
@@ -78,7 +82,8 @@ pub(super) struct Receiver {
     /// The receiver's self-signed certificate in PEM format, if the receiver uses TLS.
     pub(super) certificate: Option<String>,
     arrivals: Arc<Mutex<Arrivals>>,
-    _serving: AbortOnDropHandle<()>,
+    /// Each address on which the receiver listens, with the task that serves it. The first one is `address`.
+    listeners: Vec<(SocketAddr, AbortOnDropHandle<()>)>,
 }
 
 #[derive(Default)]
@@ -101,33 +106,49 @@ pub(super) struct Handshakes {
 }
 
 impl Receiver {
-    pub(super) async fn start(address: SocketAddr, uses_tls: bool) -> Result<Self, CliError> {
+    /// Starts a receiver for this number of webhooks. If `address` has port 0, the receiver may use several ports.
+    pub(super) async fn start(
+        address: SocketAddr,
+        uses_tls: bool,
+        webhooks: usize,
+    ) -> Result<Self, CliError> {
         let tried = format!("listen on {address}");
         // Every tenant has its own connections, so the receiver needs many file descriptors.
         let files = getrlimit(Resource::Nofile);
         let current = files.maximum;
         setrlimit(Resource::Nofile, Rlimit { current, ..files })
             .map_err(failed("raise the limit on the number of open files"))?;
-        let listener = listen(address).map_err(failed(&tried))?;
         let tls = uses_tls.then(|| tls(address)).transpose();
         let (acceptor, certificate) = tls.map_err(failed("create the receiver's certificate"))?.unzip();
         let arrivals = Arc::default();
+        let ports = match address.port() {
+            0 => webhooks.div_ceil(WEBHOOKS_PER_PORT).max(1),
+            _ => 1,
+        };
+        let mut listeners = Vec::new();
+        for _ in 0..ports {
+            let listener = listen(address).map_err(failed(&tried))?;
+            let bound = listener.local_addr().map_err(failed(&tried))?;
+            let serving = tokio::spawn(accept(listener, acceptor.clone(), Arc::clone(&arrivals)));
+            listeners.push((bound, AbortOnDropHandle::new(serving)));
+        }
         Ok(Self {
-            address: listener.local_addr().map_err(failed(tried))?,
+            address: listeners[0].0,
             certificate,
-            _serving: AbortOnDropHandle::new(tokio::spawn(accept(listener, acceptor, Arc::clone(&arrivals)))),
+            listeners,
             arrivals,
         })
     }
 
-    /// Returns the URL of a webhook with this behavior.
-    pub(super) fn url(&self, behavior: Behavior) -> String {
+    /// Returns the URL of the webhook with this number and behavior.
+    pub(super) fn url(&self, number: usize, behavior: Behavior) -> String {
         let scheme = if self.certificate.is_some() {
             "https"
         } else {
             "http"
         };
-        format!("{scheme}://{}{}", self.address, behavior.path())
+        let (address, _) = self.listeners[number / WEBHOOKS_PER_PORT % self.listeners.len()];
+        format!("{scheme}://{address}{}", behavior.path())
     }
 
     /// Records that an event is being published to a webhook with this behavior. Returns the start of the event's

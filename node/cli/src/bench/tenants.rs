@@ -19,6 +19,7 @@ const CALLS: usize = 64;
 
 /// A webhook of the benchmark. It receives an event of its tenant if the event's type equals the webhook's name.
 pub(super) struct Webhook {
+    number: usize,
     pub(super) tenant: String,
     pub(super) name: String,
     pub(super) behavior: Behavior,
@@ -41,12 +42,14 @@ impl Tenants {
             Some(_) => "bench".to_owned(),
             None => format!("bench-{:016x}", rand::random::<u64>()),
         };
-        let of_many = |number| Webhook {
+        let of_many = |number: u32| Webhook {
+            number: number as usize,
             tenant: format!("{name}-{number}"),
             name: "webhook".to_owned(),
             behavior: Behavior::of_tenant(number),
         };
-        let of_one = |number| Webhook {
+        let of_one = |number: u32| Webhook {
+            number: number as usize,
             tenant: name.clone(),
             name: format!("hook-{number}"),
             behavior: Behavior::Instant,
@@ -89,7 +92,8 @@ impl Tenants {
                 tenant: webhook.tenant.clone(),
                 destination: webhook.name.clone(),
                 kind: "webhook".to_owned(),
-                settings: serde_json::json!({ "url": receiver.url(webhook.behavior) }).to_string(),
+                settings: serde_json::json!({ "url": receiver.url(webhook.number, webhook.behavior) })
+                    .to_string(),
                 ..Default::default()
             };
             let created = client.create_destination(request).await;
