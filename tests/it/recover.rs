@@ -170,6 +170,12 @@ async fn retention_keeps_the_payload_that_a_backfill_still_has_to_deliver() {
     terminal.says(&explain, "does not exist").await;
     world.receiver.script("/shop", Behaviour::default());
     has(&terminal.runs(&format!("{RECOVER} --wait")), "1 delivered");
-    has(&terminal.runs(&format!("pushrail events explain {owed}")), "backfill");
-    assert_eq!(world.receiver.requests().last().unwrap().body, r#"{"n":1}"#.as_bytes());
+    has(
+        &terminal.runs(&format!("pushrail events explain {owed}")),
+        "backfill",
+    );
+    assert_eq!(
+        world.receiver.requests().last().unwrap().body,
+        r#"{"n":1}"#.as_bytes()
+    );
 }

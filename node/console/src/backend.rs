@@ -62,7 +62,7 @@ pub trait Backend: Send + Sync {
     /// Returns the portal's settings from this node's state. Visitors without a session may see them.
     fn portal_settings(&self) -> Result<PortalSettings, Status>;
 
-    /// Returns the portal's logo and its image from this node's state, if there is a logo.
+    /// Returns the metadata and the bytes of the portal's logo from this node's state, if there is a logo.
     fn portal_logo(&self) -> Result<Option<(PortalLogo, Bytes)>, Status>;
 
     /// Exchanges an API key for a session token.

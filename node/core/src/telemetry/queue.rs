@@ -221,7 +221,7 @@ mod tests {
         }
     }
 
-    /// A disk with this much space.
+    /// A disk that holds up to `room` bytes.
     struct Disk {
         room: usize,
         held: Vec<u8>,
