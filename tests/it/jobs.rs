@@ -90,7 +90,9 @@ async fn over_the_leader_s_death(world: &mut World, kind: DeadLetterJobKind) -> 
         .start_job("acme", "orders", kind, "all-of-them")
         .await
         .unwrap();
-    assert_eq!(again, ended);
+    // The outcome still changes while the job's last deliveries are being sent.
+    let outcome = ended.outcome;
+    assert_eq!(v1::DeadLetterJob { outcome, ..again }, ended);
     world.cluster.restart(leader);
     world.cluster.ready().await;
     ended

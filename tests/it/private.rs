@@ -73,7 +73,7 @@ async fn a_private_payload_is_delivered_retried_and_replayed_and_nowhere_in_plai
     terminal.story_says(&odd, "⇒ dead").await;
     has(
         &terminal.story_says(&event, "⇒ dead").await,
-        "response: sealed; to decrypt it",
+        "response: sealed (encrypted); to decrypt it",
     );
     terminal.runs(&format!("pushrail events replay {event}"));
     terminal.story_says(&event, "⇒ delivered").await;

@@ -167,7 +167,7 @@ async fn retention_keeps_the_payload_that_a_backfill_still_has_to_deliver() {
     seconds_later(&mut world, 3 * 86_400).await;
 
     let explain = format!("pushrail events explain {other} 2>&1 || true");
-    terminal.says(&explain, "does not exist").await;
+    terminal.says(&explain, "there is no event").await;
     world.receiver.script("/shop", Behaviour::default());
     has(&terminal.runs(&format!("{RECOVER} --wait")), "1 delivered");
     has(

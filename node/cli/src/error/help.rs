@@ -107,8 +107,8 @@ impl Help {
             "ROUTE_NOT_FOUND" => "pushrail routes list --tenant <tenant>",
             "EVENT_TYPE_NOT_FOUND" => "pushrail event-types list",
             "EVENT_NOT_FOUND" => {
-                "if the event is new, add --consistency linearizable; if it may belong to another tenant, omit \
-                 --tenant and unset PUSHRAIL_TENANT; an old event may have been deleted after its retention period"
+                return Some(Self::Words("if the event is new, add --consistency linearizable; if it may belong to another tenant, omit \
+                 --tenant and unset PUSHRAIL_TENANT; an old event may have been deleted after its retention period".to_owned()));
             }
             "DEAD_LETTER_NOT_FOUND" => {
                 return Some(Self::Words(
