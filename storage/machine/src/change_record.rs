@@ -4,7 +4,8 @@
 //! therefore never change their name, order or format. Empty fields are omitted, so that new fields can be added. The
 //! code below destructures every struct in full, so it fails to compile until a new field is handled here.
 
-use std::collections::BTreeMap;
+mod object;
+
 use std::fmt::Write as _;
 
 use pushrail_model::api_key::ApiKey;
@@ -20,6 +21,7 @@ use pushrail_model::tenant::Profile;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::units::show_duration;
 
+use crate::change_record::object::Object;
 use crate::codec::proto;
 use crate::codec::wire::Field as _;
 
@@ -372,90 +374,6 @@ fn date(days: u64) -> (u64, u64, u64) {
         (month - 9, 1)
     };
     (era * 400 + year + next, month, day)
-}
-
-/// Builds a JSON object without whitespace. Members keep their insertion order, and empty or zero values are omitted.
-#[derive(Default)]
-struct Object {
-    members: String,
-}
-
-impl Object {
-    fn member(&mut self, name: &str) {
-        if !self.members.is_empty() {
-            self.members.push(',');
-        }
-        quote(&mut self.members, name);
-        self.members.push(':');
-    }
-
-    fn text(&mut self, name: &str, text: &str) {
-        if !text.is_empty() {
-            self.member(name);
-            quote(&mut self.members, text);
-        }
-    }
-
-    fn texts(&mut self, name: &str, texts: impl Iterator<Item = String>) {
-        let mut list = String::new();
-        for text in texts {
-            list.push(if list.is_empty() { '[' } else { ',' });
-            quote(&mut list, &text);
-        }
-        if !list.is_empty() {
-            self.member(name);
-            self.members.push_str(&list);
-            self.members.push(']');
-        }
-    }
-
-    fn map(&mut self, name: &str, texts: &BTreeMap<String, String>) {
-        let mut map = Self::default();
-        for (name, text) in texts {
-            map.text(name, text);
-        }
-        self.object(name, map);
-    }
-
-    fn number(&mut self, name: &str, number: u64) {
-        if number > 0 {
-            self.member(name);
-            self.members.push_str(&number.to_string());
-        }
-    }
-
-    fn length(&mut self, name: &str, length: Option<Span>) {
-        if let Some(length) = length {
-            self.text(name, &show_duration(length.as_duration()));
-        }
-    }
-
-    fn object(&mut self, name: &str, object: Self) {
-        if !object.members.is_empty() {
-            self.member(name);
-            self.members.push_str(&object.close());
-        }
-    }
-
-    fn close(self) -> String {
-        format!("{{{}}}", self.members)
-    }
-}
-
-/// Appends a JSON string. Only quotes, backslashes and control characters are escaped.
-fn quote(into: &mut String, text: &str) {
-    into.push('"');
-    for letter in text.chars() {
-        match letter {
-            '"' => into.push_str("\\\""),
-            '\\' => into.push_str("\\\\"),
-            '\0'..='\u{1f}' => {
-                write!(into, "\\u{:04x}", u32::from(letter)).expect("writing to a String cannot fail");
-            }
-            _ => into.push(letter),
-        }
-    }
-    into.push('"');
 }
 
 #[cfg(test)]
