@@ -14,6 +14,7 @@ mod event_types;
 mod format;
 mod golden;
 mod gone;
+mod hashed_records;
 mod health;
 mod heavy;
 mod held;
