@@ -43,7 +43,7 @@ pub struct Flags {
 }
 
 /// Environment variables that start with `PUSHRAIL_` but do not set a configuration key.
-const OTHER_VARIABLES: [&str; 11] = [
+const OTHER_VARIABLES: [&str; 12] = [
     "PUSHRAIL_CONFIG",
     "PUSHRAIL_SERVER",
     "PUSHRAIL_TENANT",
@@ -53,6 +53,7 @@ const OTHER_VARIABLES: [&str; 11] = [
     "PUSHRAIL_CA_FILE",
     "PUSHRAIL_PROFILE",
     "PUSHRAIL_URL",
+    "PUSHRAIL_HTTP_SERVERS",
     // Container images set the following variables.
     "PUSHRAIL_VERSION",
     "PUSHRAIL_HOME",

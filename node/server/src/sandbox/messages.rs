@@ -20,12 +20,9 @@ pub(super) fn begin(directory: &Directory, receiver: &Receiver) -> String {
             format!("  node {number}       gRPC {client}, HTTP http://{http}\n")
         })
         .collect();
-    let http = directory
-        .ports
-        .nodes
-        .first()
-        .map(|node| loopback(node.http).to_string());
-    let http = http.unwrap_or_default();
+    let http_servers = http_servers(directory);
+    let http = http_servers.first().cloned().unwrap_or_default();
+    let http_servers = http_servers.join(",");
     let path = directory.path.display();
     let data = if directory.is_kept() {
         format!("{path}, kept on exit")
@@ -48,6 +45,7 @@ In another terminal:
 
   export PUSHRAIL_SERVER={servers} PUSHRAIL_TENANT={TENANT}
   export PUSHRAIL_URL=http://{http}/v1/tenants/{TENANT}
+  export PUSHRAIL_HTTP_SERVERS={http_servers}
   pushrail publish --type order.paid --data '{{\"total\": 12}}'
   curl \"$PUSHRAIL_URL/events?type=order.paid\" -d '{{\"total\": 12}}'
   pushrail events explain <the ID of a published event>
@@ -61,12 +59,7 @@ Press Ctrl-C to stop.
 
 /// Returns the sandbox's addresses and settings as JSON, which `-o json` prints once the sandbox has started.
 pub(super) fn as_json(directory: &Directory, receiver: &Receiver) -> Value {
-    let http: Vec<String> = directory
-        .ports
-        .nodes
-        .iter()
-        .map(|node| loopback(node.http).to_string())
-        .collect();
+    let http = http_servers(directory);
     json!({
         "console": http.first().map(|address| format!("http://{address}/console")),
         "page": receiver.page(),
@@ -93,4 +86,9 @@ pub(super) fn end(path: &Path, kept: bool) -> String {
 fn servers(directory: &Directory) -> Vec<String> {
     let nodes = directory.ports.nodes.iter();
     nodes.map(|node| loopback(node.client).to_string()).collect()
+}
+
+fn http_servers(directory: &Directory) -> Vec<String> {
+    let nodes = directory.ports.nodes.iter();
+    nodes.map(|node| loopback(node.http).to_string()).collect()
 }
