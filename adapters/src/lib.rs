@@ -27,6 +27,7 @@ pub mod payload;
 pub mod queues;
 pub mod redirect;
 pub mod registry;
+pub mod retry_statuses;
 pub mod rules;
 pub mod send;
 pub mod settings;

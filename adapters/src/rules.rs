@@ -22,7 +22,7 @@ pub fn unknown_kind() -> Failure {
 }
 
 /// A rule that maps an observed result to an outcome.
-#[derive(Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct Rule {
     /// The condition that the reply must match.
     pub on: On,
@@ -279,26 +279,34 @@ pub const fn throttled(code: &'static str, why: &'static str) -> Rule {
     }
 }
 
-/// Classifies `reply` with the first of the destination type's rules that matches it.
+/// Classifies `reply` with the first of the destination type's rules that matches it. For the result of an attempt, use
+/// [`crate::retry_statuses::classify`], which also applies the destination's settings.
 pub fn classify(spec: &Spec, reply: &Reply) -> Outcome {
     let rule = spec.rules().find(|rule| rule.on.fits(reply));
-    let rule = rule.expect("the last base rule matches every reply");
-    let (class, cause) = match rule.class {
-        Class::Delivered => return Outcome::Delivered,
-        Class::Transient(cause) => (FailureClass::Transient, cause),
-        Class::Permanent(cause) => (FailureClass::Permanent, cause),
-    };
-    Outcome::Failed(Failure {
-        class,
-        cause,
-        disables: rule.effects == Effects::Disables,
-        slow_down: rule.effects == Effects::Floors,
-        why: rule.why.to_owned(),
-    })
+    rule.expect("the last base rule matches every reply").outcome()
+}
+
+impl Rule {
+    /// Returns the outcome of a reply that matches this rule.
+    pub(crate) fn outcome(&self) -> Outcome {
+        let (class, cause) = match self.class {
+            Class::Delivered => return Outcome::Delivered,
+            Class::Transient(cause) => (FailureClass::Transient, cause),
+            Class::Permanent(cause) => (FailureClass::Permanent, cause),
+        };
+        Outcome::Failed(Failure {
+            class,
+            cause,
+            disables: self.effects == Effects::Disables,
+            slow_down: self.effects == Effects::Floors,
+            why: self.why.to_owned(),
+        })
+    }
 }
 
 impl On {
-    fn fits(self, reply: &Reply) -> bool {
+    /// Returns whether `reply` meets this condition.
+    pub(crate) fn fits(self, reply: &Reply) -> bool {
         let fault = reply.fault.as_ref();
         match self {
             Self::Code(code) => code_of(fault).is_some_and(|seen| seen == code),

@@ -54,6 +54,7 @@ mod new_settings;
 mod notices;
 mod offline;
 mod ordering;
+mod other_senders;
 mod over_http;
 mod owner;
 mod pace;

@@ -19,6 +19,12 @@ fn examples() -> Vec<(&'static str, &'static str, Value, Value)> {
     let delayed = json!({"url": "amqps://rabbit.example.com", "exchange": "delayed", "mandatory": false});
     let hosts = json!({"url": "postgres://a.example.com,b.example.com/shop", "table": "events"});
     let signed = json!({"connection_string": "https://acme.blob.core.windows.net/events?sp=c&sig=abc"});
+    let hook = |name: &str, value: Value| json!({"url": "https://example.com/hooks", name: value});
+    let (statuses, text) = (
+        hook("retry_statuses", json!("404")),
+        hook("signed_text", json!("{id}.{body}")),
+    );
+    let timestamp = hook("signature_headers", json!({"x-time": "{timestamp}"}));
     vec![
         ("settings.kms_key_id", "s3", kms, key),
         ("credential.session_token", "sqs", queue, token),
@@ -30,6 +36,10 @@ fn examples() -> Vec<(&'static str, &'static str, Value, Value)> {
             json!({"container": "events"}),
             signed,
         ),
+        ("settings.retry_statuses", "webhook", statuses.clone(), json!({})),
+        ("settings.retry_statuses", "cloudevents", statuses, json!({})),
+        ("settings.signed_text", "webhook", text, json!({})),
+        ("settings.signature_headers", "webhook", timestamp, json!({})),
     ]
 }
 

@@ -14,6 +14,7 @@ fn any_settings_are_validated_within_limits() {
     let deep = json_within_strings(200);
     let samples = [
         r#"webhook {"url":"https://example.com","headers":{"a":"b"}}"#.to_owned(),
+        r#"webhook {"retry_statuses":"404,300-399","signed_text":"{id}.{timestamp}.{body}"}"#.to_owned(),
         r#"nats {"url":"nats://ann:hunter2@a,b?user=ann","batch":{"events":5}}"#.to_owned(),
         format!(r#"webhook {{"url":{deep}}}"#),
         format!("webhook {}", json!({ "headers": format!(r#"{{"a":{deep}}}"#) })),

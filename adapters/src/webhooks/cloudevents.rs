@@ -24,6 +24,7 @@ use crate::envelope;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::trust;
 use crate::net::{Failed, Net, Request};
+use crate::retry_statuses;
 use crate::rules::{Class, On, Rule, rule};
 use crate::settings::Invalid;
 use crate::settings::form::{Form, Members, Text};
@@ -113,13 +114,23 @@ static SPEC: Spec = Spec {
             docs: "Headers to send with every request. Put secret headers in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
+        retry_statuses::FIELD,
         oauth::TOKEN_URL,
         oauth::SCOPE,
         oauth::AUDIENCE,
         trust::CA_CERTIFICATE,
         batch::field(r#"{"events":"100","bytes":"1MiB","wait":"1s"}"#),
     ],
-    neutral: &["mode", "source", "type", "headers", "scope", "audience", "batch"],
+    neutral: &[
+        "mode",
+        "source",
+        "type",
+        "headers",
+        "retry_statuses",
+        "scope",
+        "audience",
+        "batch",
+    ],
     credential: &[
         Field {
             name: "headers",
@@ -163,6 +174,10 @@ const RULES: &[Rule] = &[rule(
 impl Adapter for CloudEvents {
     fn spec(&self) -> &'static Spec {
         &SPEC
+    }
+
+    fn format_3_fields(&self) -> &'static [&'static str] {
+        &["settings.retry_statuses"]
     }
 
     fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {

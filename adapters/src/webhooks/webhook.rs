@@ -14,6 +14,7 @@ use crate::auth::tokens;
 use crate::http::{AGENT, HttpKind, HttpLink};
 use crate::net::trust;
 use crate::net::{Failed, Net, Request};
+use crate::retry_statuses;
 use crate::settings::form::{Form, Members};
 use crate::settings::values::Given;
 use crate::settings::{Credential, Invalid};
@@ -73,6 +74,8 @@ pub(super) static SPEC: Spec = Spec {
         },
         signatures::HEADER_PREFIX,
         signatures::SIGNATURE_HEADERS,
+        signatures::SIGNED_TEXT,
+        retry_statuses::FIELD,
         oauth::TOKEN_URL,
         oauth::SCOPE,
         oauth::AUDIENCE,
@@ -84,6 +87,8 @@ pub(super) static SPEC: Spec = Spec {
         "attribute_headers",
         "header_prefix",
         "signature_headers",
+        "signed_text",
+        "retry_statuses",
         "scope",
         "audience",
     ],
@@ -139,6 +144,14 @@ impl Adapter for Webhook {
             return credential;
         }
         credential.with("secret", Secret::generate().to_text())
+    }
+
+    fn format_3_fields(&self) -> &'static [&'static str] {
+        &["settings.signed_text", "settings.retry_statuses"]
+    }
+
+    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
+        signatures::has_id_or_timestamp(given).then_some("settings.signature_headers")
     }
 }
 

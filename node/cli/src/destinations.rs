@@ -66,6 +66,9 @@ pub(crate) enum Verb {
     Create(Box<create::Create>),
     /// Show a destination
     Get {
+        /// Also show the response rules, which determine whether a failed attempt is retried
+        #[arg(long)]
+        rules: bool,
         /// ID of the destination
         #[arg(value_parser = text)]
         destination: String,
@@ -131,6 +134,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         Verb::Create(create) => make(session, &create).await,
         Verb::Get {
             destination,
+            rules,
             tenant,
             fresh,
         } => {
@@ -140,7 +144,8 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 consistency: Some(fresh.consistency),
             };
             let answer = client.get_destination(request).await;
-            session.show_one(answer.trying(|| format!("show destination {destination}"))?)
+            let answer = answer.trying(|| format!("show destination {destination}"))?;
+            show::one(session, answer, rules)
         }
         Verb::Preview(what) => preview::transform(session, what).await,
         Verb::List(list) => field_args::list(session, list).await,

@@ -3,7 +3,8 @@
 use clap::{Args, Subcommand};
 use pushrail_api::json::of;
 use pushrail_api::v1::{
-    GetKindRequest, Kind, KindField, ListKindsRequest, Presence, RuleClass, SetupKindRequest, SetupStep,
+    GetKindRequest, Kind, KindField, KindRule, ListKindsRequest, Presence, RuleClass, SetupKindRequest,
+    SetupStep,
 };
 use serde_json::json;
 
@@ -132,8 +133,14 @@ fn details(kind: &Kind) -> String {
     text.push_str(&fields(&kind.settings));
     text.push_str("\ncredential\n");
     text.push_str(&fields(&kind.credential));
-    text.push_str("\nresponse rules (the first matching rule applies)\n");
-    let rows = kind.rules.iter().map(|rule| {
+    text.push_str(&rules(&kind.rules));
+    text
+}
+
+/// Formats response rules as a table with a heading.
+pub(crate) fn rules(rules: &[KindRule]) -> String {
+    let mut text = "\nresponse rules (the first matching rule applies)\n".to_owned();
+    let rows = rules.iter().map(|rule| {
         let delivered = rule.class() == RuleClass::Delivered;
         let mut why = rule.why.clone();
         if rule.disables_destination {

@@ -171,7 +171,6 @@ pages! {
 
 found! {
     GetTenantResponse.tenant: Tenant;
-    GetDestinationResponse.destination: Destination;
     GetRouteResponse.route: Route;
     GetEventTypeResponse.event_type: EventType;
     GetDeadLetterJobResponse.job: DeadLetterJob;

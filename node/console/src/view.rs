@@ -6,6 +6,7 @@ pub(super) mod backlog;
 pub(super) mod chart;
 pub(super) mod form;
 pub(super) mod marks;
+pub(super) mod rules;
 pub(super) mod schema_fields;
 pub(super) mod table;
 pub(super) mod type_names;

@@ -1,13 +1,40 @@
 //! Prints destinations.
 
 use pushrail_api::json::of;
-use pushrail_api::v1::{Destination, DestinationState, RetryPolicy, retry_policy};
+use pushrail_api::v1::{Destination, DestinationState, GetDestinationResponse, RetryPolicy, retry_policy};
 use serde_json::Value;
 
 use crate::destinations::{field_args, health};
-use crate::format;
-use crate::resource::{Detailed, Resource};
+use crate::error::CliError;
+use crate::resource::{Detailed, Resource, StateInfo};
+use crate::session::{Output, Session};
+use crate::table::pairs;
 use crate::times::{self, Times};
+use crate::{format, kinds};
+
+/// Prints one destination. The JSON output always includes its response rules. The text includes them only if
+/// `with_rules` is set.
+pub(super) fn one(
+    session: &Session,
+    response: GetDestinationResponse,
+    with_rules: bool,
+) -> Result<(), CliError> {
+    let state = StateInfo::new(&response.applied, response.age);
+    let destination = response.destination.unwrap_or_default();
+    let mut text = pairs(&destination.details(&session.times));
+    if with_rules {
+        text.push_str(&kinds::rules(&response.rules));
+    }
+    let mut json = state.beside(Destination::ONE, destination.json());
+    json["rules"] = Value::Array(response.rules.iter().map(of).collect());
+    session.show(&Output {
+        text,
+        json,
+        names: vec![destination.id()],
+    })?;
+    session.reflects(&state);
+    Ok(())
+}
 
 impl Resource for Destination {
     const ONE: &'static str = "destination";

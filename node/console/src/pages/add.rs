@@ -5,7 +5,7 @@ use askama::Template;
 use pushrail_api::failure;
 use pushrail_api::v1::{
     CreateDestinationRequest, CreateDestinationResponse, CreateRouteRequest, EventType, GetKindRequest, Kind,
-    KindRule, RuleClass, Subscription, TestRouteRequest,
+    Subscription, TestRouteRequest,
 };
 use tonic::Status;
 
@@ -15,9 +15,8 @@ use crate::pages::setup::{self, Steps};
 use crate::pages::{credential, route};
 use crate::params::Params;
 use crate::view::form::{Control, Field, Form, Section};
-use crate::view::marks::Shape;
-use crate::view::table::{Cell, Row, Table};
-use crate::view::{type_names, type_picker};
+use crate::view::table::Table;
+use crate::view::{rules, type_names, type_picker};
 use crate::visit::Visit;
 use crate::{kind_fields, typed_secrets};
 
@@ -85,14 +84,7 @@ pub(super) async fn page(visit: &Visit, kind: &str) -> Outcome {
         known_types,
         test,
         repeats: kind.repeats.clone(),
-        rules: Table::new(
-            &[
-                ("Response", ""),
-                ("Result", "tight"),
-                ("Explanation", "soft below"),
-            ],
-            kind.rules.iter().map(rule),
-        ),
+        rules: rules::table(&kind.rules),
     };
     Ok(Reply::Page {
         html: page.to_string(),
@@ -124,16 +116,6 @@ fn form(visit: &Visit, kind: &Kind, known_types: Vec<EventType>) -> Form {
     form.lead = kind.description.replace('`', "");
     form.back = visit.list("catalogue", &[]);
     form
-}
-
-fn rule(rule: &KindRule) -> Row {
-    let result = match rule.class() {
-        _ if rule.disables_destination => Shape::Dead.says("destination disabled"),
-        RuleClass::Delivered => Shape::Delivered.says("delivered"),
-        RuleClass::Transient => Shape::Retrying.says("retried"),
-        RuleClass::Permanent | RuleClass::Unspecified => Shape::Dead.says("dead letter"),
-    };
-    Row::of([Cell::text(&rule.on), Cell::State(result), Cell::text(&rule.why)])
 }
 
 async fn create(visit: &Visit, kind: &Kind) -> Outcome {

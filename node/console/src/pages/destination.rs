@@ -3,9 +3,9 @@
 
 use askama::Template;
 use pushrail_api::v1::{
-    Destination, DestinationState, EventType, GetDestinationRequest, GetKindRequest, GetStatsRequest, Kind,
-    PauseDestinationRequest, ResumeDestinationRequest, StatsRow, TestDestinationRequest,
-    TestDestinationResponse, TestHeader,
+    Destination, DestinationState, EventType, GetDestinationRequest, GetDestinationResponse, GetKindRequest,
+    GetStatsRequest, Kind, PauseDestinationRequest, ResumeDestinationRequest, StatsRow,
+    TestDestinationRequest, TestDestinationResponse, TestHeader,
 };
 use tonic::Status;
 
@@ -17,7 +17,7 @@ use crate::view::backlog::Backlog;
 use crate::view::chart::{self, Bars, Window};
 use crate::view::marks::{Exchange, Figures, Shape, State, Time};
 use crate::view::table::{Filters, Table};
-use crate::view::{type_names, words};
+use crate::view::{rules, type_names, words};
 use crate::visit::Visit;
 
 #[derive(Template)]
@@ -44,24 +44,27 @@ struct DestinationPage<'a> {
     routes: Table,
     route_warnings: Vec<String>,
     settings: Vec<(String, String)>,
+    rules: Table,
     destination: Destination,
 }
 
 /// Returns a destination and its type.
 pub(super) async fn load(visit: &Visit, id: &str) -> Result<(Destination, Kind), Status> {
-    let found = visit
-        .call(GetDestinationRequest {
-            destination: id.to_owned(),
-            ..Default::default()
-        })
-        .await?;
-    let destination = found.destination.unwrap_or_default();
+    let destination = get(visit, id).await?.destination.unwrap_or_default();
     let kind = visit
         .call(GetKindRequest {
             kind: destination.kind.clone(),
         })
         .await?;
     Ok((destination, kind.kind.unwrap_or_default()))
+}
+
+async fn get(visit: &Visit, id: &str) -> Result<GetDestinationResponse, Status> {
+    let request = GetDestinationRequest {
+        destination: id.to_owned(),
+        ..Default::default()
+    };
+    visit.call(request).await
 }
 
 pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
@@ -113,7 +116,8 @@ fn has_example(known_types: &[EventType], name: &str) -> bool {
 }
 
 async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outcome {
-    let (destination, _) = load(visit, id).await?;
+    let found = get(visit, id).await?;
+    let destination = found.destination.unwrap_or_default();
     let routes = route::load(visit, id).await?;
     let window = Window::until(jiff::Timestamp::now(), chart::range_minutes(&visit.params), 60);
     let stats = visit
@@ -188,6 +192,7 @@ async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outco
         routes: route::table(visit, &routes),
         route_warnings: route::warnings(&routes),
         settings: settings(&destination),
+        rules: rules::table(&found.rules),
         destination,
     };
     frame::page(id, &page)

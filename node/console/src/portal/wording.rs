@@ -74,6 +74,7 @@ pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
             .destination
             .iter_mut()
             .for_each(|one| words.destination(one));
+        found.rules.iter_mut().for_each(|rule| words.prose(&mut rule.why));
     } else if let Some(list) = response.downcast_mut::<v1::ListDestinationsResponse>() {
         list.destinations
             .iter_mut()

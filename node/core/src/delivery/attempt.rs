@@ -10,7 +10,7 @@ use pushrail_adapters::adapter::{Adapter, Dispatch, Fault, Reply};
 use pushrail_adapters::send::{GRACE, send};
 use pushrail_adapters::settings::Invalid;
 use pushrail_adapters::webhooks::overrides::Overrides;
-use pushrail_adapters::{registry, rules};
+use pushrail_adapters::{registry, retry_statuses, rules};
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::attempt::{Attempt, Refusal, Sent};
@@ -390,8 +390,10 @@ fn dispatch<'a>(
 }
 
 fn classify(job: &Job, reply: &Reply) -> Outcome {
-    match job.kind() {
-        Some(adapter) => rules::classify(adapter.spec(), reply),
+    match job.kind().zip(job.due.first()) {
+        Some((adapter, due)) => {
+            retry_statuses::classify(adapter.spec(), &due.destination.spec.settings, reply)
+        }
         None => Outcome::Failed(rules::unknown_kind()),
     }
 }

@@ -1,11 +1,11 @@
 //! The `pushrail.v1.Kinds` service, which describes the destination types. The descriptions come from the specs that
 //! the adapters themselves use.
 
-use pushrail_adapters::registry;
 use pushrail_adapters::rules::{Class, Effects, Rule};
 use pushrail_adapters::settings::form::Form;
 use pushrail_adapters::setup::{self, Draft};
 use pushrail_adapters::spec::{Field, Presence, Spec};
+use pushrail_adapters::{registry, retry_statuses};
 use pushrail_api::v1::kinds_server;
 use pushrail_api::v1::{
     self, FieldType, GetKindRequest, GetKindResponse, Kind, KindField, KindRule, ListKindsRequest,
@@ -88,6 +88,15 @@ fn setup_steps(request: &SetupKindRequest) -> Result<SetupKindResponse, ApiError
         steps: steps.collect(),
         warnings: made.warnings.iter().map(ToString::to_string).collect(),
     })
+}
+
+/// Returns a destination's response rules. The list is empty if this version does not know the destination's type.
+pub(super) fn rules_of(destination: &v1::Destination) -> Vec<KindRule> {
+    let Some(adapter) = registry::adapter(&destination.kind) else {
+        return Vec::new();
+    };
+    let table = retry_statuses::table(adapter.spec(), destination.settings.as_bytes());
+    table.iter().map(rule).collect()
 }
 
 fn message(spec: &Spec) -> Kind {

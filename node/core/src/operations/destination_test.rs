@@ -15,7 +15,7 @@ use pushrail_adapters::http::shown::ShownRequest;
 use pushrail_adapters::send::{GRACE, send};
 use pushrail_adapters::shares::Shares;
 use pushrail_adapters::spec::Family;
-use pushrail_adapters::{registry, rules};
+use pushrail_adapters::{registry, retry_statuses, rules};
 use pushrail_machine::command::{Command, Rewrap, RewrapCredentials};
 use pushrail_machine::query::{attempts, config};
 use pushrail_machine::store::Read;
@@ -148,7 +148,7 @@ impl Operations {
             body,
         };
         let (request, reply, took) = self.sent(plain, &tenant, event, now).await;
-        let (reply, outcome) = classified(&destination.spec.kind, &reply)?;
+        let (reply, outcome) = classified(&destination.spec, &reply)?;
         if let (Outcome::Delivered, Some(of)) = (&outcome, failing) {
             self.end_pauses(of, &destination);
         }
@@ -245,7 +245,7 @@ fn too_many() -> ApiError {
 }
 
 /// Returns the reply for the test event, and the outcome that an attempt with this reply would have had.
-fn classified(kind: &str, reply: &Reply) -> Result<(Reply, Outcome), ApiError> {
+fn classified(spec: &DestinationSpec, reply: &Reply) -> Result<(Reply, Outcome), ApiError> {
     if reply.fault == Some(Fault::Interrupted) {
         return Err(ApiError::Busy {
             with: "isolated driver processes in use",
@@ -253,8 +253,8 @@ fn classified(kind: &str, reply: &Reply) -> Result<(Reply, Outcome), ApiError> {
     }
     // Some destination types report a separate result for each event.
     let reply = reply.of(0);
-    let outcome = match registry::adapter(kind) {
-        Some(adapter) => rules::classify(adapter.spec(), &reply),
+    let outcome = match registry::adapter(&spec.kind) {
+        Some(adapter) => retry_statuses::classify(adapter.spec(), &spec.settings, &reply),
         None => Outcome::Failed(rules::unknown_kind()),
     };
     Ok((reply, outcome))

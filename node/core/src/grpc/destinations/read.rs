@@ -17,6 +17,7 @@ use pushrail_raft::state::view::Answered;
 
 use crate::convert;
 use crate::grpc::destinations::Destinations;
+use crate::grpc::kinds;
 use crate::grpc::page::{PageRequest, fit_page};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
@@ -51,6 +52,7 @@ impl Destinations {
             id: request.destination,
         })?;
         Ok(GetDestinationResponse {
+            rules: kinds::rules_of(&destination),
             destination: Some(destination),
             applied: answered.token.to_string(),
             age: answered.age.and_then(convert::length),

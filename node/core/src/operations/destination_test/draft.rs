@@ -73,8 +73,8 @@ impl Operations {
             event_type: event_type.as_str(),
             body: example.unwrap_or_else(|| body(sender, &tenant, &id, now)),
         };
-        let (shown, reply, took) = self.sent((spec, Vec::new()), &tenant, event, now).await;
-        let (reply, outcome) = classified(&request.kind, &reply)?;
+        let (shown, reply, took) = self.sent((spec.clone(), Vec::new()), &tenant, event, now).await;
+        let (reply, outcome) = classified(&spec, &reply)?;
         Ok(TestResult {
             event_id,
             request: shown,
