@@ -1,0 +1,98 @@
+// Classifies a failed attempt: whether it may have taken effect, and whether another attempt can succeed.
+
+import type { ErrorDetails } from "./error.js";
+import type { Schemas } from "./types.js";
+
+/** A failed attempt. */
+export interface Failure extends ErrorDetails {
+  accepted: "no" | "unknown";
+  /** Whether the same request can succeed later or on another node. */
+  isTransient: boolean;
+}
+
+/** The reasons for which one event of a batch is retried. Such an error has no HTTP status of its own. */
+const TRANSIENT_REASONS = [
+  "API_KEYS_UNCONFIRMED",
+  "CLUSTER_NOT_FORMED",
+  "CREDENTIAL_LOCKED",
+  "DISK_RESERVE",
+  "NODE_BUSY",
+  "NODE_STOPPING",
+  "NO_QUORUM",
+  "QUOTA_EXCEEDED",
+  "ROUTING_UNSETTLED",
+  "STATE_BEHIND",
+  "STATE_UNREADABLE",
+];
+
+/** The delay before retrying an event of a batch that exceeded a limit. Its error has no `Retry-After` header. */
+const LIMIT_DELAY = 1000;
+
+/** Classifies a response that is not a successful response of the API. `body` is its parsed JSON, if any. */
+export function ofResponse(response: Response, body: object | undefined): Failure {
+  const { status } = response;
+  const retryAfter = parseRetryAfter(response.headers.get("retry-after"));
+  const isTransient = [408, 502, 503, 504].includes(status) || (status === 429 && retryAfter !== undefined);
+  const accepted = status >= 400 && status < 500 ? "no" : "unknown";
+  const problem: Partial<Schemas["Problem"]> = body ?? {};
+  const { reason } = problem;
+  if (typeof reason !== "string") {
+    const message = `the response with status ${status} did not come from the Pushrail API`;
+    return { reason: "UNEXPECTED_RESPONSE", message, status, retryAfter, accepted, isTransient };
+  }
+  return {
+    reason,
+    message: problem.detail ?? reason,
+    violations: problem.violations,
+    status,
+    retryAfter,
+    // `REMOVED_SINCE` means that an earlier request with the same ID took effect.
+    accepted: problem.accepted ?? (reason === "REMOVED_SINCE" ? "unknown" : accepted),
+    isTransient: reason === "STATE_UNREADABLE" || (isTransient && reason !== "TLS_REQUIRED"),
+  };
+}
+
+/** Classifies the error of one event in a batch, and removes the event's position from the field names. */
+export function ofEvent(error: Schemas["EventError"]): Failure {
+  const strip = (text: string) => text.replace(/\bevents\[\d+\]\./g, "");
+  return {
+    reason: error.reason,
+    message: strip(error.detail),
+    violations: error.violations?.map((one) => ({ ...one, field: strip(one.field) })),
+    accepted: error.accepted ?? "unknown",
+    retryAfter: ["QUOTA_EXCEEDED", "DISK_RESERVE"].includes(error.reason) ? LIMIT_DELAY : undefined,
+    isTransient: TRANSIENT_REASONS.includes(error.reason),
+  };
+}
+
+/** Classifies an attempt that got no complete response. */
+export function ofNetwork(server: string, cause: unknown): Failure {
+  const inner = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause;
+  const text = inner instanceof Error ? inner.message || inner.name : String(inner);
+  return {
+    reason: "UNREACHABLE",
+    message: `no response from ${server}: ${text}`,
+    accepted: failedToConnect(inner) ? "no" : "unknown",
+    isTransient: true,
+    cause,
+  };
+}
+
+/** Describes a call that its caller aborted. */
+export function cancelled(signal: AbortSignal, accepted: "no" | "unknown"): Failure {
+  return { reason: "CANCELLED", message: "the call was cancelled", accepted, isTransient: false, cause: signal.reason };
+}
+
+/** Returns whether an error of Node.js proves that no connection was opened. */
+function failedToConnect(error: unknown): boolean {
+  if (error instanceof AggregateError) return error.errors.every(failedToConnect);
+  const { syscall, code } = (error ?? {}) as { syscall?: string; code?: string };
+  return syscall === "connect" || syscall === "getaddrinfo" || code === "UND_ERR_CONNECT_TIMEOUT";
+}
+
+/** Converts a `Retry-After` header, which holds seconds or a date, to milliseconds. */
+function parseRetryAfter(header: string | null): number | undefined {
+  if (header === null) return undefined;
+  const delay = /^\d+$/.test(header) ? Number(header) * 1000 : Date.parse(header) - Date.now();
+  return Number.isNaN(delay) ? undefined : Math.max(delay, 0);
+}
