@@ -3,6 +3,7 @@
 import { type BatchResult, publishBatch } from "./batch.js";
 import { PushrailError } from "./error.js";
 import { encode, type NewEvent, type Receipt } from "./event.js";
+import { relativeToEvent } from "./failure.js";
 import { Services } from "./generated/services.js";
 import { segment } from "./request.js";
 import { type CallOptions, type ClientOptions, Transport } from "./transport.js";
@@ -24,7 +25,10 @@ export class Pushrail extends Services {
     const target = `/v1/tenants/${segment("tenant", tenant)}/events:publish`;
     const body = `{"event":${encode(tenant, event, key)}}`;
     const request = { method: "POST", target, body, kind: "keyed", key } as const;
-    const { receipt } = await this.#transport.send<Schemas["PublishResponse"]>(request, options);
+    const { receipt } = await this.#transport.send<Schemas["PublishResponse"]>(request, options).catch((error) => {
+      if (!(error instanceof PushrailError) || !error.field) throw error;
+      throw new PushrailError({ ...error, ...relativeToEvent(error.message, error.violations) });
+    });
     if (!receipt) {
       const message = "the response has no receipt";
       throw new PushrailError({ reason: "UNEXPECTED_RESPONSE", message, accepted: "unknown", idempotencyKey: key });

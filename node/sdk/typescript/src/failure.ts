@@ -1,6 +1,6 @@
 // Classifies a failed attempt: whether it may have taken effect, and whether another attempt can succeed.
 
-import type { ErrorDetails } from "./error.js";
+import type { ErrorDetails, Violation } from "./error.js";
 import type { Schemas } from "./types.js";
 
 /** A failed attempt. */
@@ -52,17 +52,21 @@ export function ofResponse(response: Response, body: object | undefined): Failur
   };
 }
 
-/** Classifies the error of one event in a batch, and removes the event's position from the field names. */
+/** Classifies the error of one event in a batch. */
 export function ofEvent(error: Schemas["EventError"]): Failure {
-  const strip = (text: string) => text.replace(/\bevents\[\d+\]\./g, "");
   return {
     reason: error.reason,
-    message: strip(error.detail),
-    violations: error.violations?.map((one) => ({ ...one, field: strip(one.field) })),
+    ...relativeToEvent(error.detail, error.violations),
     accepted: error.accepted ?? "unknown",
     retryAfter: ["QUOTA_EXCEEDED", "DISK_RESERVE"].includes(error.reason) ? LIMIT_DELAY : undefined,
     isTransient: TRANSIENT_REASONS.includes(error.reason),
   };
+}
+
+/** Removes the event's place in the request, `event.` or `events[3].`, from the field names in an error. */
+export function relativeToEvent(message: string, violations: Violation[] = []) {
+  const strip = (text: string) => text.replace(/(^|; )(event|events\[\d+\])\./g, "$1");
+  return { message: strip(message), violations: violations.map((one) => ({ ...one, field: strip(one.field) })) };
 }
 
 /** Classifies an attempt that got no complete response. */

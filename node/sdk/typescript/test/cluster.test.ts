@@ -61,7 +61,7 @@ test("a binary payload is stored unchanged", async () => {
 
   const { event } = await client.publish(tenant, { type: "a", payload, content_type: "application/octet-stream" });
 
-  assert.deepEqual((await client.events.get({ tenant, event })).event?.payload, { base64: payload.toString("base64") });
+  assert.deepEqual((await client.events.get({ tenant, event })).event?.payload, { base64: "AP+A", text: null });
 });
 
 test("a batch is split by count and size, and an invalid event fails alone", async () => {
