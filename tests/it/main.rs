@@ -37,6 +37,7 @@ mod gone;
 mod guarded;
 mod health;
 mod idempotency;
+mod import_svix;
 mod isolation;
 mod jobs;
 mod lagging;

@@ -30,6 +30,7 @@ mod filter_args;
 mod follow;
 mod free_text;
 mod identity;
+mod import;
 mod input;
 mod jobs;
 mod json;
@@ -95,6 +96,8 @@ pub enum Verb {
     Keys(keys::Noun),
     /// Manage the portal's appearance and the features that it offers to your customers
     Portal(portal::Noun),
+    /// Copy the configuration of another webhook service, such as Svix
+    Import(import::Noun),
     /// Benchmark publishing and delivery, on a cluster or on temporary local nodes
     Bench(bench::Bench),
 }
@@ -146,6 +149,9 @@ pub fn run(verb: Verb) -> Result<(), CliError> {
         Verb::Keys(noun) => run_client(noun.connection, |session| Box::pin(keys::run(session, noun.verb))),
         Verb::Portal(noun) => run_client(noun.connection, |session| {
             Box::pin(portal::run(session, noun.verb))
+        }),
+        Verb::Import(noun) => run_client(noun.connection, |session| {
+            Box::pin(import::run(session, noun.verb))
         }),
         Verb::Bench(bench) => run_client(bench.connection, |session| {
             Box::pin(bench::run(session, bench.options))

@@ -1,0 +1,35 @@
+//! `pushrail import`: copies the configuration of another webhook service into the cluster.
+
+mod svix;
+
+use clap::{Args, Subcommand};
+
+use crate::connection_args::ConnectionArgs;
+use crate::error::CliError;
+use crate::session::Session;
+
+/// Copy the configuration of another webhook service
+#[derive(Debug, Args)]
+pub struct Noun {
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+    #[command(subcommand)]
+    pub(crate) verb: Verb,
+}
+
+/// The subcommands of `pushrail import`.
+#[derive(Debug, Subcommand)]
+pub(crate) enum Verb {
+    /// Copy event types, applications and endpoints from Svix. A second run adds only what is new
+    #[command(after_help = "\
+Examples:
+  pushrail import svix --from https://api.eu.svix.com --token-file svix-token --dry-run
+  pushrail import svix --from http://localhost:8071 --token-file svix-token --app acme")]
+    Svix(svix::Import),
+}
+
+pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+    match verb {
+        Verb::Svix(import) => svix::run(session, import).await,
+    }
+}
