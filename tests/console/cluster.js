@@ -93,6 +93,12 @@ export async function api(path, body, method = body ? "POST" : "GET") {
 await eventually(() => api("cluster:init", { members }));
 for (const node of nodes) await eventually(async () => assert.ok((await fetch(`${node}/readyz`)).ok));
 
+/** Restores the portal's default settings, which apply to the whole cluster. */
+export function resetPortal() {
+  const look = { name: "", logo_reset: true, accent: "", theme: "system" };
+  return api("portal-settings", { ...look, kinds_reset: true, filters: true, transforms: true }, "PATCH");
+}
+
 /** Starts a receiver. The returned object's `status` sets the response, and `requests` records the requests. */
 export async function receiver(status = 200) {
   const hook = { status, requests: [] };

@@ -2,20 +2,11 @@
 
 import assert from "node:assert/strict";
 import { field, inspect, press, scenario, sees, signIn } from "./browser.js";
-import { ADMIN, api, eventually, nodes, tenant } from "./cluster.js";
+import { ADMIN, api, eventually, nodes, resetPortal, tenant } from "./cluster.js";
 import { embed, fitted, HOST, inspectPortal, openPortal, portalLink } from "./portal.js";
 
 const LOGO = `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 28 28"><rect width="28" height="28" rx="6" fill="#0a7d55"/>
 <path d="M7 21 14 6l7 15z" fill="#fff"/></svg>`;
-const DEFAULTS = {
-  name: "",
-  logo_reset: true,
-  accent: "",
-  theme: "system",
-  kinds_reset: true,
-  filters: true,
-  transforms: true,
-};
 
 const configure = (settings) => api("portal-settings", settings, "PATCH");
 
@@ -26,7 +17,7 @@ function branded(name, settings, body, expected) {
     try {
       await body(page);
     } finally {
-      await configure(DEFAULTS);
+      await resetPortal();
     }
   };
   scenario(name, wrapped, expected);

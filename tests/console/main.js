@@ -15,6 +15,7 @@ import "./recover.js";
 import "./search.js";
 import "./routes.js";
 import "./tenants.js";
+import "./guide.js";
 
 after(async () => {
   await browser.close();
