@@ -13,28 +13,40 @@ use harness::process::{Outlives, Process, tail};
 use crate::over_http::{node_packages, run};
 use crate::world::{SOON, World};
 
-/// A Python script that imports the README's program, which publishes one event on import. The script then keeps
-/// publishing until the file named by its argument exists. Finally, it prints the number of published events.
+/// Imports the README's program, and defines `send` with its client.
+const SDK: &str = "
+from publish import pushrail
+def send(key):
+    pushrail.publish('acme', type='order.sent', data={}, idempotency_key=key)
+";
+
+/// Imports the manual's gRPC program, and defines `send` with its client.
+const GRPC: &str = "
+from publish import api, publish
+def send(key):
+    publish(api.NewEvent(tenant='acme', event_type='order.sent', payload=b'{}', idempotency_key=key))
+";
+
+/// A Python script that follows `SDK` or `GRPC`, whose import publishes one event. The script keeps publishing until
+/// the file named by its argument exists. Finally, it prints the number of published events.
 const MORE: &str = "
 import itertools, os, sys
-from publish import api, publish
 for number in itertools.count(2):
-    publish(api.NewEvent(tenant='acme', event_type='order.sent', payload=b'{}', idempotency_key='sent-%d' % number))
+    send('sent-%d' % number)
     if os.path.exists(sys.argv[1]):
         break
 print(number)
 ";
 
-/// Runs the README's setup commands, and returns the application's directory. The directory is kept between test runs,
-/// so that packages are installed only once.
-fn set_up() -> PathBuf {
-    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join("shop");
+/// Runs the setup commands under a page's heading, and returns the application's directory, which the page calls
+/// `~/{name}`. The directory is kept between test runs, so that packages are downloaded only once.
+fn set_up(page: &str, heading: &str, name: &str) -> PathBuf {
+    let folder = Path::new(env!("CARGO_TARGET_TMPDIR")).join(name);
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-    let readme = fs::read_to_string(root.join("README.md")).unwrap();
-    let section = readme.split("\n## ").find(|text| text.contains("```python"));
-    let section = section.expect("the README has a program in Python");
+    let page = fs::read_to_string(root.join(page)).unwrap();
+    let (_, section) = page.split_once(heading).expect("the page has the heading");
 
-    let commands = block(section, "sh").replace("~/shop", &folder.display().to_string());
+    let commands = block(section, "sh").replace(&format!("~/{name}"), &folder.display().to_string());
     let output = Command::new("sh")
         .args(["-ec", &commands])
         .current_dir(root)
@@ -56,15 +68,30 @@ fn block<'a>(text: &'a str, language: &str) -> &'a str {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_readmes_application_publishes_once_and_goes_on_when_the_first_node_dies() {
-    let folder = set_up();
+    let folder = set_up("README.md", "\n## Publish from your application\n", "shop");
+
+    publishes_once_and_survives_the_first_node(&folder, SDK).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_pages_python_grpc_client_publishes_once_and_survives_the_first_node() {
+    let folder = set_up("node/docs/publish.md", "\n## gRPC\n", "shop-grpc");
+
+    publishes_once_and_survives_the_first_node(&folder, GRPC).await;
+}
+
+/// Runs the program in `folder` twice. During the second run, publishes more events with `send`, and kills node 1.
+async fn publishes_once_and_survives_the_first_node(folder: &Path, send: &str) {
     let mut world = World::three().await;
     let hook = world.webhook("acme", "order", Behaviour::default()).await;
-    let mut servers = Vec::new();
+    let (mut servers, mut http_servers) = (Vec::new(), Vec::new());
     for id in world.cluster.ids() {
         servers.push(world.cluster.node(id).client_address().to_string());
+        http_servers.push(world.cluster.node(id).http_address().to_string());
     }
     let environment = [
         ("PUSHRAIL_SERVER".to_owned(), servers.join(",")),
+        ("PUSHRAIL_HTTP_SERVERS".to_owned(), http_servers.join(",")),
         ("PUSHRAIL_TENANT".to_owned(), "acme".to_owned()),
         ("PYTHONPATH".to_owned(), folder.display().to_string()),
     ];
@@ -77,7 +104,8 @@ async fn the_readmes_application_publishes_once_and_goes_on_when_the_first_node_
 
     let program = folder.join("publish.py").display().to_string();
     let once = python(&[program]).end(SOON).await.unwrap();
-    let mut more = python(&["-c".to_owned(), MORE.to_owned(), enough.display().to_string()]);
+    let script = format!("{send}{MORE}");
+    let mut more = python(&["-c".to_owned(), script, enough.display().to_string()]);
     world.arrived(&hook, 50).await;
     world.cluster.kill(1);
     let before = world.receiver.taken(&hook.path).len();

@@ -33,12 +33,9 @@ const SKIPPED: &[&str] = &[
     "./deploy/prove",
     "./tests/run",
     // The tests in `application.rs` run these commands.
-    "app=~/shop",
-    "python3 -m venv $app/venv",
-    ". $app/venv/bin/activate",
-    "pip install --quiet grpcio grpcio-tools googleapis-common-protos",
-    "python -m grpc_tools.protoc -I node/api/proto --python_out=$app --grpc_python_out=$app \
-     pushrail/v1/publisher.proto",
+    "python3 -m venv ~/shop/venv",
+    ". ~/shop/venv/bin/activate",
+    "pip install --quiet ./node/sdk/python",
 ];
 
 #[test]
