@@ -15,7 +15,7 @@ fn files() -> Vec<PathBuf> {
         for entry in fs::read_dir(directory).unwrap() {
             let path = entry.unwrap().path();
             let name = path.file_name().unwrap().to_string_lossy().into_owned();
-            if name.starts_with('.') || (directory == root && name == "target") {
+            if name.starts_with('.') || name == "node_modules" || (directory == root && name == "target") {
                 continue;
             }
             if path.is_dir() {
