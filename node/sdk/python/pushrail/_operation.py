@@ -1,0 +1,100 @@
+"""Turns a method's arguments into an HTTP request."""
+
+import json
+import re
+import uuid
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass
+from typing import Any
+from urllib.parse import quote, urlencode
+
+from ._errors import PushrailError
+
+_PLACEHOLDER = re.compile(r"\{(\w+)\}")
+_UNIT_SECONDS = {"ms": 0.001, "s": 1, "m": 60, "h": 3600, "d": 86400}
+
+
+@dataclass(frozen=True)
+class Request:
+    """A request that is the same for every attempt and every node."""
+
+    method: str
+    target: str
+    body: bytes | None = None
+    key: str | None = None
+    """The idempotency key or request ID."""
+    is_repeatable: bool = True
+    """Whether the request can be repeated when its effect is unknown."""
+    wait: float = 0
+    """How long the node may hold a long poll, in seconds."""
+
+
+@dataclass(frozen=True)
+class Operation:
+    """An operation of the API. Of its paths, the first one whose fields are all given is used."""
+
+    method: str
+    paths: tuple[str, ...]
+    has_request_id: bool = False
+    has_consistency: bool = False
+    has_document: bool = False
+    """Whether the argument `document` is the whole body. Sending the same document again changes nothing."""
+
+    def request(self, arguments: Mapping[str, object], token: str) -> Request:
+        """Builds the request. `token` identifies the client's newest write."""
+        fields: dict[str, Any] = dict(arguments)
+        usable = (path for path in self.paths if fields.keys() >= set(_PLACEHOLDER.findall(path)))
+        path = _PLACEHOLDER.sub(lambda it: segment(it[1], fields.pop(it[1], None)), next(usable, self.paths[-1]))
+        key = None
+        if self.has_request_id:
+            key = fields["request_id"] = fields.get("request_id") or str(uuid.uuid4())
+        if self.has_consistency:
+            level = fields.pop("consistency", None) or ({"at_least": token} if token else None)
+            if isinstance(level, Mapping):
+                fields |= {f"consistency.{name}": value for name, value in level.items()}
+            else:
+                fields["consistency"] = level
+        body = None
+        if self.has_document:
+            document = fields.pop("document")
+            body = document.encode() if isinstance(document, str) else to_json(document).encode()
+        elif self.method not in ("GET", "DELETE"):
+            body, fields = to_json(fields).encode(), {}
+        query = urlencode(list(_query(fields)), quote_via=quote)
+        is_repeatable = self.method == "GET" or self.has_request_id or self.has_document
+        target = f"{path}?{query}" if query else path
+        return Request(self.method, target, body, key, is_repeatable, _seconds(fields.get("wait") or ""))
+
+
+def to_json(value: object) -> str:
+    return json.dumps(value, separators=(",", ":"), ensure_ascii=False, allow_nan=False)
+
+
+def invalid(field: str, description: str) -> PushrailError:
+    """Creates the error for a field that the client rejects without calling the API."""
+    message = f"{field}: {description}"
+    return PushrailError("FIELD_INVALID", message, violations=[{"field": field, "description": description}])
+
+
+def segment(field: str, value: object) -> str:
+    """Encodes an ID for a path. An empty or a dot segment is rejected, because it would address another object."""
+    if not isinstance(value, str) or value in ("", ".", ".."):
+        raise invalid(field, f"must be an ID other than `.` and `..`, got {value!r}")
+    return quote(value, safe="")
+
+
+def _query(fields: Mapping[str, object]) -> Iterator[tuple[str, str]]:
+    for name, value in fields.items():
+        if isinstance(value, Mapping):
+            yield from ((f"{name}[{key}]", str(item)) for key, item in value.items())
+        elif isinstance(value, list | tuple):
+            yield from ((name, str(item)) for item in value)
+        elif isinstance(value, bool):
+            yield name, str(value).lower()
+        elif value is not None:
+            yield name, str(value)
+
+
+def _seconds(duration: str) -> float:
+    parts = re.findall(r"(\d+(?:\.\d+)?)(ms|s|m|h|d)", str(duration))
+    return sum(float(number) * _UNIT_SECONDS[unit] for number, unit in parts)
