@@ -1,0 +1,143 @@
+"""Runs three nodes that require API keys, and HTTP servers on loopback, for the SDKs' tests."""
+
+import base64
+import json
+import os
+import random
+import secrets
+import subprocess
+import tempfile
+import threading
+import time
+import urllib.request
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from pathlib import Path
+from typing import Any, TypeVar
+
+PATIENCE_SECONDS = 60
+# The tests' ports are below those of the sandbox and of the other test suites.
+PORTS = range(6100, 7000)
+
+T = TypeVar("T")
+
+
+def eventually(what: str, check: Callable[[], T | None]) -> T:
+    """Repeats a check until it returns a true value. A failed request counts as a false value."""
+    deadline = time.monotonic() + PATIENCE_SECONDS
+    failure = None
+    while time.monotonic() < deadline:
+        try:
+            if result := check():
+                return result
+        except OSError as error:
+            failure = error
+        time.sleep(0.05)
+    raise AssertionError(f"timed out waiting until {what}") from failure
+
+
+class Handler(BaseHTTPRequestHandler):
+    """A request handler that logs nothing."""
+
+    def log_message(self, format: str, *args: Any) -> None:
+        pass
+
+    def body(self) -> bytes:
+        return self.rfile.read(int(self.headers.get("Content-Length", 0)))
+
+
+class Server(ThreadingHTTPServer):
+    """An HTTP server whose backlog is long enough for concurrent deliveries."""
+
+    request_queue_size = 256
+
+    @property
+    def address(self) -> str:
+        return f"127.0.0.1:{self.server_port}"
+
+
+def bind(handler: type[Handler]) -> Server:
+    """Opens a server on a free port."""
+    return eventually("a port is free", lambda: Server(("127.0.0.1", random.choice(PORTS)), handler))
+
+
+@contextmanager
+def serve(handler: type[Handler]) -> Iterator[Server]:
+    """Serves requests in the background."""
+    with bind(handler) as server:
+        threading.Thread(target=server.serve_forever, args=[0.02], daemon=True).start()
+        try:
+            yield server
+        finally:
+            server.shutdown()
+
+
+class Cluster:
+    """Three nodes. `http` maps the ID of each running node to its HTTP address, and `key` is an administrator's key."""
+
+    def __init__(self) -> None:
+        self.key = secrets.token_hex(24)
+        self.http: dict[int, str] = {}
+        self._processes: dict[int, subprocess.Popen[bytes]] = {}
+
+    def api(self, path: str, body: object = None) -> Any:
+        """Calls the API on any running node, without an SDK."""
+        request = urllib.request.Request(
+            f"http://{next(iter(self.http.values()))}/v1/{path}",
+            None if body is None else json.dumps(body).encode(),
+            {"Authorization": f"Bearer {self.key}", "Content-Type": "application/json"},
+        )
+        with urllib.request.urlopen(request, timeout=10) as response:
+            return json.load(response)
+
+    def leader(self) -> int:
+        return int(eventually("there is a leader", lambda: self.api("cluster")["leader_node"]))
+
+    def kill(self, node: int) -> None:
+        del self.http[node]
+        self._processes[node].kill()
+        self._processes[node].wait()
+
+    def _start(self, folder: Path) -> None:
+        (folder / "first-key").write_text(self.key)
+        (folder / "key-ring").touch(0o600)
+        (folder / "key-ring").write_text(f"test:{base64.b64encode(secrets.token_bytes(32)).decode()}\n")
+        with ExitStack() as held:
+            free = [held.enter_context(bind(Handler)).address for _ in range(9)]
+        members = []
+        for node in (1, 2, 3):
+            client, peer, http = free.pop(), free.pop(), free.pop()
+            command = [
+                # The nodes exit with this process, even if it is killed.
+                *("setpriv", "--pdeathsig", "KILL", os.environ["PUSHRAIL"], "serve"),
+                *(f"--node-id={node}", f"--data-dir={folder}/{node}"),
+                *(f"--listen={client}", f"--peer-listen={peer}", f"--http-listen={http}"),
+                *("--set=auth.required=on", f"--set=auth.bootstrap_key_file={folder}/first-key"),
+                f"--set=credentials.keys_file={folder}/key-ring",
+                *("--set=delivery.allowed_networks=127.0.0.0/8", "--set=log.level=error"),
+            ]
+            environment = {"PATH": os.environ["PATH"]}
+            self._processes[node] = subprocess.Popen(command, env=environment, stdout=subprocess.DEVNULL)
+            self.http[node] = http
+            members.append({"node": node, "client": client, "peer": peer, "http": http})
+        eventually("the cluster is formed", lambda: self.api("cluster:init", {"members": members}))
+        eventually("all nodes are ready", lambda: all(map(_is_ready, self.http.values())))
+
+
+def _is_ready(address: str) -> bool:
+    with urllib.request.urlopen(f"http://{address}/readyz", timeout=10):
+        return True
+
+
+@contextmanager
+def three_nodes() -> Iterator[Cluster]:
+    """Starts a cluster from the binary that the variable PUSHRAIL names."""
+    cluster = Cluster()
+    with tempfile.TemporaryDirectory() as folder:
+        try:
+            cluster._start(Path(folder))
+            yield cluster
+        finally:
+            for node in list(cluster.http):
+                cluster.kill(node)
