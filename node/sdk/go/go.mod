@@ -1,0 +1,3 @@
+module pushrail
+
+go 1.19
