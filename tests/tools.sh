@@ -22,6 +22,8 @@ need_test_packages() {
   # Python and npm run the linters, the generated clients and the examples in the docs.
   python3 -c 'import ensurepip, venv' 2>/dev/null || missing+=(python3-venv)
   have npm || missing+=(npm)
+  # Go checks the Go SDK, which supports version 1.19 because Debian 12 has that version.
+  [ "$suite" = named ] || have go || missing+=(golang-go)
   # Chromium opens the console, and curl runs the commands that the console copies to the clipboard.
   have "${CHROMIUM:-chromium}" || have chromium-browser || missing+=(chromium)
   have curl || missing+=(curl)
