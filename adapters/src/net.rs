@@ -15,7 +15,7 @@ pub(crate) mod relay;
 mod resumption;
 pub(crate) mod silent;
 pub(crate) mod stream;
-pub(crate) mod trust;
+pub mod trust;
 pub(crate) mod wire;
 
 use std::error::Error;

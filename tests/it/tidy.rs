@@ -150,7 +150,7 @@ fn a_module_of_the_node_uses_only_modules_below_it() {
     // The modules of each crate from the lowest layer to the highest, as in architecture.md.
     let core = "text_file config telemetry metrics keyring readiness convert transform shards delivery housekeeping \
                 operations upkeep notices auth admission grpc http probes console_backend certificates serve";
-    let server = "version backup sandbox commands";
+    let server = "version backup relay sandbox commands";
     let mut broken = Vec::new();
     for (folder, order) in [("node/core/src/", core), ("node/server/src/", server)] {
         let rank = |module: &str| order.split(' ').position(|name| name == module);

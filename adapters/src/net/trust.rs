@@ -30,7 +30,7 @@ pub(crate) const CA_CERTIFICATE: Field = Field {
 };
 
 /// Converts PEM certificates to DER. An empty string gives an empty list.
-pub(crate) fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
+pub fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
     let found = CertificateDer::pem_slice_iter(pem.as_bytes()).map(|one| one.map(|one| one.to_vec()));
     let found = found.collect::<Result<Vec<_>, _>>().unwrap_or_default();
     let mut roots = RootCertStore::empty();
@@ -42,17 +42,13 @@ pub(crate) fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
 }
 
 /// Returns a TLS configuration that trusts the authorities that browsers trust, and these certificates (DER).
-pub(crate) fn tls(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
+pub fn tls(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
     with_names(extra, Names::Checked)
 }
 
 /// Like [`tls`], but skips the host name check for a certificate that is trusted because of `extra`. A certificate from
 /// a public authority must still match the server's name, because anyone can get one for their own domain.
-#[cfg_attr(
-    not(feature = "databases"),
-    allow(dead_code, reason = "only `postgres` uses it")
-)]
-pub(crate) fn any_name(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
+pub fn any_name(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
     with_names(extra, Names::AnyIfPrivate)
 }
 
@@ -67,7 +63,7 @@ fn with_names(extra: Vec<Vec<u8>>, names: Names) -> Result<ClientConfig, Error> 
 }
 
 /// Changes a configuration so that it encrypts the connection but does not verify the certificate.
-pub(crate) fn unchecked(mut tls: ClientConfig) -> ClientConfig {
+pub fn unchecked(mut tls: ClientConfig) -> ClientConfig {
     let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
     tls.dangerous()
         .set_certificate_verifier(Arc::new(Anybody(algorithms)));

@@ -20,6 +20,7 @@ use pushrail_cli::{cluster, doctor, profile, run_client};
 use pushrail_core::config::load::Flags;
 use pushrail_core::serve;
 
+use crate::relay;
 use crate::sandbox;
 use crate::version;
 
@@ -67,6 +68,8 @@ Examples:
     Doctor(Doctor),
     #[command(flatten)]
     Client(pushrail_cli::Verb),
+    /// Publish the events that your application inserts into an outbox table
+    Relay(relay::Noun),
     /// Check or print a node's configuration
     Config(config::Noun),
     /// Generate a private CA and TLS certificates for the nodes
@@ -136,6 +139,9 @@ pub fn main() -> ExitCode {
             Box::pin(run_doctor(session, doctor.data_dir))
         }),
         Verb::Client(verb) => pushrail_cli::run(verb),
+        Verb::Relay(noun) => run_client(noun.connection, |session| {
+            Box::pin(relay::run(session, noun.source))
+        }),
         Verb::Config(noun) => config::run(noun.verb),
         Verb::Certs(certs) => certs::run(&certs),
         Verb::Completion(completion) => completion::run(&completion),
@@ -265,6 +271,7 @@ mod tests {
             "pushrail config print --node-id 1 --data-dir d --set log.level=debug -o toml",
             "pushrail certs --out certs --node 1=node-1.example.com,10.0.0.1 --node 2=10.0.0.2",
             "pushrail bench drain latency --nodes 3 --time 5s --json",
+            "pushrail relay postgres --table app.outbox --database-url-file url --http-listen 127.0.0.1:7410",
             "pushrail completion zsh",
             "pushrail man target/man",
         ] {

@@ -1,0 +1,119 @@
+//! `pushrail relay postgres`: publishes the rows of an outbox table, and deletes them once they are acknowledged.
+//!
+//! Invariant: the table is the relay's only durable state, and a row's UUID is its idempotency key. The relay can
+//! therefore be killed at any point without losing or repeating an event.
+
+mod database;
+mod holds;
+mod outbox;
+mod probes;
+mod publish;
+mod rounds;
+mod table;
+
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use pushrail_cli::connection_args::ConnectionArgs;
+use pushrail_cli::error::CliError;
+use pushrail_cli::session::Session;
+use pushrail_core::config::{LogConfig, LogFormat};
+use pushrail_core::telemetry;
+use tokio::signal::unix::{SignalKind, signal};
+use tokio_util::sync::CancellationToken;
+
+use crate::relay::database::Database;
+use crate::relay::probes::Probes;
+use crate::relay::rounds::Relay;
+use crate::relay::table::Table;
+
+/// How long the current round may continue after SIGTERM. It is less than the 10 s that Docker waits.
+const STOP_WITHIN: Duration = Duration::from_secs(5);
+
+#[derive(Debug, Args)]
+pub(crate) struct Noun {
+    #[command(flatten)]
+    pub(crate) connection: ConnectionArgs,
+    #[command(subcommand)]
+    pub(crate) source: Source,
+}
+
+#[derive(Debug, Subcommand)]
+pub(crate) enum Source {
+    /// Publish the rows of an outbox table in PostgreSQL, and delete them afterwards
+    #[command(after_help = "\
+Examples:
+  pushrail relay postgres --print-schema
+  pushrail relay postgres --database-url-file /etc/pushrail/database-url --http-listen 127.0.0.1:7410")]
+    Postgres(Options),
+}
+
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// Print the SQL that creates the outbox table, and exit
+    #[arg(long)]
+    print_schema: bool,
+    /// Name of the outbox table, optionally with its schema
+    #[arg(long, value_name = "NAME", default_value = "pushrail_outbox", value_parser = Table::parse)]
+    table: Table,
+    /// File that contains the database's URL, such as postgres://user:password@host/database. You can also set
+    /// DATABASE_URL
+    #[arg(long, value_name = "FILE")]
+    database_url_file: Option<PathBuf>,
+    /// Serve /healthz and /metrics on this address
+    #[arg(long, value_name = "ADDRESS")]
+    http_listen: Option<SocketAddr>,
+}
+
+/// Runs the relay until the process receives SIGTERM.
+pub(crate) async fn run(session: &mut Session, source: Source) -> Result<(), CliError> {
+    let Source::Postgres(options) = source;
+    if options.print_schema {
+        return session.write(options.table.sql(include_str!("relay/schema.sql")).as_bytes());
+    }
+    let database = Database::parse(database_url(&options)?.trim())
+        .map_err(|why| CliError::usage("use the database URL", why))?;
+    let mut terminate = signal(SignalKind::terminate())
+        .map_err(|error| CliError::failed("handle SIGTERM", error.to_string()))?;
+    let probes = Probes::default();
+    if let Some(address) = options.http_listen {
+        let served = probes.serve(address).await;
+        served.map_err(|error| CliError::failed(format!("listen on {address}"), error.to_string()))?;
+    }
+    telemetry::start(&LogConfig {
+        format: LogFormat::Auto,
+        level: "info".to_owned(),
+    });
+    let stop = CancellationToken::new();
+    let relay = Relay {
+        client: &session.client,
+        database: &database,
+        table: &options.table,
+        probes: &probes,
+        stop: &stop,
+    };
+    let stopped = async {
+        terminate.recv().await;
+        stop.cancel();
+        tokio::time::sleep(STOP_WITHIN).await;
+    };
+    tokio::select! {
+        () = Box::pin(relay.run()) => {}
+        () = stopped => {}
+    }
+    Ok(())
+}
+
+/// Reads the database's URL. It is never an argument, because every process on the machine can read those.
+fn database_url(options: &Options) -> Result<String, CliError> {
+    match &options.database_url_file {
+        Some(path) => std::fs::read_to_string(path)
+            .map_err(|error| CliError::failed(format!("read {}", path.display()), error.to_string())),
+        None => std::env::var("DATABASE_URL").map_err(|_| {
+            CliError::usage("start the relay", "no database URL was given")
+                .advising("set DATABASE_URL, or pass --database-url-file")
+        }),
+    }
+}

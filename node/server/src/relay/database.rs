@@ -1,0 +1,133 @@
+//! Parses the database's URL and connects to it. `sslmode` and `sslrootcert` are handled here, because the driver does
+//! not know the modes that verify a certificate.
+
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::time::Duration;
+
+use pushrail_adapters::net::trust;
+use pushrail_core::telemetry::chain;
+use tokio::sync::Notify;
+use tokio_postgres::config::{SslMode, TargetSessionAttrs};
+use tokio_postgres::{AsyncMessage, Client, Config};
+use tokio_postgres_rustls::MakeRustlsConnect;
+use tokio_util::task::AbortOnDropHandle;
+
+/// The time limit for connecting to one host, unless the URL sets `connect_timeout`.
+const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+
+/// The settings for connecting to the database.
+pub(super) struct Database {
+    config: Config,
+    tls: MakeRustlsConnect,
+}
+
+/// An open connection. Dropping it closes the socket, which releases the advisory lock.
+pub(super) struct Connection {
+    pub(super) client: Client,
+    /// Signalled when a notification arrives or the connection closes.
+    pub(super) wake: Arc<Notify>,
+    _driver: AbortOnDropHandle<()>,
+}
+
+impl Database {
+    /// Parses a URL. An error never contains the URL, because it may include a password.
+    pub(super) fn parse(url: &str) -> Result<Self, String> {
+        if !url.starts_with("postgres://") && !url.starts_with("postgresql://") {
+            return Err("it must start with postgres:// or postgresql://".to_owned());
+        }
+        let (base, query) = url.split_once('?').unwrap_or((url, ""));
+        let (mut mode, mut root, mut others) = ("prefer", None, Vec::new());
+        for pair in query.split('&') {
+            match pair.split_once('=') {
+                Some(("sslmode", value)) => mode = value,
+                Some(("sslrootcert", _)) => root = url::form_urlencoded::parse(pair.as_bytes()).next(),
+                Some(_) | None => others.push(pair),
+            }
+        }
+        let rest = format!("{base}?{}", others.join("&"));
+        let mut config = rest.parse::<Config>().map_err(|error| chain(&error))?;
+        if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
+            return Err("the host is missing".to_owned());
+        }
+        let roots = match &root {
+            Some((_, path)) if path != "system" => std::fs::read_to_string(&**path)
+                .map_err(|error| error.to_string())
+                .and_then(|pem| trust::certificates(&pem))
+                .map_err(|why| format!("sslrootcert {path}: {why}"))?,
+            Some(_) | None => Vec::new(),
+        };
+        let (ssl_mode, tls) = match (mode, root.is_some()) {
+            ("disable", _) => (SslMode::Disable, trust::tls(roots)),
+            ("prefer", false) => (SslMode::Prefer, trust::tls(roots).map(trust::unchecked)),
+            ("require", false) => (SslMode::Require, trust::tls(roots).map(trust::unchecked)),
+            ("prefer" | "require" | "verify-ca", _) => (SslMode::Require, trust::any_name(roots)),
+            ("verify-full", _) => (SslMode::Require, trust::tls(roots)),
+            _ => {
+                return Err(format!(
+                    "sslmode must be disable, prefer, require, verify-ca or verify-full, got `{mode}`"
+                ));
+            }
+        };
+        config.ssl_mode(ssl_mode);
+        // On a read-only replica, the relay could take the lock and publish rows, but could never delete them.
+        config.target_session_attrs(TargetSessionAttrs::ReadWrite);
+        if config.get_connect_timeout().is_none() {
+            config.connect_timeout(CONNECT_WITHIN);
+        }
+        if config.get_application_name().is_none() {
+            config.application_name("pushrail relay");
+        }
+        let tls = MakeRustlsConnect::new(tls.map_err(|error| error.to_string())?);
+        Ok(Self { config, tls })
+    }
+
+    pub(super) async fn connect(&self) -> Result<Connection, tokio_postgres::Error> {
+        let (client, mut connection) = Box::pin(self.config.connect(self.tls.clone())).await?;
+        let wake = Arc::new(Notify::new());
+        let waker = Arc::clone(&wake);
+        let driver = tokio::spawn(async move {
+            while let Some(Ok(message)) = poll_fn(|context| connection.poll_message(context)).await {
+                if matches!(message, AsyncMessage::Notification(_)) {
+                    waker.notify_one();
+                }
+            }
+            waker.notify_one();
+        });
+        Ok(Connection {
+            client,
+            wake,
+            _driver: AbortOnDropHandle::new(driver),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_url_keeps_its_other_options_when_the_certificate_is_verified() {
+        let url = "postgres://app:secret@a:1,b:2/shop?sslmode=verify-full&application_name=outbox";
+
+        let config = Database::parse(url).unwrap().config;
+
+        assert_eq!(config.get_ssl_mode(), SslMode::Require);
+        assert_eq!(config.get_hosts().len(), 2);
+        assert_eq!(config.get_application_name(), Some("outbox"));
+    }
+
+    #[test]
+    fn an_invalid_url_is_explained_without_its_password() {
+        for (url, expected) in [
+            ("mysql://app:secret@a/shop", "postgres://"),
+            ("postgres://app:secret@a/shop?sslmode=on", "verify-full"),
+            ("postgres://app:secret@a/shop?colour=red", "colour"),
+            ("postgres://app:secret@a/shop?sslrootcert=%2Fmissing", "/missing"),
+        ] {
+            let error = Database::parse(url).err().unwrap();
+
+            assert!(error.contains(expected) && !error.contains("secret"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,160 @@
+//! The relay's loop: connect, wait for the lock, and then read, publish and delete one round of rows at a time.
+//!
+//! Invariant: a round has at most one row per tenant and ordering key, and ends before the next one is read. A batch is
+//! not atomic, so a second row in flight could be accepted while the first one fails.
+
+use std::time::{Duration, Instant};
+
+use pushrail_api::Client;
+use pushrail_core::telemetry::chain;
+use tokio::time::timeout;
+use tokio_util::sync::CancellationToken;
+use tracing::{info, warn};
+
+use crate::relay::database::Database;
+use crate::relay::holds::{Holds, Scope};
+use crate::relay::outbox::{Outbox, OutboxError, ROUND_ROWS_MAX, Round};
+use crate::relay::probes::Probes;
+use crate::relay::publish::{Outcome, publish};
+use crate::relay::table::Table;
+
+/// How often the relay polls an idle table or the lock, measures the backlog, and retries after an outage.
+const INTERVAL: Duration = Duration::from_secs(1);
+/// How many rows a deep scan reads. Such a scan takes about a second.
+const DEEP_SCAN_ROWS: i64 = 1_000_000;
+/// The time between deep scans, as a multiple of the last one's duration. They then use a fifth of the relay's time.
+const DEEP_SCAN_PAUSE: u32 = 4;
+
+/// A relay for one table.
+pub(super) struct Relay<'a> {
+    pub(super) client: &'a Client,
+    pub(super) database: &'a Database,
+    pub(super) table: &'a Table,
+    pub(super) probes: &'a Probes,
+    pub(super) stop: &'a CancellationToken,
+}
+
+impl Relay<'_> {
+    /// Relays rows until `stop` is cancelled, and reconnects after every database error.
+    pub(super) async fn run(&self) {
+        while !self.stop.is_cancelled() {
+            if let Err(error) = Box::pin(self.run_connection()).await {
+                warn!(error = %chain(&error), "cannot use the outbox table");
+                self.probes.update(|state| {
+                    state.active = false;
+                    state.problem = Some("cannot use the outbox table");
+                });
+                self.pause().await;
+            }
+        }
+    }
+
+    async fn run_connection(&self) -> Result<(), OutboxError> {
+        let outbox = Outbox::open(self.database, self.table).await?;
+        info!("connected to the database, and waiting for the lock");
+        while !outbox.lock().await? {
+            self.measure(&outbox).await?;
+            self.probes.update(|state| state.problem = None);
+            self.pause().await;
+            if self.stop.is_cancelled() {
+                return Ok(());
+            }
+        }
+        info!("this relay is now active");
+        self.probes.update(|state| state.active = true);
+        let mut holds = Holds::default();
+        let (mut measure_at, mut deep_scan_at) = (Instant::now(), Instant::now());
+        while !self.stop.is_cancelled() {
+            if Instant::now() >= measure_at {
+                self.measure(&outbox).await?;
+                measure_at = Instant::now() + INTERVAL;
+            }
+            let round = read(&outbox, &holds.current(Instant::now()), &mut deep_scan_at).await?;
+            if round.scanned > 0 {
+                self.relay(&outbox, round, &mut holds).await?;
+                continue;
+            }
+            self.probes.update(|state| state.problem = None);
+            tokio::select! {
+                () = outbox.changed() => {}
+                () = self.pause() => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Publishes a round, and records its outcomes in the table and in `holds`.
+    async fn relay(&self, outbox: &Outbox<'_>, round: Round, holds: &mut Holds) -> Result<(), OutboxError> {
+        let outcomes = publish(self.client, &round.rows).await;
+        let (mut published, mut rejected) = (Vec::new(), round.invalid);
+        let (mut newly_held, mut unavailable) = (None, None);
+        let now = Instant::now();
+        // Order: release before holding, because a tenant can reach its quota in the middle of a round.
+        for (row, outcome) in &outcomes {
+            if *outcome == Outcome::Published {
+                holds.release(&row.event.tenant, &row.event.ordering_key);
+            }
+        }
+        for (row, outcome) in outcomes {
+            let sequence = row.sequence;
+            match outcome {
+                Outcome::Published => published.push(sequence),
+                Outcome::Rejected(error) => rejected.push((sequence, error)),
+                Outcome::Held(scope, delay, error) => {
+                    if holds.hold(scope, delay, now) {
+                        newly_held = Some((sequence, error));
+                    }
+                }
+                Outcome::Unavailable(error) => unavailable = Some(error),
+            }
+        }
+        if !published.is_empty() {
+            outbox.delete(&published).await?;
+        }
+        if !rejected.is_empty() {
+            outbox.reject(&rejected).await?;
+            warn!(
+                rows = rejected.len(),
+                "rows were rejected permanently; see their error column"
+            );
+        }
+        if let Some((sequence, error)) = newly_held {
+            warn!(sequence, %error, "rows are held back and will be retried");
+        }
+        self.probes.update(|state| {
+            state.published_rows += published.len();
+            state.problem = unavailable.is_some().then_some("cannot publish to the cluster");
+        });
+        if let Some(error) = unavailable {
+            warn!(%error, "cannot publish to the cluster");
+            self.pause().await;
+        }
+        Ok(())
+    }
+
+    async fn measure(&self, outbox: &Outbox<'_>) -> Result<(), OutboxError> {
+        let backlog = outbox.backlog().await?;
+        self.probes
+            .update(|state| state.backlog = backlog.map(|backlog| (backlog, Instant::now())));
+        Ok(())
+    }
+
+    /// Waits for one interval, or until the relay is stopped.
+    async fn pause(&self) {
+        timeout(INTERVAL, self.stop.cancelled()).await.ok();
+    }
+}
+
+/// Reads the next round from the start of the table. If a few ordering keys fill that part, a deep scan also finds the
+/// rows behind them, which would otherwise wait until those keys have been published one row at a time.
+async fn read(outbox: &Outbox<'_>, held: &[Scope], deep_scan_at: &mut Instant) -> Result<Round, OutboxError> {
+    let round = outbox.read(held, ROUND_ROWS_MAX).await?;
+    let chosen = i64::try_from(round.rows.len()).unwrap_or(i64::MAX);
+    let start = Instant::now();
+    if round.scanned < ROUND_ROWS_MAX || chosen >= ROUND_ROWS_MAX / 2 || start < *deep_scan_at {
+        return Ok(round);
+    }
+    let round = outbox.read(held, DEEP_SCAN_ROWS).await?;
+    *deep_scan_at = Instant::now() + start.elapsed() * DEEP_SCAN_PAUSE;
+    Ok(round)
+}

@@ -1,0 +1,51 @@
+//! The name of the outbox table. Invariant: a parsed name is safe to insert into SQL between double quotes.
+
+/// PostgreSQL truncates longer names.
+const NAME_BYTES_MAX: usize = 63;
+
+/// A table name with an optional schema.
+#[derive(Clone, Debug)]
+pub(super) struct Table(String);
+
+impl Table {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let is_name = |name: &str| {
+            (1..=NAME_BYTES_MAX).contains(&name.len())
+                && name
+                    .bytes()
+                    .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+        };
+        match text.splitn(2, '.').all(is_name) {
+            true => Ok(Self(text.to_owned())),
+            false => Err(format!(
+                "expected TABLE or SCHEMA.TABLE, each with 1 to {NAME_BYTES_MAX} letters, digits and underscores"
+            )),
+        }
+    }
+
+    /// Replaces `{table}` in `template` with the quoted name.
+    pub(super) fn sql(&self, template: &str) -> String {
+        template.replace("{table}", &format!("\"{}\"", self.0.replace('.', "\".\"")))
+    }
+
+    /// The channel that the table's trigger notifies, which is the name without its schema.
+    pub(super) fn channel(&self) -> &str {
+        self.0.rsplit('.').next().unwrap_or_default()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_plain_name_with_an_optional_schema_is_accepted() {
+        let table = Table::parse("app.Outbox").unwrap();
+
+        assert_eq!(table.sql("FROM {table}"), r#"FROM "app"."Outbox""#);
+        assert_eq!(table.channel(), "Outbox");
+        for invalid in ["", "a.", "a.b.c", "a\"b", "a'b", "a b", &"a".repeat(64)] {
+            assert!(Table::parse(invalid).is_err(), "{invalid}");
+        }
+    }
+}
