@@ -20,6 +20,7 @@ pub mod node;
 pub mod postgres;
 pub mod publishers;
 pub mod receiver;
+pub mod relay;
 pub mod released;
 pub mod silent;
 pub mod tls;

@@ -64,6 +64,7 @@ mod pause;
 mod portal;
 mod portal_settings;
 mod postgres;
+mod postgres_relay;
 mod private;
 mod process_log;
 mod prove;

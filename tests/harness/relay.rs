@@ -1,0 +1,85 @@
+//! A `pushrail relay postgres` process, and the outbox table that it reads.
+
+use std::process::Command;
+use std::time::Duration;
+
+use crate::cluster::Cluster;
+use crate::eventually::eventually;
+use crate::http;
+use crate::ports::Port;
+use crate::postgres::Postgres;
+use crate::process::{Outlives, Process, pushrail};
+
+/// A running relay, which is killed when it is dropped.
+pub struct Relay {
+    /// The relay's process.
+    pub process: Process,
+    port: Port,
+}
+
+/// Creates the table `pushrail_outbox` from the printed schema, and grants the privileges that the manual lists.
+pub fn create_outbox(server: &Postgres) {
+    let printed = Command::new(pushrail())
+        .args(["relay", "postgres", "--print-schema"])
+        .output()
+        .unwrap();
+    server.ask(&String::from_utf8(printed.stdout).unwrap());
+    server.ask("GRANT SELECT, DELETE, UPDATE (error) ON pushrail_outbox TO pushrail");
+}
+
+impl Relay {
+    /// Starts a relay that verifies the database's certificate and knows all nodes. `api_key` may be empty.
+    pub fn start(server: &Postgres, cluster: &mut Cluster, api_key: &str) -> Self {
+        let (directory, port) = (cluster.directory(), Port::reserve());
+        let name = format!("relay-{}", port.address().port());
+        let certificate = directory.join(format!("{name}.pem"));
+        std::fs::write(&certificate, server.certificate()).unwrap();
+        let options = format!("?sslmode=verify-ca&sslrootcert={}", certificate.display());
+        let url = server
+            .url(&options)
+            .replace("://", "://pushrail:correct%20horse@");
+        let mut nodes = Vec::new();
+        for id in cluster.ids() {
+            nodes.push(cluster.node(id).client_address().to_string());
+        }
+        let environment = [
+            ("DATABASE_URL".to_owned(), url),
+            ("PUSHRAIL_SERVER".to_owned(), nodes.join(",")),
+            ("PUSHRAIL_API_KEY".to_owned(), api_key.to_owned()),
+        ];
+        let address = port.address().to_string();
+        let args = ["relay", "postgres", "--http-listen", address.as_str()].map(str::to_owned);
+        let log = directory.join(format!("{name}.log"));
+        let process = Process::spawn_in(&environment, &pushrail(), &args, Outlives::Nothing, &log).unwrap();
+        Self { process, port }
+    }
+
+    /// Waits until `/healthz` responds with this status and body.
+    pub async fn reports(&self, status: u16, body: &str) {
+        eventually(body, Duration::from_secs(60), || async {
+            let response = http::get(self.port.address(), "/healthz").await?;
+            match response.0 == status && response.1.trim() == body {
+                true => Ok(()),
+                false => Err(format!("{response:?}")),
+            }
+        })
+        .await;
+    }
+
+    /// Waits until the metric `pushrail_relay_<name>` has a value that `is_expected` accepts.
+    pub async fn measures(&self, name: &str, is_expected: impl Fn(f64) -> bool) {
+        let prefix = format!("pushrail_relay_{name} ");
+        eventually(name, Duration::from_secs(60), || async {
+            let (_, text) = http::get(self.port.address(), "/metrics").await?;
+            let value = text
+                .lines()
+                .find_map(|line| line.strip_prefix(prefix.as_str())?.parse::<f64>().ok());
+            if value.is_some_and(&is_expected) {
+                Ok(())
+            } else {
+                Err(text)
+            }
+        })
+        .await;
+    }
+}
