@@ -264,7 +264,7 @@ pub(crate) fn object(fields: &[Field], value: &str) -> String {
     let pairs: Vec<String> = fields
         .iter()
         .map(|field| match value {
-            "" if field.example.starts_with('{') => format!(r#""{}":{}"#, field.name, field.example),
+            "" if field.example.starts_with("{\"") => format!(r#""{}":{}"#, field.name, field.example),
             "" => format!(
                 r#""{}":{}"#,
                 field.name,
