@@ -1638,6 +1638,9 @@ type GetDestinationResponse struct {
 	Applied string `json:"applied"`
 	// The current state of the destination.
 	Destination *Destination `json:"destination"`
+	// The destination's response rules, in the order in which they are evaluated. These are the rules of its type,
+	// adjusted for the setting `retry_statuses`.
+	Rules []KindRule `json:"rules"`
 }
 
 // GetEventRequest is the argument of Events.Get.

@@ -6990,6 +6990,10 @@ class GetDestinationResponse(TypedDict):
     """
     The current state of the destination.
     """
+    rules: list[KindRule]
+    """
+    The destination's response rules, in the order in which they are evaluated. These are the rules of its type, adjusted for the setting `retry_statuses`.
+    """
 
 
 class GetPortalSettingsResponse(TypedDict):

@@ -2818,6 +2818,8 @@ export interface components {
             applied: string;
             /** @description The current state of the destination. */
             destination: components["schemas"]["Destination"] | null;
+            /** @description The destination's response rules, in the order in which they are evaluated. These are the rules of its type, adjusted for the setting `retry_statuses`. */
+            rules: components["schemas"]["KindRule"][];
         };
         /** @description The response of `Events.Get`. */
         GetEventResponse: {
