@@ -30,34 +30,72 @@ pub(super) struct Connection {
     _driver: AbortOnDropHandle<()>,
 }
 
-impl Database {
-    /// Parses a URL. An error never contains the URL, because it may include a password.
-    pub(super) fn parse(url: &str) -> Result<Self, String> {
-        if !url.starts_with("postgres://") && !url.starts_with("postgresql://") {
+/// A URL, divided into the driver's settings and the options that are handled here.
+struct Parts {
+    config: Config,
+    /// The value of `sslmode`.
+    mode: String,
+    /// The value of `sslrootcert`.
+    root: Option<String>,
+}
+
+impl Parts {
+    fn parse(url: &str) -> Result<Self, String> {
+        let Some(address) = url
+            .strip_prefix("postgres://")
+            .or(url.strip_prefix("postgresql://"))
+        else {
             return Err("it must start with postgres:// or postgresql://".to_owned());
+        };
+        // The driver ends the password at the first `@`, wherever that is. In an ambiguous URL, a part of the password
+        // could become the host or an option, and `sslmode` could be overlooked.
+        let (login, _) = address.rsplit_once('@').unwrap_or_default();
+        if login.contains(['@', '/', '?']) {
+            return Err(
+                "special characters in its user name, password and options must be percent-encoded: \
+                 write @ as %40, / as %2F and ? as %3F"
+                    .to_owned(),
+            );
         }
         let (base, query) = url.split_once('?').unwrap_or((url, ""));
-        let (mut mode, mut root, mut others) = ("prefer", None, Vec::new());
+        let (mut mode, mut root, mut others) = ("prefer".to_owned(), None, Vec::new());
         for pair in query.split('&') {
-            match pair.split_once('=') {
-                Some(("sslmode", value)) => mode = value,
-                Some(("sslrootcert", _)) => root = url::form_urlencoded::parse(pair.as_bytes()).next(),
-                Some(_) | None => others.push(pair),
+            // In PostgreSQL's URLs, a plus sign does not stand for a space.
+            let escaped = pair.replace('+', "%2B");
+            let Some((name, value)) = url::form_urlencoded::parse(escaped.as_bytes()).next() else {
+                continue;
+            };
+            match &*name {
+                "sslmode" => mode = value.into_owned(),
+                "sslrootcert" => root = Some(value.into_owned()),
+                _ => others.push(pair),
             }
         }
         let rest = format!("{base}?{}", others.join("&"));
-        let mut config = rest.parse::<Config>().map_err(|error| chain(&error))?;
+        let config = rest.parse::<Config>().map_err(|error| chain(&error))?;
         if config.get_hosts().is_empty() && config.get_hostaddrs().is_empty() {
             return Err("the host is missing".to_owned());
         }
+        Ok(Self { config, mode, root })
+    }
+}
+
+impl Database {
+    /// Parses a URL. An error never contains the URL, because it may include a password.
+    pub(super) fn parse(url: &str) -> Result<Self, String> {
+        let Parts {
+            mut config,
+            mode,
+            root,
+        } = Parts::parse(url)?;
         let roots = match &root {
-            Some((_, path)) if path != "system" => std::fs::read_to_string(&**path)
+            Some(path) if path != "system" => std::fs::read_to_string(path)
                 .map_err(|error| error.to_string())
                 .and_then(|pem| trust::certificates(&pem))
                 .map_err(|why| format!("sslrootcert {path}: {why}"))?,
             Some(_) | None => Vec::new(),
         };
-        let (ssl_mode, tls) = match (mode, root.is_some()) {
+        let (ssl_mode, tls) = match (mode.as_str(), root.is_some()) {
             ("disable", _) => (SslMode::Disable, trust::tls(roots)),
             ("prefer", false) => (SslMode::Prefer, trust::tls(roots).map(trust::unchecked)),
             ("require", false) => (SslMode::Require, trust::tls(roots).map(trust::unchecked)),
@@ -103,6 +141,9 @@ impl Database {
 }
 
 #[cfg(test)]
+mod fuzz;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 
@@ -123,7 +164,13 @@ mod tests {
             ("mysql://app:secret@a/shop", "postgres://"),
             ("postgres://app:secret@a/shop?sslmode=on", "verify-full"),
             ("postgres://app:secret@a/shop?colour=red", "colour"),
-            ("postgres://app:secret@a/shop?sslrootcert=%2Fmissing", "/missing"),
+            (
+                "postgres://app:secret@a/shop?sslrootcert=%2Fmiss+ing",
+                "/miss+ing",
+            ),
+            ("postgres://app:a?secret@a/shop?sslmode=require", "%3F"),
+            ("postgres://app:a@b?secret=@a/shop", "%40"),
+            ("postgres://a/shop?password=secret@b", "%40"),
         ] {
             let error = Database::parse(url).err().unwrap();
 

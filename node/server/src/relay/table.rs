@@ -36,6 +36,8 @@ impl Table {
 
 #[cfg(test)]
 mod tests {
+    use pushrail_fuzzer::Fuzzer;
+
     use super::*;
 
     #[test]
@@ -47,5 +49,25 @@ mod tests {
         for invalid in ["", "a.", "a.b.c", "a\"b", "a'b", "a b", &"a".repeat(64)] {
             assert!(Table::parse(invalid).is_err(), "{invalid}");
         }
+    }
+
+    #[test]
+    fn no_fuzzed_name_escapes_its_quotes() {
+        let fuzzer = Fuzzer::new(["pushrail_outbox", "app.Outbox"]).tokens(["\"", "'", "\\", "$$", "."]);
+        fuzzer.run_text(|text| {
+            let Ok(table) = Table::parse(text) else {
+                return;
+            };
+            let quoted = table.sql("{table}");
+            let names: Vec<&str> = quoted.split('"').skip(1).step_by(2).collect();
+            assert_eq!(names.join("."), text);
+            assert!(names.len() <= 2 && !quoted.contains(['\'', '\\', '$', '\0']));
+            assert!(
+                names
+                    .iter()
+                    .all(|name| (1..=NAME_BYTES_MAX).contains(&name.len()))
+            );
+            assert_eq!(names.last(), Some(&table.channel()));
+        });
     }
 }

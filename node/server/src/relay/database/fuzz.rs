@@ -1,0 +1,32 @@
+//! Fuzzes the parsing of the database's URL.
+
+use pushrail_fuzzer::{Fuzzer, oracle};
+
+use super::*;
+
+#[test]
+fn any_url_is_rejected_or_means_what_it_means_to_the_driver() {
+    let samples = [
+        "postgres://app:se%3Fcret@a:1,[::1]:2/shop?sslmode=require&connect_timeout=3",
+        "postgresql://app@a/shop?ssl%6Dode=disable&application_name=outbox",
+        "postgres:///shop?host=%2Frun&sslmode=verify-full&sslrootcert=%2Fca.pem",
+    ];
+    let fuzzer = Fuzzer::new(samples).tokens(["?", "@", "&", "%", "&sslmode=require"]);
+    fuzzer.bytes_max(4096).memory(64 * 1024, 256).run_text(|url| {
+        let Ok(parts) = Parts::parse(url) else {
+            return;
+        };
+        oracle(|| {
+            if let Ok(expected) = url.parse::<Config>() {
+                assert_eq!(parts.config.get_hosts(), expected.get_hosts());
+                assert_eq!(parts.config.get_user(), expected.get_user());
+                assert_eq!(parts.config.get_password(), expected.get_password());
+                assert_eq!(parts.config.get_dbname(), expected.get_dbname());
+                assert_eq!(
+                    parts.mode,
+                    format!("{:?}", expected.get_ssl_mode()).to_lowercase()
+                );
+            }
+        });
+    });
+}
