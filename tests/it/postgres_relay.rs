@@ -180,6 +180,24 @@ async fn a_relay_that_cannot_delete_rows_publishes_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn row_level_security_is_reported_instead_of_hiding_rows() {
+    let server = Postgres::start().await;
+    create_outbox(&server);
+    server.ask("ALTER TABLE pushrail_outbox ENABLE ROW LEVEL SECURITY");
+    server.ask(&format!(
+        "{INSERT} VALUES ('acme', 'order.paid', '1', NULL, NULL)"
+    ));
+    let mut cluster = Cluster::start(Shape::three().nodes(1)).await;
+    cluster.api(1).create_tenant("acme").await.unwrap();
+
+    let relay = Relay::start(&server, &mut cluster, "");
+
+    relay.reports(503, "cannot use the outbox table").await;
+    server.ask("ALTER ROLE pushrail BYPASSRLS");
+    relay.measures("published_total", |rows| rows == 1.0).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_tenant_that_the_api_key_does_not_cover_delays_no_other() {
     let server = Postgres::start().await;
     create_outbox(&server);

@@ -29,11 +29,12 @@ const RESPONSE_WITHIN: Duration = Duration::from_secs(35);
 /// The settings of the relay's session, except those that the server's version lacks.
 ///
 /// The timeouts make the server release the lock of a relay that is frozen or cut off. The planner must use the
-/// indexes, because the statistics of a table that is usually empty are wrong whenever it has a backlog.
+/// indexes, because the statistics of a table that is usually empty are wrong whenever it has a backlog. With
+/// `row_security` off, a statement fails if a policy applies. Otherwise, it would silently skip rows.
 const SETTINGS: &str = "SELECT set_config(name, wanted, false) FROM pg_settings JOIN (VALUES \
     ('statement_timeout', '30s'), ('idle_session_timeout', '30s'), ('tcp_user_timeout', '30s'), \
     ('tcp_keepalives_idle', '10s'), ('tcp_keepalives_interval', '5s'), ('enable_seqscan', 'off'), \
-    ('enable_bitmapscan', 'off'), ('jit', 'off'), ('work_mem', '64MB'), \
+    ('enable_bitmapscan', 'off'), ('jit', 'off'), ('work_mem', '64MB'), ('row_security', 'off'), \
     ('default_transaction_isolation', 'read committed')) AS settings (name, wanted) USING (name)";
 /// Takes the table's lock. The first number is `push` in ASCII, which separates it from an application's locks.
 const LOCK: &str = "SELECT pg_try_advisory_lock(1886745448, '{table}'::regclass::oid::int)";
