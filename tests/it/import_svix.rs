@@ -271,7 +271,13 @@ async fn what_cannot_be_moved_is_listed_and_stays_switched_off() {
     svix.endpoint(&world, "long", "inner", &json!({}));
     svix.endpoint(&world, "acme", "long", &json!({ "uid": long }));
     svix.endpoint(&world, "acme", "ftp", &json!({ "url": "ftp://127.0.0.1/hook" }));
-    for name in ["withheld", "ed25519", "oauth", "taken", "fine"] {
+    let url = world.receiver.url(&format!("/{}", "x".repeat(20_000)));
+    svix.endpoint(&world, "acme", "wide", &json!({ "url": url }));
+    // These types need one route more than a tenant can have.
+    let mut types: Vec<String> = (0..256 * 256).map(|number| format!("a{number}")).collect();
+    types.push("order.paid".to_owned());
+    svix.endpoint(&world, "acme", "many", &json!({ "eventTypes": types }));
+    for name in ["withheld", "ed25519", "oauth", "script", "taken", "fine"] {
         svix.endpoint(&world, "acme", name, &json!({}));
     }
     let part = |path: &str, resource: Value| svix.put(&format!("app/app_acme/endpoint/{path}"), resource);
@@ -284,6 +290,10 @@ async fn what_cannot_be_moved_is_listed_and_stays_switched_off() {
         json!({ "key": format!("whpk_{}=", "A".repeat(43)) }),
     );
     part("ep_oauth/oauth", json!({ "grantType": "clientCredentials" }));
+    part(
+        "ep_script/transformation",
+        json!({ "enabled": true, "code": "function handler(webhook) {" }),
+    );
     let url = world.receiver.url("/taken");
     terminal.runs(&format!(
         "pushrail tenants create acme; pushrail destinations create taken --url {url}"
@@ -296,10 +306,13 @@ async fn what_cannot_be_moved_is_listed_and_stays_switched_off() {
         ("acme/withheld", "created", "header `Authorization`"),
         ("acme/ed25519", "created", "Ed25519"),
         ("acme/oauth", "created", "OAuth"),
+        ("acme/script", "created", "SyntaxError"),
+        ("acme/many", "created", "at most 256 routes"),
         ("acme/ep_long", "created", "up to 128"),
         ("app_long/inner", "created", "the application's UID"),
         ("acme/taken", "skipped", "another destination"),
         ("acme/ftp", "skipped", "settings.url"),
+        ("acme/wide", "skipped", "settings.url"),
         ("beta.launched", "skipped", "feature flag"),
     ] {
         assert_eq!(first[id]["outcome"], outcome, "{id}");

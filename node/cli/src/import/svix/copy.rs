@@ -7,8 +7,11 @@
 use std::collections::BTreeSet;
 
 use indicatif::ProgressBar;
-use pushrail_api::v1::{CreateRouteRequest, GetTenantRequest, Tenant};
+use pushrail_api::v1::{
+    CreateDestinationRequest, CreateRouteRequest, GetTenantRequest, PreviewTransformRequest, Tenant,
+};
 use pushrail_api::{Client, ClientError, failure};
+use pushrail_model::limits::ROUTES_PER_TENANT_MAX;
 
 use super::history::{self, Deleted, Inventory};
 use super::objects::{Application, Endpoint, EventType};
@@ -97,8 +100,10 @@ impl Copier<'_> {
         self.report.add(entry);
 
         if exists {
+            let mut route_count = inventory.routes.len();
             for endpoint in self.source.endpoints(&application.id).await? {
-                let entry = Box::pin(self.endpoint(application, &id, &endpoint, &inventory)).await?;
+                let copy = self.endpoint(application, &id, &endpoint, &inventory, &mut route_count);
+                let entry = Box::pin(copy).await?;
                 self.report.add(entry);
             }
         }
@@ -117,12 +122,14 @@ impl Copier<'_> {
         }
     }
 
+    /// Copies an endpoint, and adds its new routes to `route_count`, which counts the routes of the tenant.
     async fn endpoint(
         &self,
         application: &Application,
         tenant: &str,
         endpoint: &Endpoint,
         inventory: &Inventory,
+        route_count: &mut usize,
     ) -> Result<Entry, CliError> {
         let (destination, progress) = progress(endpoint, inventory);
         let id = format!("{tenant}/{destination}");
@@ -149,7 +156,10 @@ impl Copier<'_> {
         }
 
         let details = self.source.details(&application.id, &endpoint.id).await?;
-        let plan = self.planner.endpoint(application, endpoint, &details);
+        let mut plan = self.planner.endpoint(application, endpoint, &details);
+        if let Some(why) = self.transform_rejection(&plan.destination).await? {
+            plan.remove_transform(&why);
+        }
         entry.switched_off |= plan.routes.iter().all(|route| route.disabled);
         entry.problems = plan.blockers;
         if progress == Progress::SwitchedOff {
@@ -157,6 +167,18 @@ impl Copier<'_> {
             return Ok(entry);
         }
         entry.problems.extend(plan.omissions);
+        plan.routes
+            .retain(|route| !inventory.known_routes.contains(&route.route));
+        let needed = *route_count + plan.routes.len();
+        if needed > ROUTES_PER_TENANT_MAX {
+            // With only some of its routes, the receiver would get only some of its events.
+            plan.routes.clear();
+            entry.switched_off = true;
+            entry.problems.push(format!(
+                "no route was created, because a tenant can have at most {ROUTES_PER_TENANT_MAX} routes and this one \
+                 would have {needed}"
+            ));
+        }
         if progress == Progress::New {
             self.create(&mut entry, self.client.create_destination(plan.destination))
                 .await?;
@@ -164,15 +186,41 @@ impl Copier<'_> {
             entry.outcome = Outcome::Existing;
         }
         for route in plan.routes {
-            if entry.outcome == Outcome::Created && !inventory.known_routes.contains(&route.route) {
+            if entry.outcome == Outcome::Created {
                 let route = CreateRouteRequest {
                     destination: destination.clone(),
                     ..route
                 };
                 self.create(&mut entry, self.client.create_route(route)).await?;
+                *route_count += usize::from(entry.outcome == Outcome::Created);
             }
         }
         Ok(entry)
+    }
+
+    /// Returns why the cluster rejects a destination's transform, if it does. Every run asks again, so an import that
+    /// was interrupted before the route was created still switches that route off.
+    async fn transform_rejection(
+        &self,
+        destination: &CreateDestinationRequest,
+    ) -> Result<Option<String>, CliError> {
+        if destination.transform.is_empty() {
+            return Ok(None);
+        }
+        let request = PreviewTransformRequest {
+            tenant: destination.tenant.clone(),
+            transform: Some(destination.transform.clone()),
+            ..PreviewTransformRequest::default()
+        };
+        match Box::pin(self.client.preview_transform(request)).await {
+            Ok(_) => Ok(None),
+            // A dry run has not created the tenant that a preview needs.
+            Err(error) if self.dry_run && reason(&error) == "TENANT_NOT_FOUND" => Ok(None),
+            Err(error) => {
+                let id = format!("{}/{}", destination.tenant, destination.destination);
+                rejection(&id, &error).map(Some)
+            }
+        }
     }
 
     /// Runs a call, unless this is a dry run. If the cluster rejects the object, the entry records the reason.
@@ -186,15 +234,10 @@ impl Copier<'_> {
             if self.dry_run {
                 return Ok(());
             }
-            let Err(error) = call.await else {
-                return Ok(());
-            };
-            let failure = CliError::of(format!("import {}", entry.id), &error);
-            let is_too_large = matches!(error, ClientError::TooLarge { .. });
-            if !is_too_large && !REJECTIONS.contains(&reason(&error).as_str()) {
-                return Err(failure);
+            if let Err(error) = call.await {
+                let why = rejection(&entry.id, &error)?;
+                entry.skip(why);
             }
-            entry.skip(failure.wrong().to_owned());
             Ok(())
         }
     }
@@ -245,6 +288,23 @@ fn progress(endpoint: &Endpoint, inventory: &Inventory) -> (String, Progress) {
         (false, _) => Progress::New,
     };
     (id.to_owned(), progress)
+}
+
+/// Returns why the cluster rejected an object. Fails if the error does not concern only that object.
+fn rejection(id: &str, error: &ClientError) -> Result<String, CliError> {
+    let failed = CliError::of(format!("import {id}"), error);
+    if !matches!(error, ClientError::TooLarge { .. }) && !REJECTIONS.contains(&reason(error).as_str()) {
+        return Err(failed);
+    }
+    // If several fields are invalid, the error's message only counts them.
+    let violations = error.status().map(failure::violations).unwrap_or_default();
+    if violations.len() < 2 {
+        return Ok(failed.wrong().to_owned());
+    }
+    let fields = violations
+        .iter()
+        .map(|one| format!("{}: {}", one.field, one.description));
+    Ok(fields.collect::<Vec<_>>().join("; "))
 }
 
 fn reason(error: &ClientError) -> String {

@@ -46,6 +46,18 @@ pub(super) struct EndpointPlan {
     pub(super) omissions: Vec<String>,
 }
 
+impl EndpointPlan {
+    /// Removes a transform that the cluster rejects, and switches the routes off.
+    pub(super) fn remove_transform(&mut self, why: &str) {
+        self.destination.transform.clear();
+        self.blockers
+            .push(format!("the transformation was not copied: {why}"));
+        for route in &mut self.routes {
+            route.disabled = true;
+        }
+    }
+}
+
 /// Converts an event type, or returns why it cannot be imported.
 pub(super) fn event_type(
     from: &EventType,
