@@ -239,3 +239,21 @@ def test_an_ambiguous_event_is_rejected_before_anything_is_sent() -> None:
 
     assert failure(lambda: client.publish_batch("acme", [EVENT, {**EVENT, "payload": "1"}])).field == "data"
     assert failure(lambda: client.publish("acme", type="a", data=1, time=datetime(2026, 1, 1))).field == "time"
+
+
+@pytest.mark.parametrize("tenant", [None, ""])
+def test_an_unset_tenant_does_not_widen_a_call_to_all_tenants(tenant: Any) -> None:
+    client = Nodes().client
+
+    assert failure(lambda: list(client.changes.list(tenant=tenant))).field == "tenant"
+    assert failure(lambda: client.stats.get(tenant=tenant)).field == "tenant"
+    assert failure(lambda: client.tenants.create(tenant=tenant)).field == "tenant"
+
+
+@pytest.mark.parametrize("value", [datetime(2026, 1, 1), float("nan"), "\ud800"])
+def test_a_value_that_is_not_json_raises_the_clients_error(value: Any) -> None:
+    client = Nodes().client
+
+    assert failure(lambda: client.publish("acme", type="a", data={"value": value})).field == "data"
+    assert failure(lambda: client.publish("acme", type="a", data=1, attributes={"value": value})).field == "event"
+    assert failure(lambda: client.tenants.create(tenant="acme", display_name=value)).field == "request"

@@ -166,7 +166,7 @@ def _encode(tenant: str, event: NewEvent) -> tuple[str, bytes]:
     key = fields["idempotency_key"] = event.get("idempotency_key") or str(uuid.uuid4())
     if "data" in event:
         fields.pop("data", None)
-        fields["payload"] = to_json(event["data"])
+        fields["payload"] = to_json("data", event["data"]).decode()
     elif isinstance(event["payload"], bytes):
         fields["payload"] = {"base64": base64.b64encode(event["payload"]).decode()}
     if "attributes" in fields:
@@ -176,7 +176,7 @@ def _encode(tenant: str, event: NewEvent) -> tuple[str, bytes]:
             if value.utcoffset() is None:
                 raise invalid(name, f"must have a time zone, got {value}")
             fields[name] = value.isoformat()
-    return key, to_json(fields).encode()
+    return key, to_json("event", fields)
 
 
 def _event_error(error: EventError) -> PushrailError:

@@ -43,6 +43,9 @@ class Operation:
     def request(self, arguments: Mapping[str, object], token: str) -> Request:
         """Builds the request. `token` identifies the client's newest write."""
         fields: dict[str, Any] = dict(arguments)
+        # Some methods cover all tenants if the request has no tenant. An unset variable must not have that effect.
+        if "tenant" in fields:
+            segment("tenant", fields["tenant"])
         usable = (path for path in self.paths if fields.keys() >= set(_PLACEHOLDER.findall(path)))
         path = _PLACEHOLDER.sub(lambda it: segment(it[1], fields.pop(it[1], None)), next(usable, self.paths[-1]))
         key = None
@@ -57,17 +60,21 @@ class Operation:
         body = None
         if self.has_document:
             document = fields.pop("document")
-            body = document.encode() if isinstance(document, str) else to_json(document).encode()
+            body = document.encode() if isinstance(document, str) else to_json("document", document)
         elif self.method not in ("GET", "DELETE"):
-            body, fields = to_json(fields).encode(), {}
+            body, fields = to_json("request", fields), {}
         query = urlencode(list(_query(fields)), quote_via=quote)
         is_repeatable = self.method == "GET" or self.has_request_id or self.has_document
         target = f"{path}?{query}" if query else path
         return Request(self.method, target, body, key, is_repeatable, _seconds(fields.get("wait") or ""))
 
 
-def to_json(value: object) -> str:
-    return json.dumps(value, separators=(",", ":"), ensure_ascii=False, allow_nan=False)
+def to_json(field: str, value: object) -> bytes:
+    """Encodes a value as JSON in UTF-8. `field` names the value in the error."""
+    try:
+        return json.dumps(value, separators=(",", ":"), ensure_ascii=False, allow_nan=False).encode()
+    except (TypeError, ValueError, RecursionError) as error:
+        raise invalid(field, f"cannot be converted to JSON: {error}") from error
 
 
 def invalid(field: str, description: str) -> PushrailError:

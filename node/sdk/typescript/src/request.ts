@@ -42,6 +42,8 @@ export function segment(field: string, value: unknown): string {
 /** Builds the request for an endpoint. A read gets `token` unless the caller has chosen a consistency level. */
 export function build(endpoint: Endpoint, request: object, token: string | undefined): HttpRequest {
   const fields: Record<string, unknown> = { ...request };
+  // Some methods cover all tenants if the request has no tenant. An unset variable must not have that effect.
+  if ("tenant" in fields) segment("tenant", fields.tenant);
   const isComplete = (path: string) => [...path.matchAll(FIELD)].every(([, name = ""]) => fields[name] !== undefined);
   const template = endpoint.paths.find(isComplete) ?? endpoint.paths.at(-1) ?? "";
   const path = template.replace(FIELD, (_, name: string) => {

@@ -150,3 +150,15 @@ test("invalid arguments are rejected before anything is sent", async (t) => {
   await fails(client.routes.create({ destination: "orders" }), { field: "tenant" });
   assert.equal(node.requests.length, 0);
 });
+
+test("an unset tenant does not widen a call to all tenants", async () => {
+  const client = new Pushrail({ servers: "node", fetch: async () => Response.json({ destinations: [] }) });
+
+  for (const tenant of [undefined, null, ""] as string[]) {
+    await fails(collect(client.destinations.list({ tenant })), { field: "tenant" });
+    await fails(client.events.get({ tenant, event: "evt_1" }), { field: "tenant" });
+    await fails(client.stats.get({ tenant }), { field: "tenant" });
+    await fails(client.tenants.create({ tenant }), { field: "tenant" });
+  }
+  assert.deepEqual(await collect(client.destinations.list()), []);
+});
