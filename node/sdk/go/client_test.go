@@ -29,6 +29,18 @@ func TestAnIDCannotChangeThePath(t *testing.T) {
 	equal(t, failed(t, empty, "FIELD_INVALID", AcceptedNo).Field, "tenant")
 }
 
+func TestAKeyThatIsNotUTF8IsRejectedInsteadOfChanged(t *testing.T) {
+	for field, event := range map[string]NewEvent{
+		"idempotency_key": {Type: "a", Data: 1, IdempotencyKey: "\xff"},
+		"ordering_key":    {Type: "a", Data: 1, OrderingKey: "\xff"},
+		"attributes":      {Type: "a", Data: 1, Attributes: map[string]string{"a": "\xff"}},
+	} {
+		_, _, err := event.encode("acme")
+
+		equal(t, err != nil && err.Field == field, true)
+	}
+}
+
 func TestAListContinuesPastEmptyPagesAndEndsAtAnError(t *testing.T) {
 	n := node(t,
 		reply(`{"tenants": [], "next_page_token": "2"}`),

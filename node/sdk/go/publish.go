@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"time"
+	"unicode/utf8"
 )
 
 // NewEvent is an event to publish. Type is required, and so is either Data or Payload.
@@ -206,6 +207,9 @@ func (e NewEvent) encode(tenant string) (json.RawMessage, string, *Error) {
 	if (e.Data == nil) == (e.Payload == nil) {
 		return nil, e.IdempotencyKey, invalid("data", "set either Data or Payload")
 	}
+	if field := e.invalidText(); field != "" {
+		return nil, e.IdempotencyKey, invalid(field, "must be valid UTF-8; encode binary values as hex or base64")
+	}
 	var err error
 	if e.Data != nil {
 		if e.Payload, err = json.Marshal(e.Data); err != nil {
@@ -227,4 +231,21 @@ func (e NewEvent) encode(tenant string) (json.RawMessage, string, *Error) {
 		return nil, e.IdempotencyKey, invalid("event", "%v", err)
 	}
 	return encoded, e.IdempotencyKey, nil
+}
+
+// invalidText returns the name of a field that is not valid UTF-8, or "". encoding/json replaces invalid bytes, so two
+// different idempotency keys could become equal, and the second event would be dropped as a duplicate.
+func (e NewEvent) invalidText() string {
+	if !utf8.ValidString(e.IdempotencyKey) {
+		return "idempotency_key"
+	}
+	if !utf8.ValidString(e.OrderingKey) {
+		return "ordering_key"
+	}
+	for name, value := range e.Attributes {
+		if !utf8.ValidString(name) || !utf8.ValidString(value) {
+			return "attributes"
+		}
+	}
+	return ""
 }
