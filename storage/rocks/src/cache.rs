@@ -18,9 +18,12 @@ use crate::view::stored_key;
 /// A row's key, including its table's prefix. Almost all keys are short enough to need no heap allocation.
 pub(crate) type StoredKey = SmallVec<[u8; 48]>;
 
-/// The size of each half of the cache (`newer` and `older`). Together the halves hold the rows of about 10,000 active
-/// tenants.
-const HALF_BYTES: usize = 8 * 1024 * 1024;
+/// The minimum and maximum size of each half of the cache (`newer` and `older`).
+const HALF_BYTES_MIN: usize = 8 * 1024 * 1024;
+const HALF_BYTES_MAX: usize = 96 * 1024 * 1024;
+/// The space that a half gets for each destination that it holds. It is enough for the rows of the destination and its
+/// tenant, and for a few minutes of their counters. The cache therefore grows only if many destinations are active.
+const DESTINATION_BYTES: usize = 3 * 1024;
 /// The memory that an entry uses besides its value.
 const ENTRY_BYTES: usize = 192;
 
@@ -48,6 +51,8 @@ pub(crate) struct Cache {
     commit: u64,
     newer: HashMap<StoredKey, Entry>,
     newer_bytes: usize,
+    /// The number of rows of the `Destinations` table in `newer`.
+    newer_destinations: usize,
     older: HashMap<StoredKey, Entry>,
 }
 
@@ -111,12 +116,16 @@ impl Cache {
     fn insert(&mut self, key: StoredKey, entry: Entry) {
         let bytes = |entry: &Entry| ENTRY_BYTES + entry.value.as_ref().map_or(0, Bytes::len);
         self.newer_bytes += bytes(&entry);
-        if let Some(replaced) = self.newer.insert(key, entry) {
-            self.newer_bytes -= bytes(&replaced);
+        let is_destination = key.first() == Some(&place(Table::Destinations).1);
+        match self.newer.insert(key, entry) {
+            Some(replaced) => self.newer_bytes -= bytes(&replaced),
+            None => self.newer_destinations += usize::from(is_destination),
         }
-        if self.newer_bytes > HALF_BYTES {
+        if self.newer_bytes
+            > (self.newer_destinations * DESTINATION_BYTES).clamp(HALF_BYTES_MIN, HALF_BYTES_MAX)
+        {
             self.older = std::mem::take(&mut self.newer);
-            self.newer_bytes = 0;
+            (self.newer_bytes, self.newer_destinations) = (0, 0);
         }
     }
 }
@@ -137,6 +146,21 @@ mod tests {
         }
 
         assert_eq!(cache.get(0, &key(1)), None);
-        assert!((cache.newer.len() + cache.older.len()) * 1024 < 2 * HALF_BYTES);
+        assert!((cache.newer.len() + cache.older.len()) * 1024 < 2 * HALF_BYTES_MIN);
+    }
+
+    #[test]
+    fn the_cache_grows_to_hold_the_rows_of_20_000_active_destinations() {
+        let mut cache = Cache::default();
+        let value = Some(Bytes::from(vec![7; 256]));
+        let tables = [Table::Tenants, Table::Destinations, Table::DestinationCounts];
+        let keys = || {
+            (0..20_000_u32)
+                .flat_map(|number| tables.map(|table| stored_key(place(table).1, &number.to_be_bytes())))
+        };
+
+        keys().for_each(|key| cache.put(0, key, value.clone()));
+
+        assert_eq!(keys().filter(|key| cache.get(0, key).is_none()).count(), 0);
     }
 }
