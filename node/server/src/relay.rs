@@ -73,7 +73,7 @@ pub(crate) async fn run(session: &mut Session, source: Source) -> Result<(), Cli
     if options.print_schema {
         return session.write(options.table.sql(include_str!("relay/schema.sql")).as_bytes());
     }
-    let database = Database::parse(database_url(&options)?.trim())
+    let database = Database::parse(database_url(&options)?.trim(), |name| std::env::var(name).ok())
         .map_err(|why| CliError::usage("use the database URL", why))?;
     let mut terminate = signal(SignalKind::terminate())
         .map_err(|error| CliError::failed("handle SIGTERM", error.to_string()))?;

@@ -34,7 +34,7 @@ pub(super) struct Connection {
 struct Parts {
     config: Config,
     /// The value of `sslmode`.
-    mode: String,
+    mode: Option<String>,
     /// The value of `sslrootcert`.
     root: Option<String>,
 }
@@ -58,7 +58,7 @@ impl Parts {
             );
         }
         let (base, query) = url.split_once('?').unwrap_or((url, ""));
-        let (mut mode, mut root, mut others) = ("prefer".to_owned(), None, Vec::new());
+        let (mut mode, mut root, mut others) = (None, None, Vec::new());
         for pair in query.split('&') {
             // In PostgreSQL's URLs, a plus sign does not stand for a space.
             let escaped = pair.replace('+', "%2B");
@@ -66,7 +66,7 @@ impl Parts {
                 continue;
             };
             match &*name {
-                "sslmode" => mode = value.into_owned(),
+                "sslmode" => mode = Some(value.into_owned()),
                 "sslrootcert" => root = Some(value.into_owned()),
                 _ => others.push(pair),
             }
@@ -81,13 +81,19 @@ impl Parts {
 }
 
 impl Database {
-    /// Parses a URL. An error never contains the URL, because it may include a password.
-    pub(super) fn parse(url: &str) -> Result<Self, String> {
+    /// Parses a URL. An error never contains the URL, because it may include a password. `variable` returns
+    /// the value of an environment variable. As in `psql`, two variables give the defaults of the TLS options.
+    pub(super) fn parse(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Self, String> {
         let Parts {
             mut config,
             mode,
             root,
         } = Parts::parse(url)?;
+        let default = |name| variable(name).filter(|value| !value.is_empty());
+        let mode = mode
+            .or_else(|| default("PGSSLMODE"))
+            .unwrap_or_else(|| "prefer".to_owned());
+        let root = root.or_else(|| default("PGSSLROOTCERT"));
         let roots = match &root {
             Some(path) if path != "system" => std::fs::read_to_string(path)
                 .map_err(|error| error.to_string())
@@ -103,7 +109,7 @@ impl Database {
             ("verify-full", _) => (SslMode::Require, trust::tls(roots)),
             _ => {
                 return Err(format!(
-                    "sslmode must be disable, prefer, require, verify-ca or verify-full, got `{mode}`"
+                    "sslmode (or PGSSLMODE) must be disable, prefer, require, verify-ca or verify-full, got `{mode}`"
                 ));
             }
         };
@@ -151,11 +157,20 @@ mod tests {
     fn a_url_keeps_its_other_options_when_the_certificate_is_verified() {
         let url = "postgres://app:secret@a:1,b:2/shop?sslmode=verify-full&application_name=outbox";
 
-        let config = Database::parse(url).unwrap().config;
+        let config = Database::parse(url, |_| None).unwrap().config;
 
         assert_eq!(config.get_ssl_mode(), SslMode::Require);
         assert_eq!(config.get_hosts().len(), 2);
         assert_eq!(config.get_application_name(), Some("outbox"));
+    }
+
+    #[test]
+    fn pgsslmode_applies_unless_the_url_has_a_mode() {
+        let variable = |name: &str| (name == "PGSSLMODE").then(|| "verify-full".to_owned());
+        let mode = |url| Database::parse(url, variable).unwrap().config.get_ssl_mode();
+
+        assert_eq!(mode("postgres://a/shop"), SslMode::Require);
+        assert_eq!(mode("postgres://a/shop?sslmode=disable"), SslMode::Disable);
     }
 
     #[test]
@@ -172,7 +187,7 @@ mod tests {
             ("postgres://app:a@b?secret=@a/shop", "%40"),
             ("postgres://a/shop?password=secret@b", "%40"),
         ] {
-            let error = Database::parse(url).err().unwrap();
+            let error = Database::parse(url, |_| None).err().unwrap();
 
             assert!(error.contains(expected) && !error.contains("secret"), "{error}");
         }

@@ -23,7 +23,7 @@ fn any_url_is_rejected_or_means_what_it_means_to_the_driver() {
                 assert_eq!(parts.config.get_password(), expected.get_password());
                 assert_eq!(parts.config.get_dbname(), expected.get_dbname());
                 assert_eq!(
-                    parts.mode,
+                    parts.mode.as_deref().unwrap_or("prefer"),
                     format!("{:?}", expected.get_ssl_mode()).to_lowercase()
                 );
             }
