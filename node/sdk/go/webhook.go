@@ -53,9 +53,12 @@ func (v Verifier) verifyAt(now time.Time, body []byte, header http.Header) (Webh
 	for _, secret := range v.Secrets {
 		encoded := strings.TrimRight(strings.TrimPrefix(strings.TrimSpace(secret), "whsec_"), "=")
 		key, err := base64.RawStdEncoding.DecodeString(encoded)
+		if strings.HasPrefix(secret, "plain:") {
+			key, err = []byte(strings.TrimPrefix(secret, "plain:")), nil
+		}
 		// An empty key, as from an unset environment variable, would let anyone sign webhooks.
 		if err != nil || len(key) == 0 {
-			return Webhook{}, invalid("secret", "must be whsec_ followed by base64")
+			return Webhook{}, invalid("secret", "must be whsec_ followed by base64, or plain: followed by a string")
 		}
 		keys = append(keys, key)
 	}

@@ -3,6 +3,7 @@
 package pushrail
 
 import (
+	"encoding/base64"
 	"net/http"
 	"testing"
 	"time"
@@ -32,6 +33,14 @@ func TestAnySecretAndAnySignatureCanMatch(t *testing.T) {
 	equal(t, webhook, Webhook{ID: "msg_p5jXN8AQM9LWM0D4loKWxJek", Timestamp: exampleTime})
 }
 
+func TestAPlainSecretIsTheKeyItself(t *testing.T) {
+	key, _ := base64.StdEncoding.DecodeString(exampleSecret[len("whsec_"):])
+
+	_, err := Verifier{Secrets: []string{"plain:" + string(key)}}.verifyAt(exampleTime, exampleBody, exampleHeader("webhook-"))
+
+	equal(t, err, nil)
+}
+
 func TestAChangedOrStaleWebhookIsRejected(t *testing.T) {
 	rejects := func(now time.Time, body []byte, header http.Header) {
 		t.Helper()
@@ -54,7 +63,7 @@ func TestAChangedOrStaleWebhookIsRejected(t *testing.T) {
 }
 
 func TestAnEmptyOrMalformedSecretIsAnError(t *testing.T) {
-	for _, secret := range []string{"", "whsec_", "whsec_!"} {
+	for _, secret := range []string{"", "whsec_", "whsec_!", "plain:"} {
 		_, err := VerifyWebhook(secret, exampleBody, exampleHeader("webhook-"))
 
 		equal(t, failed(t, err, "FIELD_INVALID", AcceptedNo).Field, "secret")

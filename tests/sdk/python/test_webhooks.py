@@ -20,6 +20,7 @@ def signed(age: int = 0, prefix: str = "Webhook-") -> dict[str, str]:
 def test_any_signature_may_match_any_secret() -> None:
     assert verify_webhook([OTHER, SECRET], BODY.encode(), signed()).id == "evt_1"
     assert verify_webhook(SECRET, BODY, signed(400, "svix-"), tolerance=500, header_prefix="svix-").id == "evt_1"
+    assert verify_webhook("plain:" + "a" * 32, BODY, signed()).id == "evt_1"
 
 
 @pytest.mark.parametrize(
@@ -40,7 +41,7 @@ def test_a_changed_or_old_webhook_is_rejected(secret: str, body: str, age: int, 
         verify_webhook(secret, body, signed(age) | changed)
 
 
-@pytest.mark.parametrize("secret", ["", "whsec_", "whsec_not base64"])
+@pytest.mark.parametrize("secret", ["", "whsec_", "whsec_not base64", "plain:"])
 def test_a_malformed_secret_is_the_callers_error(secret: str) -> None:
     with pytest.raises(ValueError, match="whsec_"):
         verify_webhook(secret, BODY, signed())

@@ -62,10 +62,10 @@ def _key(secret: str) -> bytes:
     try:
         key = base64.b64decode(encoded + "=" * (-len(encoded) % 4), validate=True)
     except ValueError:
-        key = b""
+        key = _bytes(secret.removeprefix("plain:")) if secret.startswith("plain:") else b""
     # An empty key is rejected because anyone can sign with it.
     if not key:
-        raise ValueError("a signing secret must be `whsec_` followed by base64")
+        raise ValueError("a signing secret must be `whsec_` followed by base64, or `plain:` followed by a string")
     return key
 
 
