@@ -36,6 +36,7 @@ fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
         "console/run",
         "deploy/lint",
         "deploy/run",
+        "sdk/run",
     ] {
         program(checkout.path().join("tests").join(script), "");
     }
