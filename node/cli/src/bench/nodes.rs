@@ -62,14 +62,8 @@ impl Nodes {
             http: loopback(ports[2]).to_string(),
         };
         let members: Vec<_> = ports.chunks(3).zip(1..).map(member).collect();
-        let patient = ClientOptions {
-            deadline: START_LIMIT,
-            patience: Patience::Whole,
-            ..ClientOptions::default()
-        };
         let mut nodes = Self {
-            client: Client::with_options(members.iter().map(|member| &member.client), patient)
-                .trying(|| "start nodes".to_owned())?,
+            client: patient_client(&members)?,
             processes: Vec::new(),
             dir: dir.map_err(failed(format!(
                 "write to the directory {}",
@@ -113,6 +107,12 @@ impl Nodes {
                 }
                 tokio::time::sleep(POLL).await;
             }
+            // A node accepts connections before it has opened its data. Wait for a response, because forming the cluster
+            // fails if a node is slow to respond.
+            patient_client(std::slice::from_ref(member))?
+                .cluster_status(v1::ClusterStatusRequest {})
+                .await
+                .trying(|| format!("start node {}", member.node))?;
         }
         let tried = || "form the cluster".to_owned();
         self.client
@@ -167,6 +167,17 @@ impl Nodes {
         };
         self.processes.iter().filter_map(peak).max()
     }
+}
+
+/// Returns a client for these nodes whose calls may take as long as a node may take to start.
+fn patient_client(members: &[v1::MemberAddresses]) -> Result<Client, CliError> {
+    let options = ClientOptions {
+        deadline: START_LIMIT,
+        patience: Patience::Whole,
+        ..ClientOptions::default()
+    };
+    Client::with_options(members.iter().map(|member| &member.client), options)
+        .trying(|| "start nodes".to_owned())
 }
 
 /// Reads a process's id, parent and CPU time from its directory in `/proc`.
