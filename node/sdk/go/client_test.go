@@ -29,6 +29,18 @@ func TestAnIDCannotChangeThePath(t *testing.T) {
 	equal(t, failed(t, empty, "FIELD_INVALID", AcceptedNo).Field, "tenant")
 }
 
+func TestAnEmptyTenantDoesNotSelectAllTenants(t *testing.T) {
+	n := node(t, reply("{}"))
+	client := connect(t, Config{}, n)
+
+	_, empty := client.Changes.List(background, ListChangesRequest{Tenant: Ptr("")}).Collect()
+	_, named := client.Changes.List(background, ListChangesRequest{Tenant: Ptr("acme")}).Collect()
+
+	equal(t, failed(t, empty, "FIELD_INVALID", AcceptedNo).Field, "tenant")
+	equal(t, named, nil)
+	equal(t, n.requests()[0].url.String(), "/v1/changes?tenant=acme")
+}
+
 func TestAKeyThatIsNotUTF8IsRejectedInsteadOfChanged(t *testing.T) {
 	for field, event := range map[string]NewEvent{
 		"idempotency_key": {Type: "a", Data: 1, IdempotencyKey: "\xff"},

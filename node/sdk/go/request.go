@@ -42,6 +42,9 @@ func (c *call) encode(request any) *Error {
 			// An unescaped colon would select another method, as in `orders:pause`.
 			c.path = strings.Replace(c.path, "{"+name+"}", strings.ReplaceAll(url.PathEscape(text), ":", "%3A"), 1)
 		} else if name := tag.Get("query"); name != "" && !field.IsZero() {
+			if field = reflect.Indirect(field); field.IsZero() {
+				return invalid(name, "must not be empty; leave it nil to omit it")
+			}
 			addParameter(query, name, field)
 		} else if tag.Get("body") != "" {
 			c.body, hasJSONBody = field.Bytes(), false

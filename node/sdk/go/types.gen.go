@@ -1759,8 +1759,8 @@ type GetRouteResponse struct {
 
 // GetStatsRequest is the argument of Stats.Get.
 type GetStatsRequest struct {
-	// Filters by tenant ID. If empty, all tenants are included.
-	Tenant string `query:"tenant" json:"-"`
+	// Filters by tenant ID. If nil, all tenants are included.
+	Tenant *string `query:"tenant" json:"-"`
 	// Filters by destination ID. Requires `tenant`.
 	Destination string `query:"destination" json:"-"`
 	// Filters by destination type.
@@ -2007,7 +2007,7 @@ type KindRule struct {
 // ListAPIKeysRequest is the argument of APIKeys.List.
 type ListAPIKeysRequest struct {
 	// If set, returns only keys that are limited to this tenant.
-	Tenant string `query:"tenant" json:"-"`
+	Tenant *string `query:"tenant" json:"-"`
 	// The maximum number of keys to return, up to 1,000. Defaults to 50.
 	PageSize int64 `query:"page_size" json:"-"`
 	// The `next_page_token` of the previous response. Omit it for the first page.
@@ -2091,7 +2091,7 @@ type ListChangesRequest struct {
 	// Filters by tenant ID. If your API key is valid for all tenants, the list includes the changes of deleted
 	// tenants that had this ID. If this field is empty, the list covers all tenants. For operators, it then also
 	// includes changes to the cluster and its API keys.
-	Tenant string `query:"tenant" json:"-"`
+	Tenant *string `query:"tenant" json:"-"`
 	// Filters by destination ID.
 	Destination string `query:"destination" json:"-"`
 	// Filters by route ID. Cannot be combined with `destination`.
@@ -2326,8 +2326,8 @@ type ListEventTypesForTenantRequest struct {
 
 // ListEventTypesRequest is the argument of EventTypes.List.
 type ListEventTypesRequest struct {
-	// The ID of a tenant whose recent event types are listed too. If empty, only registered types are listed.
-	Tenant string `query:"tenant" json:"-"`
+	// The ID of a tenant whose recent event types are listed too. If nil, only registered types are listed.
+	Tenant *string `query:"tenant" json:"-"`
 	// If true, schemas and examples are omitted, which makes the call much cheaper.
 	Brief bool `query:"brief" json:"-"`
 	// The maximum number of event types to return, up to 1,000. Defaults to 50.

@@ -183,7 +183,7 @@ func TestTheResponsesOfOtherServicesAreDecoded(t *testing.T) {
 	equal(t, len(must(client.EventTypes.List(ctx, pushrail.ListEventTypesRequest{}).Collect())), 1)
 	equal(t, len(must(client.Cluster.Status(ctx, pushrail.ClusterStatusRequest{})).Members), 3)
 	equal(t, len(must(client.Kinds.List(ctx, pushrail.ListKindsRequest{}).Collect())) > 0, true)
-	equal(t, len(must(client.Changes.List(ctx, pushrail.ListChangesRequest{Tenant: tenant}).Collect())), 1)
-	must(client.Stats.Get(ctx, pushrail.GetStatsRequest{Tenant: tenant}))
+	equal(t, len(must(client.Changes.List(ctx, pushrail.ListChangesRequest{Tenant: &tenant}).Collect())), 1)
+	must(client.Stats.Get(ctx, pushrail.GetStatsRequest{Tenant: &tenant}))
 	must(client.Tenants.Delete(ctx, pushrail.DeleteTenantRequest{Tenant: tenant}))
 }

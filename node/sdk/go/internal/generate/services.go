@@ -116,6 +116,11 @@ func (g *generator) request(name, method string, op *operation) map[string]bool 
 		}
 		has[parameter.Name] = true
 		goType := g.goType(name+exported(parameter.Name), parameter.Schema)
+		// An optional tenant is a pointer, so that an empty string cannot select all tenants by mistake.
+		if parameter.Name == "tenant" && parameter.In == "query" && !strings.HasSuffix(method, "WithoutTenant") {
+			goType = "*string"
+			parameter.Description = strings.ReplaceAll(parameter.Description, "If empty", "If nil")
+		}
 		if parameter.Name == "consistency" {
 			goType, parameter.Description = "Consistency", "The read consistency. By default, the client reads its own writes."
 		}
