@@ -42,6 +42,17 @@ async fn every_mode_measures_a_running_cluster_and_removes_its_tenant() {
     );
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_receiver_serves_more_webhooks_than_it_has_file_descriptors() {
+    let mut world = World::three().await;
+    let terminal = Terminal::of(&mut world);
+
+    let report = terminal.runs(&format!("prlimit --nofile=180 {BRIEF} drain --destinations 200"));
+
+    let report: Value = serde_json::from_str(&report).unwrap();
+    assert_eq!(report["modes"][0]["delivered"], 30, "{report}");
+}
+
 #[test]
 fn fresh_nodes_are_measured_with_cpu_and_memory_and_removed() {
     let home = tempfile::tempdir().unwrap();

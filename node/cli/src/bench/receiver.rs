@@ -16,6 +16,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use serde::Serialize;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::{TcpListener, TcpSocket};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::crypto::ring::{Ticketer, default_provider};
 use tokio_rustls::rustls::{HandshakeKind, ServerConfig};
@@ -35,6 +36,12 @@ const SLOW: Duration = Duration::from_millis(100);
 /// The size of the listening socket's accept queue. It is large because thousands of tenants connect at once, and a
 /// connection that does not fit is retried only after a second.
 const LISTEN_BACKLOG: u32 = 4096;
+/// How long the receiver waits after it fails to accept a connection, which happens if it has no free file descriptor.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
+
+/// The file descriptors that the receiver leaves for the rest of the benchmark, and for connections that carry only one
+/// request. If the limit on open files is low, it leaves half of them.
+const FILES_RESERVED: u64 = 512;
 
 /// The number of webhooks that share one port. Real receivers have different addresses. If all webhooks had the same
 /// one, the kernel would run short of source ports, and the benchmark would measure its search for a free one.
@@ -121,6 +128,8 @@ impl Receiver {
         let tls = uses_tls.then(|| tls(address)).transpose();
         let (acceptor, certificate) = tls.map_err(failed("create the receiver's certificate"))?.unzip();
         let arrivals = Arc::default();
+        let kept_max = current.map_or(u32::MAX.into(), |files| files - FILES_RESERVED.min(files / 2));
+        let kept = Arc::new(Semaphore::new(kept_max as usize));
         let ports = match address.port() {
             0 => webhooks.div_ceil(WEBHOOKS_PER_PORT).max(1),
             _ => 1,
@@ -129,7 +138,13 @@ impl Receiver {
         for _ in 0..ports {
             let listener = listen(address).map_err(failed(&tried))?;
             let bound = listener.local_addr().map_err(failed(&tried))?;
-            let serving = tokio::spawn(accept(listener, acceptor.clone(), Arc::clone(&arrivals)));
+            let serving = accept(
+                listener,
+                acceptor.clone(),
+                Arc::clone(&kept),
+                Arc::clone(&arrivals),
+            );
+            let serving = tokio::spawn(serving);
             listeners.push((bound, AbortOnDropHandle::new(serving)));
         }
         Ok(Self {
@@ -224,28 +239,46 @@ fn tls(address: SocketAddr) -> Result<(TlsAcceptor, String), Box<dyn std::error:
     Ok((Arc::new(config).into(), pair.cert.pem()))
 }
 
-async fn accept(listener: TcpListener, tls: Option<TlsAcceptor>, arrivals: Arc<Mutex<Arrivals>>) {
+/// Serves a listener's connections. A connection that gets no permit from `kept` is closed after one request, so that
+/// the receiver does not run out of file descriptors.
+async fn accept(
+    listener: TcpListener,
+    tls: Option<TlsAcceptor>,
+    kept: Arc<Semaphore>,
+    arrivals: Arc<Mutex<Arrivals>>,
+) {
     let mut connections = tokio::task::JoinSet::new();
-    while let Ok((stream, _)) = listener.accept().await {
+    loop {
+        let Ok((stream, _)) = listener.accept().await else {
+            tokio::time::sleep(ACCEPT_PAUSE).await;
+            continue;
+        };
         while connections.try_join_next().is_some() {}
         let (tls, arrivals) = (tls.clone(), Arc::clone(&arrivals));
+        let permit = Arc::clone(&kept).try_acquire_owned().ok();
         connections.spawn(async move {
             let Some(tls) = tls else {
-                return serve(stream, arrivals).await;
+                return serve(stream, permit, arrivals).await;
             };
             let stream = Box::new(Box::pin(tls.accept(stream)).await.ok()?);
             match stream.get_ref().1.handshake_kind() {
                 Some(HandshakeKind::Resumed) => lock(&arrivals).handshakes.resumed += 1,
                 _ => lock(&arrivals).handshakes.full += 1,
             }
-            serve(stream, arrivals).await
+            serve(stream, permit, arrivals).await
         });
     }
 }
 
-async fn serve(stream: impl AsyncRead + AsyncWrite + Unpin, arrivals: Arc<Mutex<Arrivals>>) -> Option<()> {
+async fn serve(
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    permit: Option<OwnedSemaphorePermit>,
+    arrivals: Arc<Mutex<Arrivals>>,
+) -> Option<()> {
     let service = service_fn(move |request| respond(request, Arc::clone(&arrivals)));
-    let connection = http1::Builder::new().serve_connection(TokioIo::new(stream), service);
+    let connection = http1::Builder::new()
+        .keep_alive(permit.is_some())
+        .serve_connection(TokioIo::new(stream), service);
     connection.await.ok()
 }
 
