@@ -114,16 +114,16 @@ impl Port {
         }
     }
 
-    /// Returns the port's connection limit. Together, the ports use less than half of the process's file descriptors,
-    /// leaving the rest for the store and outbound connections. The descriptor limit is read each time, because an
-    /// operator can change it at runtime.
+    /// Returns the port's connection limit. The file descriptors that the ports do not claim are for the store and for
+    /// outbound connections, whose limits in `adapters/src/net/open_files.rs` depend on these shares. The descriptor
+    /// limit is read each time, because an operator can change it at runtime.
     fn connections_max(self) -> usize {
         let files = getrlimit(Resource::Nofile).current;
         let files = files
             .and_then(|files| files.try_into().ok())
             .unwrap_or(usize::MAX);
         match self {
-            Self::Grpc | Self::Http => (files / 6).clamp(16, 8192),
+            Self::Grpc | Self::Http => (files / 8).clamp(16, 8192),
             Self::Peer => (files / 16).clamp(32, 512),
         }
     }

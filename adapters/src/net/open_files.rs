@@ -5,12 +5,15 @@ use rustix::process::{Resource, getrlimit};
 
 /// The file descriptors that are set aside for the store's open files and for attempts in flight.
 const RESERVED: usize = 2048;
+/// The most connections that the peer port accepts (`raft/src/port.rs`).
+const PEERS_MAX: usize = 512;
 
 /// Returns the maximum number of idle HTTP connections to keep for reuse. Without an idle connection, a request needs a
-/// TLS handshake, so these connections get the third of the file descriptors that no other limit claims.
+/// TLS handshake, so these connections get all of the file descriptors that no other limit claims.
 pub(super) fn idle_http_max() -> usize {
-    let unclaimed = (limit() / 3).saturating_sub(RESERVED);
-    unclaimed.max(limit() / 8).min(8192)
+    // The two client ports each accept connections up to an eighth of the limit.
+    let claimed = limit() / 4 + PEERS_MAX + 2 * relayed_max() + idle_streams_max() + RESERVED;
+    limit().saturating_sub(claimed).max(limit() / 8).min(8192)
 }
 
 /// Returns the maximum number of idle non-HTTP connections to keep for reuse.
