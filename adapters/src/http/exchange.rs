@@ -24,8 +24,9 @@ use crate::http::lenient;
 use crate::net::connector::{Connector, poll_for};
 use crate::net::wire::Turn;
 
-/// How long an unused connection is kept.
-const IDLE_TIME_MAX: Duration = Duration::from_secs(30);
+/// How long an unused connection can be reused. Most destinations receive only a few events a minute, and with a
+/// shorter time they would need a TLS handshake for many of them.
+const IDLE_TIME_MAX: Duration = Duration::from_secs(90);
 /// The maximum number of idle connections for one `Link` (a configured destination). [`crate::net::connector`] limits
 /// the total for all destinations.
 const IDLE_PER_LINK_MAX: usize = 32;

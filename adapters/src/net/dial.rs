@@ -14,6 +14,7 @@ use futures::stream::FuturesUnordered;
 use hyper::rt::{Read, ReadBufCursor, Write};
 use hyper_util::client::legacy::connect::{Connected, Connection};
 use hyper_util::rt::TokioIo;
+use rustix::net::sockopt;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
@@ -27,6 +28,9 @@ const ADDRESSES_MAX: usize = 8;
 const HEAD_START: Duration = Duration::from_millis(250);
 /// How long a TLS handshake may stall before the next address is tried as well. It needs more round trips than TCP.
 const HANDSHAKE_HEAD_START: Duration = Duration::from_secs(1);
+/// How long a connection is idle before TCP probes it, and how long TCP then waits for a response.
+const PROBE_AFTER: Duration = Duration::from_secs(30);
+const PROBE_AGAIN_AFTER: Duration = Duration::from_secs(10);
 
 /// A connection could not be opened.
 #[derive(Debug, thiserror::Error)]
@@ -117,6 +121,7 @@ impl Dialler {
         addresses.retain(|other| *other != address);
         stream.set_nodelay(true).ok();
         end_when_stuck(&stream, self.stuck_max);
+        probe_when_idle(&stream).ok();
         Ok((Tcp::new(stream, address, silent), format!("{address}{through}")))
     }
 
@@ -148,9 +153,17 @@ fn in_order(addresses: &[IpAddr], port: u16) -> Vec<SocketAddr> {
 fn end_when_stuck(stream: &TcpStream, after: Duration) {
     let millis = u32::try_from(after.as_millis()).unwrap_or(u32::MAX);
     #[cfg(target_os = "linux")]
-    rustix::net::sockopt::set_tcp_user_timeout(stream, millis).ok();
+    sockopt::set_tcp_user_timeout(stream, millis).ok();
     #[cfg(not(target_os = "linux"))]
     let _ = (stream, millis);
+}
+
+/// Turns on TCP keepalive. Firewalls and NAT gateways can forget an idle connection without telling either side, and
+/// the next request on it would time out. The probes prevent that, and close a connection that is already lost.
+fn probe_when_idle(stream: &TcpStream) -> rustix::io::Result<()> {
+    sockopt::set_tcp_keepidle(stream, PROBE_AFTER)?;
+    sockopt::set_tcp_keepintvl(stream, PROBE_AGAIN_AFTER)?;
+    sockopt::set_socket_keepalive(stream, true)
 }
 
 /// Tries the addresses in order, and returns the first connection that succeeds. If an address has not responded within

@@ -1,6 +1,6 @@
 //! Tests that each `Link` (a configured destination that is ready to send) has its own connections, and so never waits
 //! behind another link's requests. Also tests that a cancelled request is never sent, and that a link's pooled
-//! connections are limited in number and are closed when the link is dropped.
+//! connections are limited in number, are probed while idle, and are closed when the link is dropped.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -74,6 +74,26 @@ async fn a_links_connections_end_with_it() {
     drop(links);
 
     eventually(|| (plain.open(), secure.open()) == (0, 0)).await;
+}
+
+#[cfg(target_os = "linux")]
+#[tokio::test]
+async fn the_kernel_probes_an_idle_connection_within_30_seconds() {
+    let receiver = Receiver::answering(200, "").await;
+    let link = webhook(&receiver.url(), &Net::new(config_with(|_| {})).unwrap());
+    let port = receiver.url().parse::<http::Uri>().unwrap().port_u16().unwrap();
+
+    assert_eq!(outcome(&send(&*link).await), Outcome::Delivered);
+
+    // In this table, timer 02 is the keepalive timer, and the time until it fires is in hundredths of a second.
+    let is_probed = |row: &str| {
+        let fields = Vec::from_iter(row.split_whitespace());
+        let left = fields[5].strip_prefix("02:");
+        fields[2].ends_with(&format!(":{port:04X}"))
+            && left.is_some_and(|left| u64::from_str_radix(left, 16).unwrap() <= 3000)
+    };
+    let table = || std::fs::read_to_string("/proc/net/tcp").unwrap();
+    eventually(|| table().lines().any(is_probed)).await;
 }
 
 #[tokio::test]
