@@ -41,7 +41,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_millis(10);
 
 /// The file descriptors that the receiver leaves for the rest of the benchmark, and for connections that carry only one
 /// request. If the limit on open files is low, it leaves half of them.
-const FILES_RESERVED: u64 = 512;
+const FILES_RESERVED: usize = 512;
 
 /// The number of webhooks that share one port. Real receivers have different addresses. If all webhooks had the same
 /// one, the kernel would run short of source ports, and the benchmark would measure its search for a free one.
@@ -128,8 +128,9 @@ impl Receiver {
         let tls = uses_tls.then(|| tls(address)).transpose();
         let (acceptor, certificate) = tls.map_err(failed("create the receiver's certificate"))?.unzip();
         let arrivals = Arc::default();
-        let kept_max = current.map_or(u32::MAX.into(), |files| files - FILES_RESERVED.min(files / 2));
-        let kept = Arc::new(Semaphore::new(kept_max as usize));
+        let limit = current.and_then(|limit| usize::try_from(limit).ok());
+        let limit = limit.unwrap_or(Semaphore::MAX_PERMITS);
+        let kept = Arc::new(Semaphore::new(limit - FILES_RESERVED.min(limit / 2)));
         let ports = match address.port() {
             0 => webhooks.div_ceil(WEBHOOKS_PER_PORT).max(1),
             _ => 1,
