@@ -14,7 +14,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use crate::out::say;
 
 const USAGE: &str = "\
-Usage: deploy/demo [--keep]
+Usage: pushrail-demo [--keep]
        pushrail-demo receive PORT
 
 Starts three Pushrail nodes on this machine, publishes 2,000 events through them,
