@@ -27,11 +27,14 @@ need_test_packages() {
   # Chromium opens the console, and curl runs the commands that the console copies to the clipboard.
   have "${CHROMIUM:-chromium}" || have chromium-browser || missing+=(chromium)
   have curl || missing+=(curl)
+  # The tests send signals with the program `kill`, and generate keys with openssl.
+  type -P kill >/dev/null || missing+=(procps)
+  have openssl || missing+=(openssl)
   # zstd unpacks the binaries of released versions.
   [ -z "${TESTS_RELEASED:-}" ] || have zstd || missing+=(zstd)
   if [ "$needs_databases" = yes ]; then
     have clickhouse-server || missing+=(clickhouse-server)
-    compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql openssl)
+    compgen -G '/usr/lib/postgresql/*/bin/postgres' >/dev/null || missing+=(postgresql)
   fi
   if [ "$suite" = all ]; then
     # valgrind counts the instructions that the state machine's `apply` executes.
@@ -49,4 +52,25 @@ need_test_packages() {
     [ "$(id -u)" -eq 0 ] || as=(sudo)
     "${as[@]}" systemctl disable --quiet --now clickhouse-server || true
   fi
+}
+
+# Puts Node.js 20 or later on PATH, because the TypeScript SDK needs it and Debian 12 has version 18. It is installed in
+# the build directory: from conda-forge if micromamba is available, and otherwise with the system's npm.
+need_nodejs() {
+  node -e 'process.exit(parseInt(process.versions.node) < 20 ? 1 : 0)' && return
+  local version=20.20.2 folder
+  folder=$(realpath -m "${CARGO_TARGET_DIR:-target}/nodejs-$version")
+  if [ ! -e "$folder/installed" ]; then
+    say "installing Node.js $version in $folder"
+    rm -rf "$folder"
+    if command -v micromamba >/dev/null; then
+      micromamba create --yes --quiet --prefix "$folder" --override-channels --channel conda-forge "nodejs=$version"
+    else
+      # Debian's npm works only with Debian's Node.js, so install npm too.
+      npm install --global --prefix "$folder" --ignore-scripts --no-audit --no-fund --loglevel error \
+        "node-linux-$(node -p process.arch)@$version" npm@10.9.4
+    fi
+    touch "$folder/installed"
+  fi
+  PATH=$folder/bin:$PATH
 }

@@ -48,6 +48,7 @@ fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
         ("strace", ""),
         ("c++", ""),
         ("make", ""),
+        ("node", ""),
         ("setpriv", ""),
     ] {
         program(tools.join(tool), does);
