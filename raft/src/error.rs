@@ -193,6 +193,11 @@ pub(crate) fn in_full(error: &dyn std::error::Error) -> String {
     causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
 
+/// Wraps an I/O error. `what` describes the operation that failed.
+pub(crate) fn io_error(what: String, source: io::Error) -> StoreError {
+    StoreError::Io { what, source }
+}
+
 /// The cluster could not be formed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InitError {

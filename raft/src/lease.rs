@@ -22,7 +22,7 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::{LEASE, LEASE_INTERVAL};
-use crate::directory::disk::DiskSpace;
+use crate::disk::DiskSpace;
 use crate::error::ReadError;
 use crate::faulty::{self, Bug};
 use crate::lease::catchup::CatchUp;

@@ -4,26 +4,30 @@
 
 pub mod config;
 pub mod directory;
+pub mod disk;
 pub mod error;
 pub mod faulty;
 pub mod hints;
 mod leadership;
 pub mod lease;
+mod local;
 mod log;
+mod membership;
 pub mod metrics;
+mod observe;
 pub mod peer;
 pub mod port;
 pub mod propose;
 pub mod replica;
 pub mod runtime;
+mod service;
+mod snapshot;
+mod start;
 pub mod state;
 pub mod status;
 pub mod supervisor;
+mod tasks;
 pub mod time;
 pub mod tls;
 pub mod types;
-
-mod membership;
-mod observe;
-mod snapshot;
-mod start;
+pub mod wire;

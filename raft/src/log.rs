@@ -1,4 +1,4 @@
-//! The Raft log on disk: its format, group commit, integrity checks and purging.
+//! The Raft log on disk: its format, group commit and integrity checks.
 
 pub(crate) mod check;
 pub(crate) mod flush;
@@ -8,5 +8,4 @@ pub(crate) mod read;
 pub(crate) mod record;
 pub(crate) mod seal;
 pub(crate) mod store;
-pub(crate) mod trim;
 pub(crate) mod watermark;

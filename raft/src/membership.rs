@@ -14,8 +14,8 @@ use pushrail_model::ids::NodeId;
 
 use crate::error::InitError;
 use crate::log::store::LogStore;
-use crate::state::machine::StateMachine;
-use crate::types::{NodeAddresses, Raft, StoredMembership, TypeConfig};
+use crate::state::machine::{Raft, StateMachine};
+use crate::types::{NodeAddresses, StoredMembership, TypeConfig};
 
 /// Initializes the cluster with these members. Does nothing if it already has the same members.
 pub(crate) async fn form(raft: &Raft, members: &BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {

@@ -12,10 +12,10 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::directory::local::{DataDir, mark_outdated};
 use crate::error::{Cause, Failure, REMOVED, StartError, in_full};
 use crate::lease::LeaseKeeper;
 use crate::lease::table::LeaseTable;
+use crate::local::{DataDir, mark_outdated};
 use crate::log::store::LogStore;
 use crate::metrics;
 use crate::peer::connections::Peers;

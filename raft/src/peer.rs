@@ -11,8 +11,6 @@ pub(crate) mod duplicates;
 mod heartbeats;
 pub(crate) mod message_headers;
 pub(crate) mod reachability;
-pub(crate) mod service;
-pub mod wire;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -37,14 +35,15 @@ use tonic::{Code, Request, Response, Status, Streaming};
 
 use crate::log::history;
 use crate::log::store::LogStore;
-use crate::peer::append_responses::{Appended, malformed, unreachable};
+use crate::peer::append_responses::{malformed, unreachable};
 use crate::peer::channel::PeerChannel;
 use crate::peer::connections::{Peers, Purpose};
 use crate::peer::heartbeats::Heartbeats;
-use crate::peer::wire::proto;
-use crate::peer::wire::proto::peer_client::PeerClient;
 use crate::snapshot::transfer::send;
-use crate::types::{NodeAddresses, Snapshot, SnapshotData, TypeConfig, Vote};
+use crate::state::machine::{Snapshot, SnapshotData};
+use crate::types::{Appended, NodeAddresses, TypeConfig, Vote};
+use crate::wire::proto;
+use crate::wire::proto::peer_client::PeerClient;
 
 /// The timeout for opening an append stream.
 const OPEN: Duration = Duration::from_secs(1);

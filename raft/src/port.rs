@@ -27,6 +27,8 @@ pub use self::usage::Client;
 use self::usage::Usage;
 use crate::tls::accept::PortTls;
 
+/// The HTTP/2 flow control window between peers, large enough for several messages of the maximum size.
+pub(crate) const WINDOW: u32 = 32 * 1024 * 1024;
 /// The pause after a failed `accept`, which usually means that the process has no file descriptors left.
 const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 

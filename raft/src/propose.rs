@@ -16,8 +16,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use pushrail_machine::codec;
 use pushrail_machine::command::{Batch, Command};
-use pushrail_model::ids::{BatchNumber, BootId, NodeId};
+use pushrail_model::ids::{BatchNumber, BootId, LogIndex, NodeId};
 use pushrail_model::limits;
+use pushrail_model::response::Response;
+use pushrail_model::token::Token;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -28,7 +30,6 @@ use crate::propose::announcements::{Announcement, Announcements};
 use crate::propose::batcher::Batcher;
 use crate::propose::load::Load;
 use crate::propose::transport::{LeaderSeen, Transport};
-use crate::replica::{Proposed, ProposedAll};
 
 /// The maximum number of commands in each of the batcher's queues.
 const QUEUE: usize = 4096;
@@ -48,6 +49,27 @@ pub enum Urgency {
     Now,
     /// The leader may delay the proposal for up to 50 ms, so that it can share a log entry with a more urgent proposal.
     CanWait,
+}
+
+/// The result of an applied command.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Proposed {
+    /// The state machine's response.
+    pub response: Response,
+    /// The index of the entry in which the command was applied. If the command was a duplicate, this is the entry in
+    /// which it was first applied.
+    pub index: LogIndex,
+    /// A consistency token. A read that is at least as new as this token sees the command's effects.
+    pub token: Token,
+}
+
+/// The results of several commands that were applied in one entry.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProposedAll {
+    /// The state machine's responses, in the order of the commands.
+    pub responses: Vec<Response>,
+    /// A consistency token for the entry.
+    pub token: Token,
 }
 
 /// A handle for submitting commands to the batcher.

@@ -14,7 +14,6 @@ use pushrail_machine::store::StoreError;
 use pushrail_model::ids::{BootId, LogIndex, NodeId};
 use pushrail_model::response::{Rejection, Response};
 use pushrail_model::shard::ShardId;
-use pushrail_model::token::Token;
 pub use pushrail_rocks::Properties;
 use tokio::time::Instant;
 
@@ -26,8 +25,8 @@ use crate::lease::LeaseView;
 pub use crate::lease::table::GivingAway;
 use crate::membership;
 use crate::membership::steward;
-pub use crate::propose::Urgency;
 use crate::propose::announcements::Announcement;
+pub use crate::propose::{Proposed, ProposedAll, Urgency};
 use crate::start::Parts;
 use crate::state::verification::Comparison;
 use crate::state::view::{Answered, Freshness, View};
@@ -42,27 +41,6 @@ const READ_DEADLINE: Duration = Duration::from_secs(4);
 /// How long a cluster status request waits for a leader. It is just long enough for one election, so that the caller
 /// learns quickly if there is no leader.
 const STATUS_DEADLINE: Duration = Duration::from_millis(1_500);
-
-/// The result of an applied command.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Proposed {
-    /// The state machine's response.
-    pub response: Response,
-    /// The index of the entry in which the command was applied. If the command was a duplicate, this is the entry in
-    /// which it was first applied.
-    pub index: LogIndex,
-    /// A consistency token. A read that is at least as new as this token sees the command's effects.
-    pub token: Token,
-}
-
-/// The results of several commands that were applied in one entry.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProposedAll {
-    /// The state machine's responses, in the order of the commands.
-    pub responses: Vec<Response>,
-    /// A consistency token for the entry.
-    pub token: Token,
-}
 
 /// A handle to this node's replica of the log and the state.
 #[derive(Clone)]

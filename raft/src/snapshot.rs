@@ -18,7 +18,8 @@ use openraft::alias::{SnapshotMetaOf, SnapshotOf};
 use pushrail_machine::store::StoreError;
 use pushrail_rocks::Checkpoint;
 
-use crate::state::{self, State, io_error};
+use crate::error::io_error;
+use crate::state::{self, State};
 use crate::types::TypeConfig;
 
 /// A snapshot's last applied entry and membership.

@@ -4,14 +4,11 @@
 //! creates the next generation and switches to it. The old one is kept until its last view is dropped.
 
 pub(crate) mod applier;
-pub(crate) mod eraser;
 pub(crate) mod machine;
 pub(crate) mod own;
 pub(crate) mod persist;
-pub(crate) mod reclaimer;
 pub(crate) mod scrub;
 pub mod verification;
-pub(crate) mod verifier;
 pub mod view;
 
 use std::fs::{self, File};
@@ -26,12 +23,12 @@ use pushrail_model::ids::LogIndex;
 use pushrail_rocks::{Properties, RocksOptions, RocksStore};
 use tokio::sync::{Notify, watch};
 
-use crate::error::Failure;
+use crate::error::{Failure, io_error};
 use crate::hints::HintSender;
-use crate::peer::wire;
 use crate::state::view::View;
 use crate::supervisor::{catch_panic, tell_first};
 use crate::types::{LogId, StoredMembership};
+use crate::wire;
 
 const CURRENT: &str = "CURRENT";
 const PREFIX: &str = "db-";
@@ -384,10 +381,6 @@ fn damaged_meta(error: wire::WireError) -> StoreError {
         "read the state's last applied log entry ID or its stored membership".into(),
         io::Error::new(io::ErrorKind::InvalidData, error),
     )
-}
-
-pub(crate) fn io_error(what: String, source: io::Error) -> StoreError {
-    StoreError::Io { what, source }
 }
 
 /// Returns the directory of the current database in `dir`.

@@ -7,7 +7,7 @@ use pushrail_model::ids::{BootId, LogIndex, NodeId};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 
-use crate::directory::disk::DiskSpace;
+use crate::disk::DiskSpace;
 use crate::types::NodeAddresses;
 
 /// This node's local status.

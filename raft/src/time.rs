@@ -2,6 +2,5 @@
 
 pub(crate) mod agreement;
 pub mod clock;
-pub(crate) mod clockwatch;
 pub(crate) mod state_clock;
 pub(crate) mod timekeeper;

@@ -11,15 +11,17 @@ use arc_swap::ArcSwap;
 use http::request::Parts;
 use http::{Response, StatusCode};
 use rustls::{ClientConfig, ServerConfig};
+use tonic::Status;
 
 use self::accept::{PlainCallers, PortTls};
-use crate::peer::reachability;
 
 pub mod accept;
 pub mod connection;
 pub(crate) mod dial;
 pub mod refuse;
 
+/// The metadata key that is set when a call is rejected for not using TLS.
+const TLS_REQUIRED: &str = "pushrail-tls-required";
 /// The minimum interval between log messages about the same address.
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
 /// The maximum number of addresses that are logged in one `LOG_INTERVAL`. Problems with further addresses are not
@@ -67,13 +69,28 @@ impl PeerTls {
 }
 
 fn refuse_plain(request: &Parts) -> Response<String> {
-    let status = reachability::tls_required();
+    let status = tls_required();
     if refuse::is_grpc(request) {
         return status.into_http();
     }
     let mut response = Response::new(format!("{}\n", status.message()));
     *response.status_mut() = StatusCode::BAD_REQUEST;
     response
+}
+
+/// Returns the status that rejects a plaintext call to a peer port that requires TLS.
+pub(crate) fn tls_required() -> Status {
+    let mut status = Status::unavailable(
+        "this is the peer port, which accepts only other nodes; they must use TLS and a certificate from the \
+         cluster's CA",
+    );
+    status.metadata_mut().insert(TLS_REQUIRED, 1.into());
+    status
+}
+
+/// Whether a status is the result of [`tls_required`].
+pub(crate) fn is_tls_required(status: &Status) -> bool {
+    status.metadata().contains_key(TLS_REQUIRED)
 }
 
 impl fmt::Debug for PeerTls {

@@ -6,11 +6,11 @@ use std::fmt;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
+use openraft::errors::RPCError;
 use openraft::impls::leader_id_adv;
+use openraft::raft::StreamAppendResult;
 use pushrail_machine::answers::BatchAnswer;
 pub use pushrail_model::member::NodeAddresses;
-
-use crate::state::machine::StateMachine;
 
 openraft::declare_raft_types!(
     /// Pushrail's type configuration for openraft.
@@ -38,13 +38,8 @@ pub type Membership = openraft::Membership<u64, NodeAddresses>;
 /// A membership and the ID of its log entry.
 pub type StoredMembership = openraft::StoredMembership<LeaderId, u64, NodeAddresses>;
 
-/// The Raft core, with this crate's state machine.
-pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
-/// A snapshot's data.
-pub(crate) type SnapshotData =
-    <StateMachine as openraft::storage::RaftStateMachine<TypeConfig>>::SnapshotData;
-/// openraft's snapshot type.
-pub(crate) type Snapshot = openraft::storage::Snapshot<LeaderId, u64, NodeAddresses, SnapshotData>;
+/// The result of one append request, as passed to the Raft core.
+pub(crate) type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// The bytes of one entry: a header with the state's time, followed by the nodes' batches.
 #[derive(Clone, PartialEq, Eq)]

@@ -44,6 +44,7 @@ mod isolation;
 mod issuer;
 mod jobs;
 mod lagging;
+mod layers;
 mod leader;
 mod limits;
 mod links;

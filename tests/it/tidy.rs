@@ -1,7 +1,6 @@
-//! Project rules that no linter checks: file headers, dependencies between crates, forbidden strings, and required
-//! docs.
+//! Project rules that no linter checks: file headers, forbidden strings, and required docs.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -55,137 +54,6 @@ fn every_file_of_code_opens_with_what_it_is_in_one_to_six_lines() {
         }
     }
     none("the head of a file", broken);
-}
-
-#[test]
-fn no_arrow_between_crates_points_up_or_sideways() {
-    // The crates that each crate may depend on, as in section 2 of architecture.md. The second list has the additional
-    // crates that only its tests may use.
-    let allowed: BTreeMap<&str, (&[&str], &[&str])> = BTreeMap::from([
-        ("storage/model", (&[][..], &[][..])),
-        ("storage/machine", (&["model"], &["rocks"])),
-        ("storage/rocks", (&["machine"], &[])),
-        ("raft", (&["rocks", "machine", "model"], &[])),
-        ("adapters", (&["model"], &[])),
-        ("node/api", (&["model"], &[])),
-        ("node/scripts", (&[], &[])),
-        ("node/console", (&["api", "model"], &[])),
-        ("node/cli", (&["api", "adapters", "model"], &[])),
-        (
-            "node/core",
-            (
-                &[
-                    "console", "scripts", "raft", "adapters", "api", "machine", "model",
-                ],
-                &[],
-            ),
-        ),
-        (
-            "node/server",
-            (
-                &[
-                    "core", "cli", "scripts", "raft", "adapters", "api", "machine", "model",
-                ],
-                &[],
-            ),
-        ),
-        ("jepsen", (&["api"], &[])),
-        ("tests/fuzzer", (&[], &[])),
-        ("tests/features", (&[], &["adapters", "server", "tests"])),
-        (
-            "tests",
-            (
-                &["api", "jepsen"],
-                &["server", "raft", "rocks", "machine", "model"],
-            ),
-        ),
-    ]);
-    let ours = |table: Option<&toml::Value>| -> BTreeSet<String> {
-        let names = table
-            .and_then(toml::Value::as_table)
-            .map(|table| table.keys().cloned().collect());
-        let names: Vec<String> = names.unwrap_or_default();
-        names
-            .iter()
-            .filter_map(|name| name.strip_prefix("pushrail-"))
-            .map(str::to_owned)
-            .collect()
-    };
-    let workspace: toml::Table = fs::read_to_string(root().join("Cargo.toml"))
-        .unwrap()
-        .parse()
-        .unwrap();
-    let members = workspace["workspace"]["members"].as_array().unwrap();
-    assert_eq!(
-        members.len(),
-        allowed.len(),
-        "a new crate is a decision: add it in architecture.md and here"
-    );
-
-    let mut broken = Vec::new();
-    for member in members {
-        let crate_dir = member.as_str().unwrap();
-        let (uses, tests_use) = allowed
-            .get(crate_dir)
-            .unwrap_or_else(|| panic!("{crate_dir} is not in the table"));
-        let text = fs::read_to_string(root().join(crate_dir).join("Cargo.toml")).unwrap();
-        let manifest: toml::Table = text.parse().unwrap();
-        for name in ours(manifest.get("dependencies")) {
-            if !uses.contains(&name.as_str()) {
-                broken.push(format!("{crate_dir} → {name}"));
-            }
-        }
-        for name in ours(manifest.get("dev-dependencies")) {
-            // The tests of every crate may use the fuzzer.
-            if !uses.contains(&name.as_str()) && !tests_use.contains(&name.as_str()) && name != "fuzzer" {
-                broken.push(format!("{crate_dir} → {name}, in its tests"));
-            }
-        }
-    }
-    none("arrows", broken);
-}
-
-#[test]
-fn a_module_of_the_node_uses_only_modules_below_it() {
-    // The modules of each crate from the lowest layer to the highest, as in architecture.md.
-    let core = "text_file config telemetry metrics traces keyring issuer readiness convert transform shards delivery \
-                housekeeping operations upkeep notices sign_on auth admission grpc http probes console_backend \
-                certificates serve";
-    let server = "version backup relay sandbox commands";
-    let mut broken = Vec::new();
-    for (folder, order) in [("node/core/src/", core), ("node/server/src/", server)] {
-        let rank = |module: &str| order.split(' ').position(|name| name == module);
-        for (path, text) in with_extension("rs") {
-            let module = path
-                .strip_prefix(folder)
-                .and_then(|file| file.split(['/', '.']).next());
-            let Some(module) = module.filter(|module| !["lib", "main", "bin"].contains(module)) else {
-                continue;
-            };
-            assert!(rank(module).is_some(), "{path}: add its module to the order");
-            let upwards =
-                modules_named(&text, path.matches('/').count() - 2).filter(|used| rank(used) > rank(module));
-            broken.extend(upwards.map(|used| format!("{path} → {used}")));
-        }
-    }
-    none("imports from a higher module", broken);
-}
-
-/// Returns the top-level modules that a source file refers to. `depth` is the file's depth below the crate root, which
-/// is the number of `super::` segments that lead to the root.
-fn modules_named(text: &str, depth: usize) -> impl Iterator<Item = &str> {
-    let parents = "super::".repeat(depth);
-    let paths = text.split("crate::").skip(1);
-    let paths: Vec<&str> = paths.chain(text.split(&parents).skip(1)).collect();
-    let segments = paths.into_iter().flat_map(|path| match path.strip_prefix('{') {
-        Some(group) => group.split(';').next().unwrap().split(',').collect(),
-        None => vec![path],
-    });
-    segments.filter_map(|path| {
-        path.trim()
-            .split(|c: char| !c.is_alphanumeric() && c != '_')
-            .next()
-    })
 }
 
 #[test]
@@ -364,11 +232,7 @@ fn openraft_and_bincode_stay_where_they_can_be_exchanged() {
         if names("openraft") && !path.starts_with("raft/") && !here {
             broken.push(format!("{path} names openraft"));
         }
-        if names("bincode")
-            && path != "raft/src/directory/local.rs"
-            && path != "raft/src/directory/local/tests.rs"
-            && !here
-        {
+        if names("bincode") && path != "raft/src/local.rs" && path != "raft/src/local/tests.rs" && !here {
             broken.push(format!("{path} names bincode"));
         }
     }

@@ -6,8 +6,8 @@ use std::io::{self, Read as _, Seek as _, SeekFrom};
 
 use pushrail_machine::store::StoreError;
 
+use crate::error::io_error;
 use crate::snapshot::Files;
-use crate::state::io_error;
 
 /// A checkpoint of this node's state.
 pub struct BackupSource {

@@ -9,9 +9,9 @@ use pushrail_model::ids::{LogIndex, NodeId};
 use pushrail_rocks::Checkpoint;
 use raft_log::chunked_wal;
 
-use crate::directory::local::DataDir;
 use crate::directory::stores::{refused, unusable};
 use crate::error::{RECOVERY, StartError};
+use crate::local::DataDir;
 use crate::log::check::{self, LogError};
 use crate::log::seal::Seals;
 use crate::log::watermark::Watermark;

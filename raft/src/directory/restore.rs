@@ -15,10 +15,10 @@ use pushrail_model::ids::{LogIndex, NodeId};
 use pushrail_rocks::RocksOptions;
 
 use crate::config::ScrubPolicy;
-use crate::directory::local::DataDir;
 use crate::directory::stores::{Stores, refused};
 use crate::error::StartError;
 use crate::hints::HintSender;
+use crate::local::DataDir;
 use crate::log::store::{LogOptions, LogStore};
 use crate::state::applier::apply_group;
 use crate::state::{self, Standing, State};

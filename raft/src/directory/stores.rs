@@ -9,9 +9,9 @@ use pushrail_model::ids::NodeId;
 use pushrail_rocks::RocksOptions;
 
 use crate::config::ScrubPolicy;
-use crate::directory::local::DataDir;
 use crate::error::{Cause, Failure, RECOVERY, StartError, in_full};
 use crate::hints::HintSender;
+use crate::local::DataDir;
 use crate::log::check::{LogDamage, LogError, words};
 use crate::log::seal::SealsError;
 use crate::log::store::{LogOptions, LogStore};

@@ -9,8 +9,7 @@ use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use openraft::OptionalSend;
 use openraft::raft::AppendEntriesRequest;
 
-use crate::peer::append_responses::Appended;
-use crate::types::TypeConfig;
+use crate::types::{Appended, TypeConfig};
 
 /// Tracks whether a real and a fake response have been produced for one stream of append requests.
 #[derive(Default)]

@@ -11,7 +11,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use pushrail_model::ids::NodeId;
 
 use crate::lease::table::LeaseTable;
-use crate::types::Raft;
+use crate::state::machine::Raft;
 
 /// The number of entries by which a member may lag and still count as up to date. At full load, about this many entries
 /// are in flight.

@@ -18,11 +18,11 @@ use crate::lease::Grant;
 use crate::lease::leader_service::{Fenced, LeaderService};
 use crate::peer::channel::PeerChannel;
 use crate::peer::connections::{Peers, Purpose};
-use crate::peer::wire::{self, proto};
 use crate::propose::transport::LeaderSeen;
 use crate::status::{
     Build, CertificateExpiry, ClusterStatus, Copying, DeliveryLoad, MemberReport, MemberStatus, Work,
 };
+use crate::wire::{self, proto};
 
 /// The timeout for one request, in addition to any time that the request itself asks to wait.
 const ANSWER: Duration = Duration::from_millis(1_500);

@@ -18,7 +18,7 @@ use pushrail_model::time::Timestamp;
 use tokio::time::{timeout, timeout_at};
 
 use crate::config::{LEASE, REACHED_WITHIN};
-use crate::directory::disk;
+use crate::disk;
 use crate::error::ReadError;
 use crate::lease::table::LeaseTable;
 use crate::lease::{Grant, LeaseKeeper};

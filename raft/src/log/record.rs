@@ -14,8 +14,8 @@ use raft_log::Types;
 use raft_log::codeq::{Decode, Encode};
 
 use crate::log::flush::Flushing;
-use crate::peer::wire;
 use crate::types::{LeaderId, LogEntry, LogId, LogPayload, Payload, Vote};
+use crate::wire;
 
 const MAGIC: [u8; 2] = *b"PL";
 const VERSION: u8 = 1;

@@ -15,12 +15,13 @@ use pushrail_model::ids::NodeId;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Code, Status};
 
-use crate::directory::local::DataDir;
 use crate::error::{InitError, Unfit};
+use crate::local::DataDir;
 use crate::membership;
 use crate::peer::connections::{Peers, Purpose};
-use crate::peer::wire::{self, proto};
-use crate::types::{NodeAddresses, Raft};
+use crate::state::machine::Raft;
+use crate::types::NodeAddresses;
+use crate::wire::{self, proto};
 
 /// The total time that members have to respond. It is long enough for nodes that have only just started.
 const ASK: Duration = Duration::from_millis(1_500);

@@ -4,17 +4,14 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use openraft::errors::{NetworkError, RPCError, Unreachable};
-use openraft::raft::{StreamAppendError, StreamAppendResult};
+use openraft::raft::StreamAppendError;
 use pushrail_model::ids::NodeId;
 use tonic::Status;
 
 use crate::peer::calls;
 use crate::peer::connections::Peers;
-use crate::peer::wire::{WireError, proto};
-use crate::types::TypeConfig;
-
-/// The result of one append request, as passed to the Raft core.
-pub(crate) type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+use crate::types::{Appended, TypeConfig};
+use crate::wire::{WireError, proto};
 
 /// Interprets a heartbeat response. A heartbeat refers to an entry that the peer has acknowledged, so a conflict means
 /// that the peer has lost that entry.

@@ -5,11 +5,11 @@ use openraft::raft::{
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 
-use crate::peer::wire::{
+use crate::types::TypeConfig;
+use crate::wire::{
     WireError, entry_from, entry_to, log_id_from, log_id_to, maybe_log_id_from, maybe_log_id_to, missing,
     proto, vote_from, vote_to,
 };
-use crate::types::TypeConfig;
 
 /// Converts an append request to protobuf. `sequence` is the sequence number of a heartbeat, or 0 for any other
 /// request.

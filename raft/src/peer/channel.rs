@@ -14,7 +14,7 @@ use tonic::transport::{Channel, Error};
 use tonic::{Code, Status};
 use tower_service::Service;
 
-use crate::peer::reachability;
+use crate::tls;
 
 /// How old a connection to the wrong server must be before it is replaced. This delay doubles each time that the
 /// replacement also reaches the wrong server.
@@ -105,7 +105,7 @@ fn is_misdirected<B>(response: &Response<B>) -> bool {
             status.code(),
             Code::FailedPrecondition | Code::Unimplemented | Code::Unauthenticated | Code::PermissionDenied
         );
-        rejected || reachability::is_tls_required(&status)
+        rejected || tls::is_tls_required(&status)
     };
     response.status() != StatusCode::OK || Status::from_header_map(response.headers()).is_some_and(is_foreign)
 }
@@ -115,6 +115,7 @@ mod tests {
     use tonic::transport::Endpoint;
 
     use super::*;
+    use crate::peer::reachability;
 
     fn unused() -> Channel {
         Endpoint::from_static("http://127.0.0.1:1").connect_lazy()
@@ -126,7 +127,7 @@ mod tests {
         let not_found = Response::builder().status(404).body(()).unwrap();
 
         assert!(misdirected(reachability::refusal(7, 8)));
-        assert!(misdirected(reachability::tls_required()));
+        assert!(misdirected(tls::tls_required()));
         assert!(misdirected(Status::failed_precondition("this is node 1")));
         assert!(misdirected(Status::unimplemented("")));
         assert!(is_misdirected(&not_found));

@@ -18,10 +18,11 @@ use crate::peer::channel::PeerChannel;
 use crate::peer::duplicates::{Duplicates, Start};
 use crate::peer::message_headers::MessageHeaders;
 use crate::peer::reachability::{self, Reachability};
-use crate::peer::wire::proto::peer_client::PeerClient;
+use crate::port::WINDOW;
 use crate::snapshot::transfer::Transfers;
 use crate::tls::dial::Dialer;
 use crate::tls::{LogLimit, PeerTls};
+use crate::wire::proto::peer_client::PeerClient;
 
 /// The timeout for establishing a connection.
 const CONNECT: Duration = Duration::from_millis(500);
@@ -352,9 +353,6 @@ impl Peers {
         Ok(())
     }
 }
-
-/// The HTTP/2 flow control window, large enough for several messages of the maximum size.
-pub(crate) const WINDOW: u32 = 32 * 1024 * 1024;
 
 #[cfg(test)]
 mod tests;

@@ -8,10 +8,10 @@ use tonic::{Status, Streaming};
 
 use crate::log::history;
 use crate::peer::Peer;
-use crate::peer::append_responses::{self, Appended};
+use crate::peer::append_responses;
 use crate::peer::calls;
-use crate::peer::wire::proto;
-use crate::types::TypeConfig;
+use crate::types::{Appended, TypeConfig};
+use crate::wire::proto;
 
 /// The maximum number of heartbeats waiting to be sent.
 const HEARTBEATS: usize = 4;

@@ -12,8 +12,6 @@ use tonic::{Code, Status};
 const CLUSTER: &str = "pushrail-cluster";
 /// The metadata key under which a node sends its own ID when it rejects a message that was meant for another node.
 const NODE: &str = "pushrail-node";
-/// The metadata key that is set when a call is rejected for not using TLS.
-const TLS_REQUIRED: &str = "pushrail-tls-required";
 
 /// The result of the last message to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -141,21 +139,6 @@ pub(crate) fn wrong_node(me: NodeId, target: NodeId) -> Status {
         Status::failed_precondition(format!("this is node {me}, but the request is for node {target}"));
     status.metadata_mut().insert(NODE, me.0.into());
     status
-}
-
-/// Returns the status that rejects a plaintext call to a peer port that requires TLS.
-pub(crate) fn tls_required() -> Status {
-    let mut status = Status::unavailable(
-        "this is the peer port, which accepts only other nodes; they must use TLS and a certificate from the \
-         cluster's CA",
-    );
-    status.metadata_mut().insert(TLS_REQUIRED, 1.into());
-    status
-}
-
-/// Whether a status is the result of [`tls_required`].
-pub(crate) fn is_tls_required(status: &Status) -> bool {
-    status.metadata().contains_key(TLS_REQUIRED)
 }
 
 fn cluster_of(status: &Status) -> Option<u128> {

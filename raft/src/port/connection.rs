@@ -21,8 +21,7 @@ use super::request::LingeringBody;
 use super::response::TrackedBody;
 use super::socket::Socket;
 use super::usage::{Client, Registration};
-use super::{Port, Server};
-use crate::peer::connections::WINDOW;
+use super::{Port, Server, WINDOW};
 use crate::tls::accept;
 
 /// The kernel closes a connection whose client accepts no data for this long.

@@ -15,9 +15,9 @@ use tonic::Status;
 
 use crate::error::in_full;
 use crate::peer::connections::{Peers, Purpose};
-use crate::peer::wire::proto;
 use crate::propose::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
 use crate::propose::transport::{BatchCopy, LeaderSeen, Link, Lost, LostTo, Transport};
+use crate::wire::proto;
 
 /// The timeout for opening the stream.
 const OPEN: Duration = Duration::from_secs(1);

@@ -24,8 +24,9 @@ use crate::config::PROPOSE_DEADLINE;
 use crate::metrics;
 use crate::propose::load::Load;
 use crate::propose::transport::BatchCopy;
+use crate::state::machine::Raft;
 use crate::time::timekeeper::{NoTime, Timekeeper};
-use crate::types::{LeaderId, Payload, Raft, TypeConfig};
+use crate::types::{LeaderId, Payload, TypeConfig};
 
 /// The maximum number of proposed entries without a response. A higher limit would only add latency.
 const ENTRIES_IN_FLIGHT: u32 = 8;

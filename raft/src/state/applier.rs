@@ -21,7 +21,7 @@ use pushrail_model::hint::Hint;
 use pushrail_model::ids::LogIndex;
 use tokio::sync::oneshot;
 
-use crate::error::Failure;
+use crate::error::{Failure, io_error};
 use crate::metrics::APPLY_DURATION_SECONDS;
 use crate::state::persist::Persister;
 use crate::state::{self, Generation, Progress, State};
@@ -117,10 +117,7 @@ fn serve(state: &State, persister: &Persister, jobs: &Receiver<Job>) {
 /// Applies `group` on the calling thread.
 pub(crate) fn apply_group(state: &State, group: Group) -> Result<(), StoreError> {
     if let Some(failure) = state.failure().borrow().clone() {
-        return Err(state::io_error(
-            "apply an entry".into(),
-            std::io::Error::other(failure),
-        ));
+        return Err(io_error("apply an entry".into(), std::io::Error::other(failure)));
     }
     let current = state.current();
     let mut entries = group.into_iter().peekable();
@@ -150,10 +147,7 @@ fn apply_next(
                 "entry {} is out of order: the last applied entry is {last:?}",
                 entry.log_id
             );
-            return Err(state::io_error(
-                "apply an entry".into(),
-                std::io::Error::other(text),
-            ));
+            return Err(io_error("apply an entry".into(), std::io::Error::other(text)));
         }
         last = Some(entry.log_id);
         let answers = apply_entry(&mut txn, entry, &mut membership, &mut hints, &mut verifies)?;

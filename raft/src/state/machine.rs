@@ -11,13 +11,21 @@ use pushrail_machine::store::StoreError;
 use pushrail_rocks::RocksOptions;
 
 use crate::config::ScrubPolicy;
+use crate::error::io_error;
 use crate::hints::HintSender;
 use crate::snapshot::{SnapshotBuilder, SnapshotFiles, SnapshotMeta, Snapshots, on_a_blocking_thread};
 use crate::state::applier::{Applier, payload_bytes};
 use crate::state::persist::{FlushPolicy, Persister};
 use crate::state::scrub::Scrubber;
 use crate::state::{self, Standing, State};
-use crate::types::{LogId, StoredMembership, TypeConfig};
+use crate::types::{LeaderId, LogId, NodeAddresses, StoredMembership, TypeConfig};
+
+/// The Raft core, with this crate's state machine.
+pub(crate) type Raft = openraft::Raft<TypeConfig, StateMachine>;
+/// A snapshot's data.
+pub(crate) type SnapshotData = <StateMachine as RaftStateMachine<TypeConfig>>::SnapshotData;
+/// openraft's snapshot type.
+pub(crate) type Snapshot = openraft::storage::Snapshot<LeaderId, u64, NodeAddresses, SnapshotData>;
 
 /// The target size of a group of entries passed to the applier, which bounds memory use. The applier decides how to
 /// split the group into database writes.
@@ -54,7 +62,7 @@ impl StateMachine {
             Ok((Applier::start(state.clone(), persister)?, scrub))
         };
         let (applier, scrub) = start().map_err(|error: io::Error| {
-            state::io_error("start a background thread for the state store".into(), error)
+            io_error("start a background thread for the state store".into(), error)
         })?;
         let machine = Self {
             applier,

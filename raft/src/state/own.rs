@@ -11,9 +11,9 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::{Failure, ReadError};
+use crate::state::machine::Raft;
 use crate::state::view::View;
 use crate::state::{Progress, State};
-use crate::types::Raft;
 
 /// The state, together with the Raft core that applies entries to it.
 #[derive(Clone)]

@@ -9,11 +9,11 @@ use std::time::Duration;
 use pushrail_model::ids::NodeId;
 use pushrail_raft::config::ReplicaConfig;
 use pushrail_raft::error::{InitError, StartError, Unfit};
-use pushrail_raft::peer::wire::proto;
-use pushrail_raft::peer::wire::proto::peer_client::PeerClient;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::time::clock::Clock;
 use pushrail_raft::types::NodeAddresses;
+use pushrail_raft::wire::proto;
+use pushrail_raft::wire::proto::peer_client::PeerClient;
 use tonic::{Code, Request, Status};
 
 use crate::world::{World, addresses, eventually, knows, make_tenant};

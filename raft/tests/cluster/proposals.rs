@@ -8,10 +8,10 @@ use pushrail_machine::command::Batch;
 use pushrail_model::ids::{BatchNumber, BootId, NodeId};
 use pushrail_model::limits;
 use pushrail_raft::error::InitError;
-use pushrail_raft::peer::wire::proto;
-use pushrail_raft::peer::wire::proto::forward_answer::Outcome;
-use pushrail_raft::peer::wire::proto::peer_client::PeerClient;
 use pushrail_raft::replica::Urgency;
+use pushrail_raft::wire::proto;
+use pushrail_raft::wire::proto::forward_answer::Outcome;
+use pushrail_raft::wire::proto::peer_client::PeerClient;
 use tonic::Request;
 
 use crate::world::{World, eventually, knows, make_tenant, tenant};

@@ -9,8 +9,8 @@ use pushrail_cli::format::disk_bytes;
 use pushrail_core::serve::open_files;
 use pushrail_core::telemetry::chain;
 use pushrail_machine::query;
-use pushrail_raft::directory::disk;
 use pushrail_raft::directory::inspect::StoppedNode;
+use pushrail_raft::disk;
 use pushrail_raft::error::{RECOVERY, StartError};
 
 use crate::backup::directory::BackupDir;

@@ -29,7 +29,7 @@ fn the_leaders_view_comes_back_as_it_went() {
             version: "0.2.0".to_owned(),
             commit: "1234abc".to_owned(),
         }),
-        disk: Some(crate::directory::disk::DiskSpace {
+        disk: Some(crate::disk::DiskSpace {
             free_bytes: 7,
             reserve_bytes: 8,
         }),

@@ -15,8 +15,7 @@ use tokio::time::Instant;
 
 use crate::error::ProposeError;
 use crate::propose::load::Load;
-use crate::propose::{Urgency, Waiter};
-use crate::replica::ProposedAll;
+use crate::propose::{ProposedAll, Urgency, Waiter};
 
 /// The maximum number of commands in one batch.
 const BATCH_COMMANDS_MAX: usize = 512;

@@ -12,15 +12,14 @@ use pushrail_machine::store::StoreError;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use crate::directory::disk;
-use crate::error::in_full;
+use crate::disk;
+use crate::error::{in_full, io_error};
 use crate::log::seal;
-use crate::peer::wire::proto;
-use crate::peer::wire::proto::snapshot_part::Part;
-use crate::peer::wire::proto::snapshot_wish::Wish;
 use crate::snapshot::transfer::{PIECE_BYTES, WINDOW};
 use crate::snapshot::{is_immutable, on_a_blocking_thread};
-use crate::state::io_error;
+use crate::wire::proto;
+use crate::wire::proto::snapshot_part::Part;
+use crate::wire::proto::snapshot_wish::Wish;
 
 /// The number of corrupt chunks per file to tolerate before the transfer is aborted. The sender then starts a new one.
 const DAMAGED_MAX: u32 = 5;

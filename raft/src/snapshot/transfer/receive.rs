@@ -14,13 +14,13 @@ use tonic::{Code, Status};
 use crate::log::store::LogStore;
 use crate::metrics::SNAPSHOTS_INSTALLED_TOTAL;
 use crate::peer::connections::Peers;
-use crate::peer::wire::proto::snapshot_part::Part;
-use crate::peer::wire::proto::snapshot_wish::Wish;
-use crate::peer::wire::{self, proto};
 use crate::snapshot::transfer::fetch::{Fetching, Wishes, blocking, next, wish};
 use crate::snapshot::{Snapshot, Snapshots};
 use crate::state::own::OwnState;
 use crate::types::Vote;
+use crate::wire::proto::snapshot_part::Part;
+use crate::wire::proto::snapshot_wish::Wish;
+use crate::wire::{self, proto};
 
 /// How long to wait for the committed entries to be applied before a snapshot is installed.
 const APPLYING: Duration = Duration::from_secs(60);

@@ -13,17 +13,16 @@ use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use crate::error::in_full;
+use crate::error::{in_full, io_error};
 use crate::log::seal;
 use crate::metrics::SNAPSHOT_SENT_BYTES_TOTAL;
 use crate::peer::connections::{Peers, Purpose};
-use crate::peer::wire::proto::snapshot_part::Part;
-use crate::peer::wire::proto::snapshot_wish::Wish;
-use crate::peer::wire::{self, proto};
 use crate::snapshot::transfer::{PIECE_BYTES, WINDOW};
 use crate::snapshot::{Files, Snapshot, SnapshotFiles, Snapshots, on_a_blocking_thread};
-use crate::state::io_error;
 use crate::types::Vote;
+use crate::wire::proto::snapshot_part::Part;
+use crate::wire::proto::snapshot_wish::Wish;
+use crate::wire::{self, proto};
 
 /// Sends the current state to `target` and waits until it is installed. Returns the target's vote.
 pub(crate) async fn send(

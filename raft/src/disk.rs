@@ -3,19 +3,10 @@
 //! The nodes' disk reports and the leader's decision are sent in lease messages, not through the log, because handling
 //! a full disk must not require a write.
 
-use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::path::Path;
 use std::time::Duration;
 
-use metrics::gauge;
-use tokio::time::sleep;
-use tokio_util::sync::CancellationToken;
-
-use crate::config::LEASE_INTERVAL;
-use crate::lease::LeaseKeeper;
-use crate::metrics::{DISK_FREE_BYTES, DISK_RESERVE_BYTES, DISK_RESERVE_REACHED};
-use crate::peer::wire::proto;
-use crate::supervisor::joined;
+use crate::wire::proto;
 
 /// How long a voter's last disk report remains valid. This is long enough that an election or a quick restart does not
 /// change whether the cluster is considered to have free space.
@@ -65,47 +56,6 @@ pub(crate) fn reserve_reached(reports: &[(Option<DiskSpace>, Duration)], awaited
         Some(true)
     } else {
         (awaited == 0).then_some(false)
-    }
-}
-
-/// Measures the free space on the disk of `dir`, and stores the result in `lease` for the next lease request.
-pub(crate) async fn measure(dir: PathBuf, reserve_bytes: u64, lease: &LeaseKeeper) -> Option<DiskSpace> {
-    let free = joined(tokio::task::spawn_blocking(move || free_bytes(&dir)).await).flatten();
-    let disk = free.map(|free_bytes| DiskSpace {
-        free_bytes,
-        reserve_bytes,
-    });
-    lease.report_disk(disk);
-    disk
-}
-
-/// Measures the disk of `dir` until the node stops.
-pub(crate) async fn watch(
-    dir: PathBuf,
-    reserve_bytes: u64,
-    lease: Arc<LeaseKeeper>,
-    stop: CancellationToken,
-) {
-    gauge!(DISK_RESERVE_BYTES).set(reserve_bytes as f64);
-    let mut was_low = false;
-    while !stop.is_cancelled() {
-        let disk = measure(dir.clone(), reserve_bytes, &lease).await;
-        gauge!(DISK_RESERVE_REACHED).set(u8::from(lease.disk_reserve_reached()));
-        if let Some(disk) = disk {
-            let (free_bytes, is_low) = (disk.free_bytes, disk.is_low());
-            gauge!(DISK_FREE_BYTES).set(free_bytes as f64);
-            if is_low && !was_low {
-                tracing::error!(free_bytes, reserve_bytes, "free disk space is below disk.reserve");
-            } else if was_low && !is_low {
-                tracing::info!(
-                    free_bytes,
-                    reserve_bytes,
-                    "free disk space is above disk.reserve again"
-                );
-            }
-            was_low = is_low;
-        }
-        stop.run_until_cancelled(sleep(LEASE_INTERVAL)).await;
     }
 }
 

@@ -15,13 +15,15 @@ use bincode::{Decode, Encode};
 use pushrail_model::format;
 use pushrail_model::ids::{BootId, NodeId};
 
-use crate::directory::SECRETS;
 use crate::error::{RECOVERY, REMOVED, StartError, fitting, in_full};
 use crate::log::origin::Origin;
 use crate::log::seal::Seals;
 use crate::log::watermark::Watermark;
 
-pub(super) mod offline;
+pub(crate) mod offline;
+
+/// The subdirectory in which a single node keeps its keys and certificates. This crate never reads or changes it.
+pub const SECRETS: &str = "secrets";
 
 const LOCK: &str = "LOCK";
 const IDENTITY: &str = "identity";

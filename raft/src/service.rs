@@ -28,16 +28,16 @@ use crate::membership::bootstrap::Bootstrapper;
 use crate::peer::calls;
 use crate::peer::connections::Peers;
 use crate::peer::message_headers::MessageHeaders;
-use crate::peer::wire::proto::peer_server::{Peer, PeerServer};
-use crate::peer::wire::{self, WireError, proto};
 use crate::port::Port;
 use crate::propose::forward;
 use crate::propose::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
 use crate::propose::transport::BatchCopy;
 use crate::snapshot::transfer::receive::Receiver;
-use crate::state::verifier::Verifier;
+use crate::state::machine::Raft;
+use crate::tasks::verifier::Verifier;
 use crate::tls::accept::PortTls;
-use crate::types::Raft;
+use crate::wire::proto::peer_server::{Peer, PeerServer};
+use crate::wire::{self, WireError, proto};
 
 /// The maximum time that one call waits for a fence.
 const FENCE_MAX: Duration = Duration::from_secs(30);

@@ -14,7 +14,7 @@ use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::LogLimits;
-use crate::directory::local::DataDir;
+use crate::local::DataDir;
 use crate::log::store::{LogExtent, LogStore};
 use crate::peer::connections::Peers;
 use crate::state::own::OwnState;

@@ -19,15 +19,15 @@ use pushrail_model::time::Timestamp;
 use pushrail_rocks::RocksStore;
 use tokio::time::{Instant, sleep};
 
-use crate::directory::disk;
-use crate::error::Failure;
-use crate::log::trim::Trimmer;
+use crate::disk;
+use crate::error::{Failure, io_error};
 use crate::metrics::ERASURE_PENDING;
 use crate::snapshot::Snapshots;
 use crate::snapshot::transfer::receive::Receiver;
-use crate::state::eraser::record::{Pass, Position, Record};
-use crate::state::{State, io_error};
+use crate::state::State;
 use crate::supervisor::blocking;
+use crate::tasks::eraser::record::{Pass, Position, Record};
+use crate::tasks::trim::Trimmer;
 use crate::time::clock::Clock;
 
 /// The maximum interval at which the eraser polls while it waits.

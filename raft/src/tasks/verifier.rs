@@ -20,15 +20,15 @@ use pushrail_rocks::View;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
-use crate::directory::local::DataDir;
 use crate::error::{Cause, Failure, in_full};
+use crate::local::DataDir;
 use crate::metrics::{STATE_MISMATCH, STATE_VERIFIED_TIMESTAMP_SECONDS};
 use crate::peer::connections::{Peers, Purpose};
-use crate::peer::wire::proto;
 use crate::state::verification::Comparison;
 use crate::state::{self, State};
 use crate::supervisor::joined;
 use crate::time::clock::Clock;
+use crate::wire::proto;
 
 /// The interval between digest requests to a member.
 const ASK_EVERY: Duration = Duration::from_millis(200);

@@ -10,7 +10,7 @@ use pushrail_rocks::{Family, Reclaimed, RocksStore};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use crate::directory::disk;
+use crate::disk;
 use crate::error::Failure;
 use crate::snapshot::Snapshots;
 use crate::state::State;
