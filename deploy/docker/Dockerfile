@@ -1,4 +1,4 @@
-# Run in the repository's root directory: docker build --file deploy/docker/Dockerfile --tag pushrail:0.2.0 .
+# Run in the repository's root directory: docker build --file deploy/docker/Dockerfile --tag pushrail:0.3.0 .
 FROM rust:1.95-bookworm AS build
 SHELL ["/bin/bash", "-euo", "pipefail", "-c"]
 WORKDIR /source

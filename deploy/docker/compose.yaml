@@ -2,7 +2,7 @@
 name: pushrail
 
 x-node: &node
-  image: pushrail:0.2.0
+  image: pushrail:0.3.0
   pull_policy: never
   depends_on:
     setup: {condition: service_completed_successfully}
@@ -28,7 +28,7 @@ x-environment: &environment
 
 services:
   setup:
-    image: pushrail:0.2.0
+    image: pushrail:0.3.0
     pull_policy: never
     user: "0:0"
     network_mode: none

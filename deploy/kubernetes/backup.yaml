@@ -41,7 +41,7 @@ spec:
           restartPolicy: Never
           containers:
             - name: pushrail
-              image: registry.example.com/pushrail:0.2.0
+              image: registry.example.com/pushrail:0.3.0
               securityContext:
                 allowPrivilegeEscalation: false
                 readOnlyRootFilesystem: true

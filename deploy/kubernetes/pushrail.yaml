@@ -48,7 +48,7 @@ spec:
             matchLabels: {app.kubernetes.io/name: pushrail}
       containers:
         - name: pushrail
-          image: registry.example.com/pushrail:0.2.0
+          image: registry.example.com/pushrail:0.3.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -31,7 +31,7 @@ spec:
       terminationGracePeriodSeconds: 1
       containers:
         - name: pushrail
-          image: registry.example.com/pushrail:0.2.0
+          image: registry.example.com/pushrail:0.3.0
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

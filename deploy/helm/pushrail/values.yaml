@@ -3,7 +3,7 @@
 
 image:
   repository: registry.example.com/pushrail
-  # The default is the chart's appVersion. To pin a digest, use the form 0.2.0@sha256:DIGEST.
+  # The default is the chart's appVersion. To pin a digest, use the form 0.3.0@sha256:DIGEST.
   tag: ""
   # The names of Secrets with credentials for the registry.
   pullSecrets: []
