@@ -1,6 +1,6 @@
 """The synchronous and the asynchronous client."""
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Self, Unpack
 
 import httpx
@@ -27,7 +27,7 @@ class Pushrail(Services):
         api_key: str | None = None,
         timeout: float = 30,
         attempt_timeout: float = 6,
-        http_client: httpx.Client | None = None,
+        http_client: httpx.Client | Callable[[], httpx.Client] | None = None,
     ) -> None:
         super().__init__(Transport(Session(servers, api_key, timeout, attempt_timeout), http_client))
 
@@ -50,7 +50,7 @@ class Pushrail(Services):
         return self.api_keys.create_portal_link(tenant=tenant, timeout=timeout, **link)
 
     def close(self) -> None:
-        """Closes the client's connections. An `http_client` that you passed in stays open."""
+        """Closes this process's connections. An httpx client that you passed in stays open."""
         self._transport.close()
 
     def __enter__(self) -> Self:
@@ -74,7 +74,7 @@ class AsyncPushrail(AsyncServices):
         api_key: str | None = None,
         timeout: float = 30,
         attempt_timeout: float = 6,
-        http_client: httpx.AsyncClient | None = None,
+        http_client: httpx.AsyncClient | Callable[[], httpx.AsyncClient] | None = None,
     ) -> None:
         super().__init__(AsyncTransport(Session(servers, api_key, timeout, attempt_timeout), http_client))
 
@@ -97,7 +97,7 @@ class AsyncPushrail(AsyncServices):
         return await self.api_keys.create_portal_link(tenant=tenant, timeout=timeout, **link)
 
     async def aclose(self) -> None:
-        """Closes the client's connections. An `http_client` that you passed in stays open."""
+        """Closes this process's connections. An httpx client that you passed in stays open."""
         await self._transport.close()
 
     async def __aenter__(self) -> Self:

@@ -17,6 +17,7 @@ from typing import Any, TypeAlias, TypeVar
 import httpx
 
 from ._errors import Accepted, PushrailError
+from ._fork import PerProcess
 from ._operation import Request
 
 FIRST_DELAY = 0.05
@@ -68,7 +69,11 @@ class Session:
         self.attempt_timeout = attempt_timeout
         self.current = 0
         self.token = ""
-        self._lock = threading.Lock()
+        self._locks = PerProcess(threading.Lock)
+
+    @property
+    def _lock(self) -> threading.Lock:
+        return self._locks.get()
 
     def remember(self, token: str) -> None:
         """Keeps the newest consistency token. Tokens have a fixed length, and sort in the order of their states."""

@@ -2,11 +2,12 @@
 
 import asyncio
 import time
-from collections.abc import Mapping
-from typing import TypeVar
+from collections.abc import Callable, Mapping
+from typing import TypeVar, cast
 
 import httpx
 
+from ._fork import PerProcess, claim
 from ._operation import Operation
 from ._retries import Attempt, Call, Outcome, Response, Session, Steps
 
@@ -16,10 +17,14 @@ T = TypeVar("T")
 class Transport:
     """Runs calls in the calling thread."""
 
-    def __init__(self, session: Session, http: httpx.Client | None) -> None:
+    def __init__(self, session: Session, http: httpx.Client | Callable[[], httpx.Client] | None) -> None:
         self.session = session
-        self._http = http or httpx.Client()
-        self._owns_http = http is None
+        self._clients: PerProcess[httpx.Client]
+        self._clients, self._owns_http = _clients(http or httpx.Client)
+
+    @property
+    def _http(self) -> httpx.Client:
+        return claim(self._clients.get())
 
     def call(self, operation: Operation, arguments: Mapping[str, object], timeout: float | None) -> object:
         return self.run(Call(self.session, timeout).send(operation.request(arguments, self.session.token)))
@@ -62,10 +67,14 @@ class Transport:
 class AsyncTransport:
     """Runs calls in the asyncio event loop."""
 
-    def __init__(self, session: Session, http: httpx.AsyncClient | None) -> None:
+    def __init__(self, session: Session, http: httpx.AsyncClient | Callable[[], httpx.AsyncClient] | None) -> None:
         self.session = session
-        self._http = http or httpx.AsyncClient()
-        self._owns_http = http is None
+        self._clients: PerProcess[httpx.AsyncClient]
+        self._clients, self._owns_http = _clients(http or httpx.AsyncClient)
+
+    @property
+    def _http(self) -> httpx.AsyncClient:
+        return claim(self._clients.get())
 
     async def call(self, operation: Operation, arguments: Mapping[str, object], timeout: float | None) -> object:
         return await self.run(Call(self.session, timeout).send(operation.request(arguments, self.session.token)))
@@ -94,6 +103,14 @@ class AsyncTransport:
             return Response(response.status_code, response.headers, response.content)
         except (httpx.RequestError, TimeoutError) as error:
             return error
+
+
+def _clients(source: T | Callable[[], T]) -> tuple[PerProcess[T], bool]:
+    """Returns each process's HTTP client, and whether the transport creates it and must therefore close it."""
+    # A mock of a client is callable too.
+    if callable(source) and (isinstance(source, type) or not hasattr(source, "send")):
+        return PerProcess(source), True
+    return PerProcess(lambda: cast(T, source)), False
 
 
 def _build(http: httpx.Client | httpx.AsyncClient, session: Session, attempt: Attempt) -> httpx.Request:
