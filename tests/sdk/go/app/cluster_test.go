@@ -56,6 +56,7 @@ func TestADeliveredWebhookIsVerifiedAndExplained(t *testing.T) {
 	receipt := must(client.Publish(ctx, tenant, pushrail.NewEvent{Type: "file", Payload: payload, ContentType: "image/png"}))
 	poll := pushrail.ListAttemptsRequest{
 		Tenant: tenant, Order: pushrail.OrderOldestFirst, ByRecord: true, Wait: pushrail.Duration(10 * time.Second),
+		Since: time.Now().Add(-time.Hour),
 	}
 	client.Attempts.List(ctx, poll).All()(func(attempt pushrail.Attempt, err error) bool {
 		equal(t, must(attempt, err).Verdict.Name, "settle")
