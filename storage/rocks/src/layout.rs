@@ -8,10 +8,15 @@ use rocksdb::{
     BlockBasedIndexType, BlockBasedOptions, Cache, ColumnFamilyDescriptor, DBCompressionType, LogLevel,
     LruCacheOptions, Options, WriteBufferManager,
 };
+use rustix::process::{Resource, getrlimit};
 
 const MIB: usize = 1024 * 1024;
 /// The minimum size of one shard of the block cache.
 const CACHE_PART_BYTES: usize = 16 * MIB;
+/// The most table and blob files that a database keeps open. It reopens the others when it reads them.
+const OPEN_FILES_MAX: i32 = 1024;
+/// The lowest limit on open files that RocksDB accepts.
+const OPEN_FILES_MIN: i32 = 20;
 /// The fraction of blob files, starting with the oldest, whose live values a compaction moves to new files.
 pub(crate) const BLOB_GC_AGE_CUTOFF: f64 = 0.25;
 /// The minimum size of a value that is stored in a blob file instead of a table file. A 1 KiB payload exceeds this size
@@ -157,7 +162,7 @@ fn cache(bytes: usize) -> LruCacheOptions {
 
 /// Returns the database-wide options.
 pub(crate) fn database(options: &RocksOptions, shared: &Shared) -> Options {
-    let mut db = Options::default();
+    let mut db = with_open_file_limit();
     db.create_if_missing(true);
     db.create_missing_column_families(true);
     // Invariant: all column families are flushed atomically. There is no write-ahead log, so after a crash the stored
@@ -168,11 +173,24 @@ pub(crate) fn database(options: &RocksOptions, shared: &Shared) -> Options {
     db.set_max_background_jobs(options.background_jobs);
     // Sync large files incrementally, so that the Raft log's fsync does not wait behind them.
     db.set_bytes_per_sync(MIB as u64);
-    db.set_max_open_files(1024);
     db.set_keep_log_file_num(4);
     db.set_max_log_file_size(8 * MIB);
     db.set_log_level(LogLevel::Warn);
     db.set_stats_dump_period_sec(0);
+    db
+}
+
+/// Returns options that limit a database to a quarter of the process's file descriptors. Every database must be opened
+/// with them, because by default RocksDB keeps all of its files open.
+pub(crate) fn with_open_file_limit() -> Options {
+    let process_limit = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let files = i32::try_from(process_limit / 4)
+        .unwrap_or(i32::MAX)
+        .clamp(OPEN_FILES_MIN, OPEN_FILES_MAX);
+    let mut db = Options::default();
+    db.set_max_open_files(files);
+    // Each shard of the file cache rounds its capacity up, so the default of 64 shards would exceed a low limit.
+    db.set_table_cache_num_shard_bits((files / 16).ilog2().cast_signed());
     db
 }
 

@@ -105,7 +105,7 @@ impl RocksStore {
     pub fn open_read_only(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
         let shared = Shared::new(options);
         let db = DB::open_cf_descriptors_read_only(
-            &Options::default(),
+            &layout::with_open_file_limit(),
             path,
             layout::families(options, &shared),
             false,
