@@ -1,6 +1,9 @@
 //! Version numbers for the format of the replicated data. A command upgrades the cluster to the next format once all
 //! members can read that format. Until then, no command that needs the new format may enter the log, because an older
 //! node would stop when it reached that command.
+//!
+//! Invariant: formats 1 to 3 are released and frozen. The next addition to what is stored or replicated, even a field
+//! or a new value of a setting, must introduce format 4.
 
 use crate::ids::{DestinationId, RouteId, TenantId};
 
@@ -9,8 +12,8 @@ pub const FIRST: u32 = 1;
 /// The second format. It adds event ids that are never reused, longer ids of tenants, destinations and routes,
 /// membership changes, API keys, indexes of events and failed attempts, and destination types other than webhooks.
 pub const SECOND: u32 = 2;
-/// The third format. It adds new destination settings, and new values for existing settings. Nodes that support only
-/// the second format would reject them.
+/// The third format, released in 0.2.0. Its additions include event types, portal settings, tenant profiles,
+/// recoveries, backfills, the issuer, trace contexts, and more destination settings.
 pub const THIRD: u32 = 3;
 /// The newest format that this version reads. It also reads all older ones.
 pub const NEWEST: u32 = THIRD;

@@ -1,5 +1,6 @@
 //! Compares the encoding of every command, response and stored row with golden files. A difference means that an old
-//! log or state would be misread. Set `UPDATE=1` only to add new files, because existing ones must never change.
+//! log or state would be misread. `UPDATE=1` only creates missing files, because those of a released format must never
+//! change. To regenerate a file of an unreleased format, delete it first.
 
 mod asking_world;
 mod backfill;
@@ -21,7 +22,7 @@ mod traces;
 use std::collections::BTreeSet;
 use std::fs;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use bytes::{Buf, BufMut, Bytes};
 
@@ -56,21 +57,40 @@ use crate::samples;
 use crate::world::{BEGINNING, World};
 
 /// Checks that `comes`, the actual bytes, equals the contents of the golden file `name`, and returns those contents. If
-/// `UPDATE=1` is set, the file is first overwritten with `comes`.
+/// `UPDATE=1` is set, a missing file is first created from `comes`.
 fn golden(name: &str, comes: &[u8]) -> Bytes {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
         .join("golden")
         .join(name);
-    if std::env::var("UPDATE").is_ok_and(|update| update == "1") {
-        fs::write(&path, comes).unwrap();
-    }
-    let kept =
-        fs::read(&path).unwrap_or_else(|error| panic!("{}: {error}; UPDATE=1 writes it", path.display()));
+    let update = std::env::var("UPDATE").is_ok_and(|update| update == "1");
+    let kept = read_golden(&path, update.then_some(comes));
     assert_eq!(
         kept, comes,
         "{name}: what was written once must be written so for good"
     );
     kept.into()
+}
+
+/// Reads a golden file. If it is missing, it is first created from `initial`.
+fn read_golden(path: &Path, initial: Option<&[u8]>) -> Vec<u8> {
+    if let Some(initial) = initial
+        && !path.exists()
+    {
+        fs::write(path, initial).unwrap();
+    }
+    fs::read(path).unwrap_or_else(|error| panic!("{}: {error}; UPDATE=1 writes it", path.display()))
+}
+
+#[test]
+fn update_never_overwrites_golden_file() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("command.bin");
+
+    let created = read_golden(&path, Some(b"released"));
+    let updated = read_golden(&path, Some(b"changed"));
+
+    assert_eq!(created, b"released");
+    assert_eq!(updated, b"released");
 }
 
 fn batch_of(command: Command) -> Batch {
