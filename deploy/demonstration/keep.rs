@@ -119,18 +119,3 @@ pub(crate) async fn receive(port: u16) -> ExitCode {
         told = requests.len();
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_taken_port_is_refused_in_words() {
-        let taken = std::net::TcpListener::bind((std::net::Ipv4Addr::LOCALHOST, 0)).expect("a free port");
-        let port = taken.local_addr().expect("a free port").port();
-
-        let code = receive(port).await;
-
-        assert_eq!(format!("{code:?}"), format!("{:?}", ExitCode::FAILURE));
-    }
-}

@@ -21,6 +21,7 @@ mod connections;
 mod crash;
 mod credentials;
 mod damage;
+mod demo;
 mod disabled;
 mod disk;
 mod doctor;
