@@ -1,11 +1,25 @@
 //! Data, interfaces and binaries of released versions.
 
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The commits of all releases, oldest first.
-pub const RELEASES: [&str; 2] = ["2d739e8", "9aaaee1"];
+pub const RELEASES: [&str; 3] = ["2d739e8", "9aaaee1", "9385504"];
+/// The commit of the newest release.
+pub const NEWEST_RELEASE: &str = RELEASES[RELEASES.len() - 1];
+
+/// Returns the newest data format that a release supports.
+///
+/// # Panics
+/// If there is no such release.
+pub fn data_format(release: &str) -> u32 {
+    match release {
+        "2d739e8" => 1,
+        "9aaaee1" => 2,
+        "9385504" => 3,
+        _ => panic!("unknown release {release}"),
+    }
+}
 
 /// Unpacks the files of a release:
 ///
@@ -35,19 +49,17 @@ pub fn unpack(release: &str, into: &Path) {
 }
 
 /// Unpacks the binary of a release into the directory `into`, and returns its path. The variable `TESTS_RELEASED` names
-/// a directory with `<release>/pushrail.<architecture>.zst`. If the variable or the file is missing, prints a note and
-/// returns `None`.
-pub fn program(release: &str, into: &Path) -> Option<PathBuf> {
-    let packed = std::env::var_os("TESTS_RELEASED").map(|released| {
-        let name = format!("{release}/pushrail.{}.zst", std::env::consts::ARCH);
-        PathBuf::from(released).join(name)
-    });
-    let Some(packed) = packed.filter(|packed| packed.is_file()) else {
-        let missing = format!("skipped: TESTS_RELEASED names no directory with the binary of {release}");
-        // Ignore the error if stderr is closed.
-        drop(writeln!(std::io::stderr(), "{missing}"));
-        return None;
-    };
+/// a directory with `<release>/pushrail.<architecture>.zst`.
+///
+/// Call this only from a module named `mixed_versions`, whose tests `.config/nextest.toml` skips by default.
+///
+/// # Panics
+/// If the variable or the file is missing.
+pub fn program(release: &str, into: &Path) -> PathBuf {
+    let directory =
+        std::env::var_os("TESTS_RELEASED").expect("TESTS_RELEASED must name the released binaries");
+    let packed = Path::new(&directory).join(format!("{release}/pushrail.{}.zst", std::env::consts::ARCH));
+    assert!(packed.is_file(), "{} is missing", packed.display());
     let program = into.join(format!("pushrail-{release}"));
     let unpacked = Command::new("zstd")
         .args([
@@ -61,5 +73,5 @@ pub fn program(release: &str, into: &Path) -> Option<PathBuf> {
     assert!(unpacked.success(), "unpack {}", packed.display());
     let runnable = Command::new("chmod").arg("755").arg(&program).status();
     assert!(runnable.expect("run chmod").success());
-    Some(program)
+    program
 }

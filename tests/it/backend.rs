@@ -217,49 +217,52 @@ async fn a_tenant_is_deleted_with_everything_in_it_although_the_leader_dies() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn new_options_are_not_ignored_by_an_old_node_and_wait_for_format_3() {
-    let aside = tempfile::tempdir().unwrap();
-    let Some(old) = program("9aaaee1", aside.path()) else {
-        return;
-    };
-    let mut world = World::of(Shape::three().nodes(1).program(&old)).await;
-    let terminal = Terminal::of(&mut world);
-    terminal.runs("pushrail tenants create acme; pushrail tenants create globex");
+/// Tests that need a released binary.
+mod mixed_versions {
+    use super::*;
 
-    assert_eq!(
-        terminal.runs("pushrail tenants list --label plan=pro -o name"),
-        ""
-    );
-    for line in [
-        "pushrail events list --tenant acme 17",
-        "pushrail events list --tenant acme --outcome failed",
-        "pushrail tenants delete globex --cascade --erase-payloads --yes",
-    ] {
-        has(&terminal.exits(1, line), "the node is too old");
-    }
+    #[tokio::test(flavor = "multi_thread")]
+    async fn new_options_are_not_ignored_by_an_old_node_and_wait_for_format_3() {
+        let aside = tempfile::tempdir().unwrap();
+        let old = program("9aaaee1", aside.path());
+        let mut world = World::of(Shape::three().nodes(1).program(&old)).await;
+        let terminal = Terminal::of(&mut world);
+        terminal.runs("pushrail tenants create acme; pushrail tenants create globex");
 
-    world.cluster.node(1).terminate(SOON).await;
-    world.cluster.node(1).run_with(&pushrail());
-    world.cluster.restart(1);
-    world.cluster.ready().await;
-    let need_format_3 = [
-        "pushrail keys create shop --role backend",
-        "pushrail keys create prometheus --role metrics",
-        "pushrail keys create backup --role backup",
-        "pushrail keys create support --role reader --all-tenants",
-        "pushrail tenants create initech --label plan=pro",
-        "pushrail tenants update acme --display-name Acme",
-        "pushrail tenants delete acme --cascade --yes",
-    ];
-    for line in need_format_3 {
-        has(&terminal.exits(5, line), "format 3");
-    }
-    terminal.runs("pushrail tenants create acme --if-not-exists");
-    terminal.runs("pushrail events list --tenant acme 17");
+        assert_eq!(
+            terminal.runs("pushrail tenants list --label plan=pro -o name"),
+            ""
+        );
+        for line in [
+            "pushrail events list --tenant acme 17",
+            "pushrail events list --tenant acme --outcome failed",
+            "pushrail tenants delete globex --cascade --erase-payloads --yes",
+        ] {
+            has(&terminal.exits(1, line), "the node is too old");
+        }
 
-    terminal.runs("pushrail cluster raise-format");
-    for line in need_format_3 {
-        terminal.runs(line);
+        world.cluster.node(1).terminate(SOON).await;
+        world.cluster.node(1).run_with(&pushrail());
+        world.cluster.restart(1);
+        world.cluster.ready().await;
+        let need_format_3 = [
+            "pushrail keys create shop --role backend",
+            "pushrail keys create prometheus --role metrics",
+            "pushrail keys create backup --role backup",
+            "pushrail keys create support --role reader --all-tenants",
+            "pushrail tenants create initech --label plan=pro",
+            "pushrail tenants update acme --display-name Acme",
+            "pushrail tenants delete acme --cascade --yes",
+        ];
+        for line in need_format_3 {
+            has(&terminal.exits(5, line), "format 3");
+        }
+        terminal.runs("pushrail tenants create acme --if-not-exists");
+        terminal.runs("pushrail events list --tenant acme 17");
+
+        terminal.runs("pushrail cluster raise-format");
+        for line in need_format_3 {
+            terminal.runs(line);
+        }
     }
 }

@@ -7,7 +7,7 @@ use harness::cluster::Shape;
 use harness::eventually::eventually;
 use harness::load::{Load, Plan};
 use harness::process::pushrail;
-use harness::released::program;
+use harness::released::{NEWEST_RELEASE, program};
 
 use crate::replicas::same_state_everywhere;
 use crate::terminal::Terminal;
@@ -74,53 +74,63 @@ async fn webhooks_of_one_name_are_spread_and_the_status_shows_each_nodes_rate() 
     load.stop(SOON).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_new_leader_spreads_the_webhooks_of_a_released_cluster_without_duplicates() {
-    let aside = tempfile::tempdir().unwrap();
-    let Some(old) = program("9aaaee1", aside.path()) else {
-        return;
-    };
-    let mut world = with_webhooks_of_one_name(Shape::three().program(&old)).await;
-    assert_eq!(owners(&world).await.len(), 1);
-    let plan = Plan {
-        callers: 1,
-        batch: 1,
-        ..World::plan("upgrade", &world.endpoints, usize::MAX)
-    };
-    let load = Load::start(world.cluster.apis(), plan);
+/// Tests that need a released binary.
+mod mixed_versions {
+    use super::*;
 
-    for node in [1, 2, 3] {
-        upgrade(&mut world, node).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_new_leader_spreads_the_webhooks_of_a_released_cluster_without_duplicates() {
+        let aside = tempfile::tempdir().unwrap();
+        let old = program("9aaaee1", aside.path());
+        let mut world = with_webhooks_of_one_name(Shape::three().program(&old)).await;
+        assert_eq!(owners(&world).await.len(), 1);
+        let plan = Plan {
+            callers: 1,
+            batch: 1,
+            ..World::plan("upgrade", &world.endpoints, usize::MAX)
+        };
+        let load = Load::start(world.cluster.apis(), plan);
+
+        for node in [1, 2, 3] {
+            upgrade(&mut world, node).await;
+        }
+
+        becomes_spread(&world).await;
+        let acknowledged = load.stop(SOON).await;
+        let audit = world.audit(&world.api(), &acknowledged).await;
+        audit.assert_clean();
+        assert_eq!((audit.delivered, audit.duplicates), (acknowledged.len(), 0));
     }
 
-    becomes_spread(&world).await;
-    let acknowledged = load.stop(SOON).await;
-    let audit = world.audit(&world.api(), &acknowledged).await;
-    audit.assert_clean();
-    assert_eq!((audit.delivered, audit.duplicates), (acknowledged.len(), 0));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_of_the_release_stores_the_same_rows() {
-    let aside = tempfile::tempdir().unwrap();
-    let Some(old) = program("9aaaee1", aside.path()) else {
-        return;
-    };
-    let mut world = with_webhooks_of_one_name(Shape::three().program(&old)).await;
-    world.webhook("flaky", "webhook", Behaviour::first(1, 503)).await;
-    for node in [1, 2] {
-        upgrade(&mut world, node).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn a_node_of_the_release_stores_the_same_rows() {
+        assert_same_rows("9aaaee1").await;
     }
-    let plan = Plan {
-        callers: 2,
-        ..World::plan("mixed", &world.endpoints, 1000)
-    };
 
-    let load = Load::start(world.cluster.apis(), plan);
-    load.reaches(1000, SOON).await;
-    let acknowledged = load.stop(SOON).await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn newest_release_stores_same_rows() {
+        assert_same_rows(NEWEST_RELEASE).await;
+    }
 
-    world.audit(&world.api(), &acknowledged).await.assert_clean();
-    world.comes_to_rest().await;
-    same_state_everywhere(&mut world.cluster).await;
+    async fn assert_same_rows(release: &str) {
+        let aside = tempfile::tempdir().unwrap();
+        let old = program(release, aside.path());
+        let mut world = with_webhooks_of_one_name(Shape::three().program(&old)).await;
+        world.webhook("flaky", "webhook", Behaviour::first(1, 503)).await;
+        for node in [1, 2] {
+            upgrade(&mut world, node).await;
+        }
+        let plan = Plan {
+            callers: 2,
+            ..World::plan("mixed", &world.endpoints, 1000)
+        };
+
+        let load = Load::start(world.cluster.apis(), plan);
+        load.reaches(1000, SOON).await;
+        let acknowledged = load.stop(SOON).await;
+
+        world.audit(&world.api(), &acknowledged).await.assert_clean();
+        world.comes_to_rest().await;
+        same_state_everywhere(&mut world.cluster).await;
+    }
 }

@@ -151,34 +151,37 @@ async fn a_tenant_sees_its_own_recent_types_and_can_test_only_with_registered_ex
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_catalogue_waits_for_data_format_3() {
-    let aside = tempfile::tempdir().unwrap();
-    let Some(old) = program("9aaaee1", aside.path()) else {
-        return;
-    };
-    let mut cluster = Cluster::start(Shape::three().nodes(1).program(&old)).await;
-    cluster.api(1).create_tenant("acme").await.unwrap();
-    let terminal = Terminal::at(&mut cluster, 1);
-    std::fs::write(terminal.home.join("list.yaml"), "[order.sent]").unwrap();
-    let changes = [
-        "pushrail event-types create order.paid",
-        "pushrail event-types import list.yaml",
-    ];
-    let example = terminal.fails("pushrail destinations test absent --type order.paid --example");
-    has(&example, "catalogue of event types");
+/// Tests that need a released binary.
+mod mixed_versions {
+    use super::*;
 
-    cluster.node(1).terminate(SOON).await;
-    cluster.node(1).run_with(&pushrail());
-    cluster.restart(1);
-    cluster.ready().await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn the_catalogue_waits_for_data_format_3() {
+        let aside = tempfile::tempdir().unwrap();
+        let old = program("9aaaee1", aside.path());
+        let mut cluster = Cluster::start(Shape::three().nodes(1).program(&old)).await;
+        cluster.api(1).create_tenant("acme").await.unwrap();
+        let terminal = Terminal::at(&mut cluster, 1);
+        std::fs::write(terminal.home.join("list.yaml"), "[order.sent]").unwrap();
+        let changes = [
+            "pushrail event-types create order.paid",
+            "pushrail event-types import list.yaml",
+        ];
+        let example = terminal.fails("pushrail destinations test absent --type order.paid --example");
+        has(&example, "catalogue of event types");
 
-    terminal.runs("pushrail event-types list");
-    for change in changes {
-        has(&terminal.exits(5, change), "needs data format 3");
-    }
-    assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
-    for change in changes {
-        terminal.runs(change);
+        cluster.node(1).terminate(SOON).await;
+        cluster.node(1).run_with(&pushrail());
+        cluster.restart(1);
+        cluster.ready().await;
+
+        terminal.runs("pushrail event-types list");
+        for change in changes {
+            has(&terminal.exits(5, change), "needs data format 3");
+        }
+        assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
+        for change in changes {
+            terminal.runs(change);
+        }
     }
 }

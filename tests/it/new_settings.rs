@@ -72,50 +72,53 @@ fn create(terminal: &Terminal, kind: &str, settings: &Value, credential: &Value)
     )
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn settings_that_the_release_rejects_wait_for_format_3() {
-    let aside = tempfile::tempdir().unwrap();
-    let Some(old) = program("9aaaee1", aside.path()) else {
-        return;
-    };
-    let mut cluster = Cluster::start(Shape::three().nodes(1).program(&old)).await;
-    cluster.api(1).create_tenant("acme").await.unwrap();
-    let terminal = Terminal::at(&mut cluster, 1);
-    for (field, kind, settings, credential) in examples() {
-        has(
-            &terminal.fails(&create(&terminal, kind, &settings, &credential)),
-            field,
-        );
-    }
-    let (_, _, _, key) = examples().remove(0);
-    terminal.runs(&format!(
-        "{} archive",
-        create(&terminal, "s3", &json!({"bucket": "events"}), &key)
-    ));
-    std::fs::write(terminal.home.join("token.json"), examples()[1].3.to_string()).unwrap();
-    let changes = [
-        "pushrail destinations update archive --set kms_key_id=alias/events",
-        "pushrail destinations rotate archive --credential-file token.json",
-    ];
+/// Tests that need a released binary.
+mod mixed_versions {
+    use super::*;
 
-    cluster.node(1).terminate(SOON).await;
-    cluster.node(1).run_with(&pushrail());
-    cluster.restart(1);
-    cluster.ready().await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn settings_that_the_release_rejects_wait_for_format_3() {
+        let aside = tempfile::tempdir().unwrap();
+        let old = program("9aaaee1", aside.path());
+        let mut cluster = Cluster::start(Shape::three().nodes(1).program(&old)).await;
+        cluster.api(1).create_tenant("acme").await.unwrap();
+        let terminal = Terminal::at(&mut cluster, 1);
+        for (field, kind, settings, credential) in examples() {
+            has(
+                &terminal.fails(&create(&terminal, kind, &settings, &credential)),
+                field,
+            );
+        }
+        let (_, _, _, key) = examples().remove(0);
+        terminal.runs(&format!(
+            "{} archive",
+            create(&terminal, "s3", &json!({"bucket": "events"}), &key)
+        ));
+        std::fs::write(terminal.home.join("token.json"), examples()[1].3.to_string()).unwrap();
+        let changes = [
+            "pushrail destinations update archive --set kms_key_id=alias/events",
+            "pushrail destinations rotate archive --credential-file token.json",
+        ];
 
-    for (field, kind, settings, credential) in examples() {
-        let error = terminal.exits(5, &create(&terminal, kind, &settings, &credential));
-        has(&error, &format!("{field}: this value needs data format 3"));
-        has(&error, "pushrail cluster raise-format");
-    }
-    for change in changes {
-        has(&terminal.exits(5, change), "needs data format 3");
-    }
-    assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
-    for (_, kind, settings, credential) in examples() {
-        terminal.runs(&create(&terminal, kind, &settings, &credential));
-    }
-    for change in changes {
-        terminal.runs(change);
+        cluster.node(1).terminate(SOON).await;
+        cluster.node(1).run_with(&pushrail());
+        cluster.restart(1);
+        cluster.ready().await;
+
+        for (field, kind, settings, credential) in examples() {
+            let error = terminal.exits(5, &create(&terminal, kind, &settings, &credential));
+            has(&error, &format!("{field}: this value needs data format 3"));
+            has(&error, "pushrail cluster raise-format");
+        }
+        for change in changes {
+            has(&terminal.exits(5, change), "needs data format 3");
+        }
+        assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
+        for (_, kind, settings, credential) in examples() {
+            terminal.runs(&create(&terminal, kind, &settings, &credential));
+        }
+        for change in changes {
+            terminal.runs(change);
+        }
     }
 }

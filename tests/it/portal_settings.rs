@@ -178,30 +178,33 @@ async fn an_expired_portal_link_returns_only_to_the_address_that_was_signed() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn portal_settings_wait_for_format_3_and_link_options_for_an_upgraded_node() {
-    let aside = tempfile::tempdir().unwrap();
-    let Some(old) = program("9aaaee1", aside.path()) else {
-        return;
-    };
-    let mut cluster = Cluster::start(Shape::three().nodes(1).program(&old)).await;
-    cluster.api(1).create_tenant("acme").await.unwrap();
-    let terminal = Terminal::at(&mut cluster, 1);
-    let link = "pushrail keys link --tenant acme --role reader";
-    let (dark_link, rename) = (
-        format!("{link} --theme dark"),
-        "pushrail portal update --name Acme",
-    );
-    terminal.runs(link);
-    has(&terminal.fails(&dark_link), "upgrade");
+/// Tests that need a released binary.
+mod mixed_versions {
+    use super::*;
 
-    cluster.node(1).terminate(SOON).await;
-    cluster.node(1).run_with(&pushrail());
-    cluster.restart(1);
-    cluster.ready().await;
+    #[tokio::test(flavor = "multi_thread")]
+    async fn portal_settings_wait_for_format_3_and_link_options_for_an_upgraded_node() {
+        let aside = tempfile::tempdir().unwrap();
+        let old = program("9aaaee1", aside.path());
+        let mut cluster = Cluster::start(Shape::three().nodes(1).program(&old)).await;
+        cluster.api(1).create_tenant("acme").await.unwrap();
+        let terminal = Terminal::at(&mut cluster, 1);
+        let link = "pushrail keys link --tenant acme --role reader";
+        let (dark_link, rename) = (
+            format!("{link} --theme dark"),
+            "pushrail portal update --name Acme",
+        );
+        terminal.runs(link);
+        has(&terminal.fails(&dark_link), "upgrade");
 
-    terminal.runs(&dark_link);
-    has(&terminal.exits(5, rename), "needs data format 3");
-    assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
-    terminal.runs(rename);
+        cluster.node(1).terminate(SOON).await;
+        cluster.node(1).run_with(&pushrail());
+        cluster.restart(1);
+        cluster.ready().await;
+
+        terminal.runs(&dark_link);
+        has(&terminal.exits(5, rename), "needs data format 3");
+        assert_eq!(cluster.api(1).raise_format().await.unwrap(), 3);
+        terminal.runs(rename);
+    }
 }

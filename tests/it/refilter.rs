@@ -158,60 +158,63 @@ async fn an_attempt_shows_the_request_that_it_sent() {
     );
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn refilter_pattern_lists_and_the_urls_of_attempts_wait_for_format_3() {
-    let aside = tempfile::tempdir().unwrap();
-    let Some(old) = program("9aaaee1", aside.path()) else {
-        return;
-    };
-    let mut world = World::of(Shape::three().nodes(1).program(&old)).await;
-    world.webhook("acme", "hook", Behaviour::default()).await;
-    // The released node would ignore these options.
-    let terminal = Terminal::of(&mut world);
-    for line in [
-        "deliveries replay --since 1h --refilter",
-        "routes create --pattern a --destination hook --disabled",
-    ] {
+/// Tests that need a released binary.
+mod mixed_versions {
+    use super::*;
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn refilter_pattern_lists_and_the_urls_of_attempts_wait_for_format_3() {
+        let aside = tempfile::tempdir().unwrap();
+        let old = program("9aaaee1", aside.path());
+        let mut world = World::of(Shape::three().nodes(1).program(&old)).await;
+        world.webhook("acme", "hook", Behaviour::default()).await;
+        // The released node would ignore these options.
+        let terminal = Terminal::of(&mut world);
+        for line in [
+            "deliveries replay --since 1h --refilter",
+            "routes create --pattern a --destination hook --disabled",
+        ] {
+            has(
+                &terminal.fails(&format!("pushrail {line}")),
+                "older than the client",
+            );
+        }
+        world.cluster.node(1).terminate(SOON).await;
+        world.cluster.node(1).run_with(&pushrail());
+        world.cluster.restart(1);
+        world.cluster.ready().await;
+        let terminal = Terminal::of(&mut world);
+        let event = terminal.publish("{}");
+
         has(
-            &terminal.fails(&format!("pushrail {line}")),
-            "older than the client",
+            &terminal.story_says(&event, "⇒ delivered").await,
+            "URL (not recorded)",
+        );
+        for replay in [
+            format!("events replay {event}"),
+            "dlq replay --all --destination hook".to_owned(),
+            "deliveries replay --since 1h".to_owned(),
+        ] {
+            has(
+                &terminal.exits(5, &format!("pushrail {replay} --refilter")),
+                "format 3",
+            );
+        }
+        for line in [
+            "routes create --pattern a,b --destination hook",
+            "routes create --pattern a --destination hook --disabled",
+            "destinations create shop --url http://127.0.0.1:9/ --pattern a",
+        ] {
+            has(&terminal.exits(5, &format!("pushrail {line}")), "format 3");
+        }
+
+        terminal.runs(&format!(
+            "pushrail cluster raise-format; pushrail events replay {event} --refilter"
+        ));
+        let url = world.receiver.url("/acme/hook");
+        has(
+            &terminal.story_says(&event, &format!("POST {url}")).await,
+            "URL (not recorded)",
         );
     }
-    world.cluster.node(1).terminate(SOON).await;
-    world.cluster.node(1).run_with(&pushrail());
-    world.cluster.restart(1);
-    world.cluster.ready().await;
-    let terminal = Terminal::of(&mut world);
-    let event = terminal.publish("{}");
-
-    has(
-        &terminal.story_says(&event, "⇒ delivered").await,
-        "URL (not recorded)",
-    );
-    for replay in [
-        format!("events replay {event}"),
-        "dlq replay --all --destination hook".to_owned(),
-        "deliveries replay --since 1h".to_owned(),
-    ] {
-        has(
-            &terminal.exits(5, &format!("pushrail {replay} --refilter")),
-            "format 3",
-        );
-    }
-    for line in [
-        "routes create --pattern a,b --destination hook",
-        "routes create --pattern a --destination hook --disabled",
-        "destinations create shop --url http://127.0.0.1:9/ --pattern a",
-    ] {
-        has(&terminal.exits(5, &format!("pushrail {line}")), "format 3");
-    }
-
-    terminal.runs(&format!(
-        "pushrail cluster raise-format; pushrail events replay {event} --refilter"
-    ));
-    let url = world.receiver.url("/acme/hook");
-    has(
-        &terminal.story_says(&event, &format!("POST {url}")).await,
-        "URL (not recorded)",
-    );
 }

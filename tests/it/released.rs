@@ -6,7 +6,7 @@ use std::path::Path;
 use std::process::Command;
 
 use harness::process::pushrail;
-use harness::released::{RELEASES, unpack};
+use harness::released::{RELEASES, data_format, unpack};
 use prost::Message as _;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
 use serde_json::Value;
@@ -135,14 +135,17 @@ fn what_is_kept_of_a_release_is_whole() {
 
 #[test]
 fn every_released_http_operation_and_field_is_still_documented() {
-    let kept = tempfile::tempdir().unwrap();
-    unpack("9aaaee1", kept.path());
+    // The first release had no HTTP API.
+    for release in RELEASES.into_iter().filter(|release| data_format(release) >= 2) {
+        let kept = tempfile::tempdir().unwrap();
+        unpack(release, kept.path());
 
-    let then = http_parts(&fs::read_to_string(kept.path().join("openapi.json")).unwrap());
-    let now = http_parts(pushrail_api::openapi::text());
+        let then = http_parts(&fs::read_to_string(kept.path().join("openapi.json")).unwrap());
+        let now = http_parts(pushrail_api::openapi::text());
 
-    assert!(then.len() > 500, "{then:?}");
-    assert_eq!(then.difference(&now).collect::<Vec<_>>(), [""; 0]);
+        assert!(then.len() > 500, "{then:?}");
+        assert_eq!(then.difference(&now).collect::<Vec<_>>(), [""; 0], "{release}");
+    }
 }
 
 /// Lists the operations, parameters, fields and enum values of an OpenAPI document.

@@ -8,12 +8,12 @@ use std::time::SystemTime;
 
 use harness::cluster::Cluster;
 use harness::eventually::eventually;
-use harness::http::get;
+use harness::http::{Method, get, request, send};
 use harness::node::Node;
 use harness::ports::{Port, RELEASED_RECEIVER};
 use harness::process::pushrail;
 use harness::receiver::Receiver;
-use harness::released::{RELEASES, unpack};
+use harness::released::{RELEASES, data_format, unpack};
 use jiff::Timestamp;
 use serde_json::Value;
 
@@ -44,9 +44,13 @@ async fn what_a_release_stored_opens_whole() {
             .collect();
         let servers = servers.join(",");
         let mut found = told(&servers);
-        let has_format_2 = release != "2d739e8";
+        let has_format_2 = data_format(release) >= 2;
         if has_format_2 {
             found.extend(told_of_format_2(&servers, cluster.node(2).http_address()).await);
+        }
+        let has_format_3 = data_format(release) >= 3;
+        if has_format_3 {
+            found.extend(format_3_responses(&servers));
         }
 
         let expected = read(&expected);
@@ -66,6 +70,9 @@ async fn what_a_release_stored_opens_whole() {
         if has_format_2 {
             has_metrics(&mut cluster, &metrics.unwrap()).await;
             sends_what_waited(&servers).await;
+        }
+        if has_format_3 {
+            assert_idempotency_key_kept(cluster.node(1).http_address()).await;
         }
         cluster.check();
     }
@@ -91,13 +98,16 @@ fn opened(kept: tempfile::TempDir, ahead: i64) -> Cluster {
     Cluster::of(nodes.collect(), kept)
 }
 
-/// Runs a command and returns its stdout.
+/// Runs a command that must succeed, and returns its stdout.
 fn run(servers: &str, line: &str) -> String {
     let mut command = Command::new(pushrail());
     command
         .args(line.split_whitespace())
         .env("PUSHRAIL_SERVER", servers);
-    String::from_utf8(command.output().unwrap().stdout).unwrap()
+    let output = command.output().unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.success(), "`{line}`: {}: {stderr}", output.status);
+    String::from_utf8(output.stdout).unwrap()
 }
 
 /// Returns everything that the command line can list, by tenant.
@@ -154,6 +164,29 @@ async fn told_of_format_2(servers: &str, http: SocketAddr) -> BTreeMap<String, V
     all
 }
 
+/// Reads the extra responses that are saved for releases with data format 3, keyed by their headings in
+/// `expected.jsonl`.
+fn format_3_responses(servers: &str) -> BTreeMap<String, Vec<Value>> {
+    let settings = ["event-types list", "portal get", "issuer get"]
+        .map(|command| run(servers, &format!("{command} -o json")));
+    let tenant = ["events list --all", "jobs list", "issuer subject"]
+        .map(|command| run(servers, &format!("{command} --tenant third -o json")));
+    BTreeMap::from([
+        ("(cluster settings)".to_owned(), values(&settings.concat())),
+        ("third (more)".to_owned(), values(&tenant.concat())),
+    ])
+}
+
+/// Repeats a publish that the release accepted, and checks that it is recognized as a duplicate.
+async fn assert_idempotency_key_kept(http: SocketAddr) {
+    let publish = request(Method::POST, http, "/v1/tenants/third/events?type=invoice.sent")
+        .header("content-type", "application/x-www-form-urlencoded")
+        .header("idempotency-key", "t1")
+        .body(r#"{"n":1}"#);
+    let (_, body) = send(publish).await.unwrap();
+    assert_eq!(values(&body)[0]["duplicate"], true, "{body}");
+}
+
 /// Checks that some node still exports each metric of a release. Each line of `released` has a metric's name and type.
 async fn has_metrics(cluster: &mut Cluster, released: &str) {
     let addresses = cluster.http_addresses();
@@ -170,7 +203,7 @@ async fn has_metrics(cluster: &mut Cluster, released: &str) {
     .await;
 }
 
-/// Resumes the destinations that are paused in the data of release 9aaaee1, and checks that their events arrive in
+/// Resumes the destinations that are paused in the data of formats 2 and 3, and checks that their events arrive in
 /// order, transformed and decrypted.
 async fn sends_what_waited(servers: &str) {
     let receiver = Receiver::on(Port::exactly(RELEASED_RECEIVER)).await;

@@ -9,6 +9,11 @@ use std::process::{Command, Output};
 /// Runs a copy of `tests/run` with stubs in place of all tools. The parameters `cargo` and `rustup` contain the shell
 /// code for those two stubs.
 fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
+    run_with_environment(args, cargo, rustup, &[])
+}
+
+/// Also sets environment variables. `UNSHARE_STATUS` is the exit code of the stub for `unshare`.
+fn run_with_environment(args: &[&str], cargo: &str, rustup: &str, variables: &[(&str, &str)]) -> Output {
     let checkout = tempfile::tempdir().unwrap();
     let from = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     for file in [
@@ -50,6 +55,7 @@ fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
         ("make", ""),
         ("node", ""),
         ("setpriv", ""),
+        ("unshare", "exit ${UNSHARE_STATUS:-0}"),
     ] {
         program(tools.join(tool), does);
     }
@@ -60,6 +66,7 @@ fn judged(args: &[&str], cargo: &str, rustup: &str) -> Output {
         .env("PATH", format!("{}:{path}", tools.display()))
         .env("LIBCLANG_PATH", &tools)
         .env("ROCKSDB_LIB_DIR", &tools)
+        .envs(variables.iter().copied())
         .output()
         .unwrap()
 }
@@ -104,6 +111,41 @@ fn a_failing_cargo_command_fails_its_step() {
         assert!(
             !judged.status.success() && said.contains(&format!("✗ {step}")),
             "{said}"
+        );
+    }
+}
+
+#[test]
+fn selects_profile_by_released_binaries() {
+    for (args, released, profile) in [
+        (&[][..], "", "quick"),
+        (&[], "releases", "quick-released"),
+        (&["--all"], "", "default"),
+        (&["--all"], "releases", "released"),
+        (&["upgrade"], "", "default"),
+        (&["upgrade"], "releases", "released"),
+    ] {
+        let cargo = r#"[ "$2" != run ] || echo "profile $NEXTEST_PROFILE.""#;
+
+        let output = run_with_environment(args, cargo, "", &[("TESTS_RELEASED", released)]);
+
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        assert!(stdout.contains(&format!("profile {profile}.")), "{output:?}");
+    }
+}
+
+#[test]
+fn skips_small_disk_tests_without_namespaces() {
+    for (status, is_skipped) in [("0", false), ("1", true)] {
+        let cargo = r#"[ "$2" != run ] || echo "$*""#;
+
+        let output = run_with_environment(&[], cargo, "", &[("UNSHARE_STATUS", status)]);
+
+        let stdout = String::from_utf8_lossy(&output.stdout);
+        assert_eq!(
+            stdout.contains("-- --skip ::small_disk::"),
+            is_skipped,
+            "{output:?}"
         );
     }
 }
