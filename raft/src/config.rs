@@ -1,9 +1,8 @@
 //! A replica's configuration, and the configuration of the Raft core (openraft) that is derived from it.
 
-use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::SnapshotPolicy;
@@ -163,37 +162,6 @@ impl PeerFilter for OpenFilter {
     }
 }
 
-/// A filter that isolates selected nodes in fault tests. All nodes of a test share one instance.
-#[derive(Debug, Default)]
-pub struct CutFilter {
-    cut_off: Mutex<BTreeSet<NodeId>>,
-}
-
-impl CutFilter {
-    /// Blocks all messages to and from `node`.
-    pub fn cut(&self, node: NodeId) {
-        self.cut_off
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .insert(node);
-    }
-
-    /// Allows messages to and from `node` again.
-    pub fn heal(&self, node: NodeId) {
-        self.cut_off
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .remove(&node);
-    }
-}
-
-impl PeerFilter for CutFilter {
-    fn allows(&self, from: NodeId, to: NodeId) -> bool {
-        let cut_off = self.cut_off.lock().unwrap_or_else(PoisonError::into_inner);
-        !cut_off.contains(&from) && !cut_off.contains(&to)
-    }
-}
-
 /// Builds the openraft configuration.
 pub(crate) fn core_config(timings: &Timings) -> Result<openraft::Config, StartError> {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
@@ -235,15 +203,5 @@ mod tests {
     #[test]
     fn the_usual_timings_satisfy_the_core() {
         assert!(core_config(&Timings::default()).is_ok());
-    }
-
-    #[test]
-    fn a_node_that_is_cut_off_neither_speaks_nor_is_spoken_to() {
-        let filter = CutFilter::default();
-        filter.cut(NodeId(1));
-
-        assert!(!filter.allows(NodeId(1), NodeId(2)));
-        assert!(!filter.allows(NodeId(2), NodeId(1)));
-        assert!(filter.allows(NodeId(2), NodeId(3)));
     }
 }

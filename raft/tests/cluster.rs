@@ -8,6 +8,8 @@ mod bootstrap;
 mod faults;
 #[path = "cluster/leases.rs"]
 mod leases;
+#[path = "cluster/partition.rs"]
+mod partition;
 #[path = "cluster/proposals.rs"]
 mod proposals;
 #[path = "cluster/reads.rs"]

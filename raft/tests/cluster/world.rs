@@ -13,12 +13,14 @@ use std::time::{Duration, Instant};
 use pushrail_model::ids::{NodeId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::config::{CutFilter, PeerFilter, ReplicaConfig};
+use pushrail_raft::config::{PeerFilter, ReplicaConfig};
 use pushrail_raft::replica::{Proposed, Replica};
 use pushrail_raft::status::Role;
 use pushrail_raft::time::clock::{Clock, TestClock};
 use pushrail_raft::types::NodeAddresses;
 use tempfile::TempDir;
+
+use crate::partition::CutFilter;
 
 /// The timeout for any wait in these tests.
 const PATIENCE: Duration = Duration::from_secs(30);

@@ -1,7 +1,9 @@
 //! Tests which peers are admitted, which may vote, and which are unreachable.
 
+use std::sync::OnceLock;
+
 use super::*;
-use crate::config::{CutFilter, OpenFilter};
+use crate::config::OpenFilter;
 
 fn peers(me: u64, cluster: Option<u128>) -> Peers {
     let peers = Peers::new(NodeId(me), BootId(1), Arc::new(OpenFilter));
@@ -92,14 +94,24 @@ fn a_message_without_its_marks_is_refused() {
     assert_eq!(refused.unwrap_err().code(), tonic::Code::InvalidArgument);
 }
 
+/// Blocks the messages to a node once its ID is set.
+#[derive(Default)]
+struct BlockedNode(OnceLock<NodeId>);
+
+impl PeerFilter for BlockedNode {
+    fn allows(&self, _from: NodeId, to: NodeId) -> bool {
+        self.0.get() != Some(&to)
+    }
+}
+
 #[tokio::test]
 async fn a_node_that_is_cut_off_is_not_reached() {
-    let filter = Arc::new(CutFilter::default());
-    let shared: Arc<dyn PeerFilter> = Arc::<CutFilter>::clone(&filter);
+    let filter = Arc::new(BlockedNode::default());
+    let shared: Arc<dyn PeerFilter> = Arc::<BlockedNode>::clone(&filter);
     let peers = Peers::new(NodeId(1), BootId(1), shared);
     assert!(peers.client(NodeId(2), "127.0.0.1:1", Purpose::Batcher).is_ok());
 
-    filter.cut(NodeId(2));
+    filter.0.set(NodeId(2)).unwrap();
 
     assert!(peers.client(NodeId(2), "127.0.0.1:1", Purpose::Batcher).is_err());
     assert!(peers.client(NodeId(3), "127.0.0.1:1", Purpose::Batcher).is_ok());
