@@ -7,6 +7,7 @@ use openraft::ServerState;
 use openraft::async_runtime::watch::WatchReceiver;
 use openraft::metrics::{RaftMetrics, RaftServerMetrics};
 use pushrail_machine::query;
+use pushrail_machine::store::StoreError;
 use pushrail_model::ids::NodeId;
 use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
@@ -28,6 +29,15 @@ use crate::types::TypeConfig;
 
 /// The interval at which metrics are sampled and the Raft core's health is checked.
 const SAMPLE: Duration = Duration::from_millis(200);
+
+/// The cluster's ID, its data format or the right to vote could not be recorded in the data directory.
+#[derive(Debug, thiserror::Error)]
+enum JoinError {
+    #[error(transparent)]
+    State(#[from] StoreError),
+    #[error(transparent)]
+    Directory(#[from] StartError),
+}
 
 /// The components that the monitoring tasks observe and notify.
 #[derive(Clone)]
@@ -144,8 +154,8 @@ impl Watcher {
             }
             match self.join() {
                 Ok(joined) => named = joined,
-                Err(why) => {
-                    self.fail(Failure::other(why));
+                Err(error) => {
+                    self.fail(Failure::other(error.to_string()));
                     return;
                 }
             }
@@ -184,23 +194,22 @@ impl Watcher {
 
     /// Records the cluster's ID and data format once the state has them, and enables voting once this node has caught
     /// up. Returns whether the cluster ID is on disk.
-    fn join(&self) -> Result<bool, String> {
+    fn join(&self) -> Result<bool, JoinError> {
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(dir) = dir.as_mut() else { return Ok(true) };
-        let text = |error: StartError| error.to_string();
         if dir.cluster().is_none() {
-            let row = query::cluster(&self.state.view()).map_err(|error| error.to_string())?;
+            let row = query::cluster(&self.state.view())?;
             let Some(row) = row else { return Ok(false) };
-            dir.join(row.cluster).map_err(text)?;
+            dir.join(row.cluster)?;
             self.peers.name_cluster(row.cluster);
         }
-        let format = query::format(&self.state.view()).map_err(|error| error.to_string())?;
-        dir.raise(format).map_err(text)?;
+        let format = query::format(&self.state.view())?;
+        dir.raise(format)?;
         // A usable lease proves that this node has caught up, because it must first have applied everything that was
         // committed when the lease was granted.
         let lease = self.lease.view(self.state.applied(), self.state.generation());
         if !dir.votes() && lease.valid_until.is_some() {
-            dir.allow_voting().map_err(text)?;
+            dir.allow_voting()?;
             self.peers.allow_voting();
             tracing::info!("this node has caught up and can now vote");
         }

@@ -131,7 +131,7 @@ impl Peer for Service {
         let members = members.map(|(node, addresses)| (NodeId(node), addresses));
         self.bootstrapper
             .agree(&members.collect())
-            .map_err(Status::failed_precondition)?;
+            .map_err(|error| Status::failed_precondition(error.to_string()))?;
         Ok(Response::new(proto::FoundResponse {}))
     }
 
@@ -244,7 +244,8 @@ impl Peer for Service {
                 // one at a time.
                 let weight = match forward::weigh(headers.source, &batch) {
                     Ok(weight) => weight,
-                    Err(why) => {
+                    Err(error) => {
+                        let why = error.to_string();
                         tracing::warn!(node = %headers.source, batch = %number, why,
                             "rejected a batch of commands from another node");
                         reply.send(number, Outcome::Refused { leader: None, why });

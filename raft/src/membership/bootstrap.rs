@@ -4,6 +4,8 @@
 //!
 //! At startup, a node uses the same request to detect whether another process is running at its own address.
 
+mod error;
+
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -11,13 +13,14 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use pushrail_model::format;
-use pushrail_model::ids::NodeId;
+use pushrail_model::ids::{BootId, NodeId};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Code, Status};
 
 use crate::error::{InitError, Unfit};
 use crate::local::DataDir;
 use crate::membership;
+use crate::membership::bootstrap::error::MemberError;
 use crate::peer::connections::{Peers, Purpose};
 use crate::state::machine::Raft;
 use crate::types::NodeAddresses;
@@ -106,7 +109,7 @@ impl Bootstrapper {
 
     /// Agrees to form a cluster with these members, or returns the reason for refusing. Agreeing also gives this node
     /// the right to vote.
-    pub(crate) fn agree(&self, members: &Members) -> Result<(), String> {
+    pub(crate) fn agree(&self, members: &Members) -> Result<(), MemberError> {
         let present = membership::members(&self.raft);
         if !present.is_empty() {
             return Err(belongs(
@@ -120,18 +123,17 @@ impl Bootstrapper {
             && others != members
             && now < *since + PROMISE
         {
-            return Err(format!(
-                "is currently joining a new cluster that consists of {}; try again in {} s",
-                names(others.keys()),
-                PROMISE.as_secs()
-            ));
+            return Err(MemberError::JoiningAnotherCluster {
+                retry_after: PROMISE,
+                members: others.keys().copied().collect(),
+            });
         }
         *promised = Some((members.clone(), now));
         drop(promised);
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
-        let dir = dir.as_mut().ok_or("is stopping")?;
+        let dir = dir.as_mut().ok_or(MemberError::Stopping)?;
         // Order: persist the right to vote before any node relies on this node's vote.
-        dir.allow_voting().map_err(|error| error.to_string())?;
+        dir.allow_voting()?;
         self.peers.allow_voting();
         Ok(())
     }
@@ -151,12 +153,12 @@ impl Bootstrapper {
         }
         if members.len() == 1 {
             // No peer connects to a sole member, so its address is not checked.
-            return self.agree(members).map_err(|why| {
+            return self.agree(members).map_err(|error| {
                 let address = String::new();
                 InitError::Unfit(vec![Unfit {
                     node: self.peers.me(),
                     address,
-                    why,
+                    why: error.to_string(),
                 }])
             });
         }
@@ -175,7 +177,7 @@ impl Bootstrapper {
             }
             self.ask_to_found(node, address, members)
                 .await
-                .map_err(|status| status.message().to_owned())
+                .map_err(MemberError::Rejected)
         })
         .await?;
         Ok(())
@@ -188,10 +190,7 @@ impl Bootstrapper {
         let judged = found.and_then(|found| {
             let ours = self.peers.cluster().map(|cluster| format!("{cluster:032x}"));
             if found.node != node.0 {
-                return Err(format!(
-                    "is node {}; correct the id or the address",
-                    found.node
-                ));
+                return Err(MemberError::WrongNode(NodeId(found.node)));
             }
             if found.cluster != ours && (found.cluster.is_some() || !found.members.is_empty()) {
                 let theirs: Vec<_> = found.members.into_iter().map(wire::member_from).collect();
@@ -201,18 +200,17 @@ impl Bootstrapper {
                 return Err(belongs(found.cluster, &theirs.collect::<Vec<_>>()));
             }
             if found.format.max(format::FIRST) < format {
-                return Err(format!(
-                    "supports data formats up to {}, but the cluster uses format {format}; run the same version as the \
-                     other nodes",
-                    found.format.max(format::FIRST)
-                ));
+                return Err(MemberError::UnsupportedFormat {
+                    supported: found.format.max(format::FIRST),
+                    required: format,
+                });
             }
             Ok(())
         });
-        judged.map_err(|why| Unfit {
+        judged.map_err(|error| Unfit {
             node,
             address: address.to_owned(),
-            why,
+            why: error.to_string(),
         })
     }
 
@@ -261,15 +259,15 @@ impl Bootstrapper {
         leader_client: impl Fn(NodeId, &'a str) -> F,
     ) -> Result<Vec<T>, InitError>
     where
-        F: Future<Output = Result<T, String>>,
+        F: Future<Output = Result<T, MemberError>>,
     {
         let asked = members.iter().map(|(node, addresses)| {
             let answer = leader_client(*node, &addresses.peer);
             async move {
-                answer.await.map_err(|why| Unfit {
+                answer.await.map_err(|error| Unfit {
                     node: *node,
                     address: addresses.peer.clone(),
-                    why,
+                    why: error.to_string(),
                 })
             }
         });
@@ -292,19 +290,16 @@ impl Bootstrapper {
         node: NodeId,
         address: &str,
         until: Instant,
-    ) -> Result<proto::Introduction, String> {
+    ) -> Result<proto::Introduction, MemberError> {
         loop {
             match self.introduce(node, address).await {
                 Ok(introduction) => return Ok(introduction),
                 Err(status) if status.code() == Code::Unimplemented => {
-                    return Err("responds, but not on a peer port; use the node's peer address".to_owned());
+                    return Err(MemberError::NotPeerPort);
                 }
                 Err(_) if Instant::now() + PAUSE < until => sleep(PAUSE).await,
                 Err(status) => {
-                    return Err(format!(
-                        "does not respond ({}); start it, or correct its peer address",
-                        status.message()
-                    ));
+                    return Err(MemberError::Unreachable(status));
                 }
             }
         }
@@ -343,16 +338,14 @@ impl Bootstrapper {
         wanted: NodeId,
         found: &proto::Introduction,
         members: &Members,
-    ) -> Result<Standing, String> {
+    ) -> Result<Standing, MemberError> {
         if found.node != wanted.0 {
-            return Err(format!("is node {}; correct the id or the address", found.node));
+            return Err(MemberError::WrongNode(NodeId(found.node)));
         }
         if wanted == self.peers.me() && found.run != run(self.peers.start().run) {
-            return Err(format!(
-                "is another process with the same node id (start number {}); stop the one that runs on a copy \
-                 of the data directory",
-                found.boot
-            ));
+            return Err(MemberError::DuplicateProcess {
+                boot: BootId(found.boot),
+            });
         }
         let theirs: Members = found
             .members
@@ -401,16 +394,9 @@ fn run(run: u128) -> Bytes {
     Bytes::copy_from_slice(&run.to_be_bytes())
 }
 
-fn belongs(cluster: Option<String>, members: &[(NodeId, NodeAddresses)]) -> String {
-    let cluster = cluster.unwrap_or_else(|| "(no id yet)".to_owned());
-    format!(
-        "already belongs to cluster {cluster}, which consists of {}; use a node that is not in a cluster, or \
-         restart this one with an empty directory if you no longer need that cluster",
-        names(members.iter().map(|(node, _)| node))
-    )
-}
-
-fn names<'a>(nodes: impl Iterator<Item = &'a NodeId>) -> String {
-    let names: Vec<String> = nodes.map(|node| format!("node {node}")).collect();
-    names.join(", ")
+fn belongs(cluster: Option<String>, members: &[(NodeId, NodeAddresses)]) -> MemberError {
+    MemberError::AlreadyInCluster {
+        cluster,
+        members: members.iter().map(|(node, _)| *node).collect(),
+    }
 }

@@ -334,7 +334,7 @@ impl Peers {
         }
         self.duplicates
             .admit(headers.source, headers.start)
-            .map_err(Status::already_exists)
+            .map_err(|error| Status::already_exists(error.to_string()))
     }
 
     /// Validates a vote request.

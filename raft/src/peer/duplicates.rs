@@ -19,6 +19,18 @@ pub(crate) struct Start {
     pub(crate) run: u128,
 }
 
+/// A message came from a process that is not the latest known process of its node.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "another process is or was running as node {node} (start number {latest} of its data directory); the rejected \
+     process has start number {rejected}"
+)]
+pub(crate) struct DuplicateProcessError {
+    node: NodeId,
+    latest: BootId,
+    rejected: BootId,
+}
+
 /// Tracks the latest known process of each node, in order to reject messages from duplicate processes.
 #[derive(Debug)]
 pub(crate) struct Duplicates {
@@ -43,9 +55,9 @@ impl Duplicates {
         }
     }
 
-    /// Checks whether to accept messages from `start`, a process of `node`. On failure, returns an error message for
+    /// Checks whether to accept messages from `start`, a process of `node`. On failure, returns an error for
     /// the sender to log.
-    pub(crate) fn admit(&self, node: NodeId, start: Start) -> Result<(), String> {
+    pub(crate) fn admit(&self, node: NodeId, start: Start) -> Result<(), DuplicateProcessError> {
         let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
         let first = if node == self.me { self.mine } else { start };
         let known = heard.entry(node).or_insert(Heard {
@@ -59,15 +71,15 @@ impl Duplicates {
             known.latest = start;
             return Ok(());
         }
-        let why = format!(
-            "another process is or was running as node {node} (start number {} of its data directory); the \
-             rejected process has start number {}",
-            known.latest.boot, start.boot
-        );
+        let error = DuplicateProcessError {
+            node,
+            latest: known.latest.boot,
+            rejected: start.boot,
+        };
         if known.refused.replace(start) != Some(start) {
-            tracing::error!(%node, why, "rejected a second process with the same node id");
+            tracing::error!(%node, why = error.to_string(), "rejected a second process with the same node id");
         }
-        Err(why)
+        Err(error)
     }
 }
 
@@ -104,7 +116,7 @@ mod tests {
         let duplicates = Duplicates::new(ME, start(1, 1));
         duplicates.admit(NodeId(2), start(5, 50)).unwrap();
 
-        let refused = duplicates.admit(NodeId(2), start(5, 51)).unwrap_err();
+        let refused = duplicates.admit(NodeId(2), start(5, 51)).unwrap_err().to_string();
 
         assert!(refused.contains("running as node 2"), "{refused}");
         assert!(duplicates.admit(NodeId(2), start(5, 50)).is_ok());

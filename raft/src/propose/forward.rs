@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use futures::StreamExt;
-use pushrail_machine::codec;
+use pushrail_machine::codec::{self, DecodeError};
 use pushrail_model::ids::{BatchNumber, NodeId};
 use pushrail_model::limits;
 use tokio::sync::mpsc;
@@ -190,26 +190,43 @@ impl Call {
     }
 }
 
+/// A forwarded batch must not be proposed. Only the message reaches the sender, so it includes the cause.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum BatchError {
+    #[error("the batch of commands has {bytes} bytes, which exceeds the size limit of a log entry")]
+    TooLarge { bytes: usize },
+    #[error("the batch of commands cannot be read: {}", in_full(.0))]
+    Malformed(DecodeError),
+    #[error(
+        "the message contains batch {number} of node {node}, but was sent as batch {sent_as} of node {sender}"
+    )]
+    Mismatch {
+        number: BatchNumber,
+        node: NodeId,
+        sent_as: BatchNumber,
+        sender: NodeId,
+    },
+}
+
 /// Validates a batch from `sender` and returns its weight, an estimate of the work to apply it. If the batch must not
 /// be proposed, returns the reason.
 ///
 /// The leader decodes each batch before proposing it. A committed entry that cannot be applied would stop every node,
 /// and would do so again at each restart. Decoding also catches commands from a newer version that this leader does not
 /// know.
-pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usize, String> {
+pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usize, BatchError> {
     let bytes = message.batch.len();
     if bytes > limits::ENTRY_BYTES_MAX {
-        return Err(format!(
-            "the batch of commands has {bytes} bytes, which exceeds the size limit of a log entry"
-        ));
+        return Err(BatchError::TooLarge { bytes });
     }
-    let batch = codec::decode_batch(message.batch.clone())
-        .map_err(|error| format!("the batch of commands cannot be read: {}", in_full(&error)))?;
+    let batch = codec::decode_batch(message.batch.clone()).map_err(BatchError::Malformed)?;
     if batch.node != sender || batch.number.0 != message.number {
-        return Err(format!(
-            "the message contains batch {} of node {}, but was sent as batch {} of node {sender}",
-            batch.number, batch.node, message.number
-        ));
+        return Err(BatchError::Mismatch {
+            number: batch.number,
+            node: batch.node,
+            sent_as: BatchNumber(message.number),
+            sender,
+        });
     }
     Ok(batch.weight())
 }

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use openraft::async_runtime::watch::WatchReceiver;
-use openraft::errors::ClientWriteError;
+use openraft::errors::{ClientWriteError, Fatal};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
 use pushrail_machine::answers::{Answers, BatchAnswer};
@@ -265,10 +265,8 @@ impl Proposer {
         let sent = write.await;
         tokio::spawn(async move {
             let result = match sent {
-                Ok(()) => answer
-                    .await
-                    .map_err(|_| "the consensus core has stopped".to_owned()),
-                Err(fatal) => Err(fatal.to_string()),
+                Ok(()) => answer.await.map_err(|_| RaftCoreError::Stopped),
+                Err(fatal) => Err(RaftCoreError::Fatal(fatal)),
             };
             drop(place);
             answer_all(gathered, result);
@@ -315,7 +313,16 @@ fn record_size(batches: usize, bytes: usize) {
     ::metrics::histogram!(metrics::ENTRY_BYTES).record(float(bytes));
 }
 
-fn answer_all(gathered: Vec<Arrival>, result: Result<ClientWriteResult<TypeConfig>, String>) {
+/// The Raft core returned no result for a proposed entry.
+#[derive(Debug, thiserror::Error)]
+enum RaftCoreError {
+    #[error("the consensus core has stopped")]
+    Stopped,
+    #[error(transparent)]
+    Fatal(Fatal<TypeConfig>),
+}
+
+fn answer_all(gathered: Vec<Arrival>, result: Result<ClientWriteResult<TypeConfig>, RaftCoreError>) {
     let outcome = match result {
         Ok(Ok(response)) => {
             let term = response.log_id.leader_id.term;
@@ -331,7 +338,9 @@ fn answer_all(gathered: Vec<Arrival>, result: Result<ClientWriteResult<TypeConfi
             }
         }
         Ok(Err(error)) => not_answered(error),
-        Err(why) => Outcome::Unknown { why },
+        Err(error) => Outcome::Unknown {
+            why: error.to_string(),
+        },
     };
     for arrival in gathered {
         arrival.reply.send(arrival.copy.number, outcome.clone());
