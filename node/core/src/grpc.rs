@@ -1,5 +1,5 @@
-//! The gRPC services and their message conversions, with one file per service. The services share error handling
-//! (`operations::status`), pagination (`page`), list filters (`filter`) and the conversions between model types and API
+//! The gRPC services and their message conversions, with one file per service. The services share request and error
+//! handling (`rpc`), pagination (`page`), list filters (`filter`) and the conversions between model types and API
 //! messages (`crate::convert`).
 
 pub(crate) mod health;
@@ -32,6 +32,7 @@ mod portal_link;
 mod publisher;
 mod request_heads;
 mod routes;
+mod rpc;
 mod stats;
 mod tenants;
 #[cfg(test)]

@@ -9,18 +9,17 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::query::{self, api_keys};
 use pushrail_model::ids::ApiKeyId;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::auth::{Caller, Guard};
 use crate::convert;
-use crate::grpc::deadline::call_deadline;
 use crate::grpc::page::PageRequest;
-use crate::grpc::{caller, portal_link};
+use crate::grpc::portal_link;
+use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
 use crate::operations::Operations;
 use crate::operations::error::ApiError;
 use crate::operations::parse;
 use crate::operations::settings::api_keys::message;
-use crate::operations::status;
 
 /// Manages API keys.
 pub(super) struct ApiKeys {
@@ -30,63 +29,51 @@ pub(super) struct ApiKeys {
 
 #[tonic::async_trait]
 impl api_keys_server::ApiKeys for ApiKeys {
-    async fn create(
-        &self,
-        request: Request<CreateApiKeyRequest>,
-    ) -> Result<Response<CreateApiKeyResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let created = self
-            .operations
-            .create_api_key(request.into_inner(), actor, deadline);
+    async fn create(&self, request: Request<CreateApiKeyRequest>) -> RpcResult<CreateApiKeyResponse> {
         // Report errors as for a write without a request id, so that they tell the caller that a retry is not safe. A
         // retry would generate another secret.
-        let (key, secret, token) = created.await.map_err(status::keyed_write(""))?;
-        Ok(Response::new(CreateApiKeyResponse {
-            api_key: Some(message(&key, key.created)),
-            secret: secret.expose().to_owned(),
-            token: token.to_string(),
-        }))
+        let call = WriteCall::new(&self.operations, request)?.keyed(|_| "");
+        call.run(|operations, request, actor, deadline| async move {
+            let created = operations.create_api_key(request, actor, deadline);
+            let (key, secret, token) = created.await?;
+            Ok(CreateApiKeyResponse {
+                api_key: Some(message(&key, key.created)),
+                secret: secret.expose().to_owned(),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn get(&self, request: Request<GetApiKeyRequest>) -> Result<Response<GetApiKeyResponse>, Status> {
-        let found = self.find(request.into_inner()).await;
-        found.map(Response::new).map_err(status::read)
+    async fn get(&self, request: Request<GetApiKeyRequest>) -> RpcResult<GetApiKeyResponse> {
+        read_response(self.find(request.into_inner()).await)
     }
 
-    async fn list(
-        &self,
-        request: Request<ListApiKeysRequest>,
-    ) -> Result<Response<ListApiKeysResponse>, Status> {
-        let page = self.list_page(request.into_inner()).await;
-        page.map(Response::new).map_err(status::read)
+    async fn list(&self, request: Request<ListApiKeysRequest>) -> RpcResult<ListApiKeysResponse> {
+        read_response(self.list_page(request.into_inner()).await)
     }
 
-    async fn revoke(
-        &self,
-        request: Request<RevokeApiKeyRequest>,
-    ) -> Result<Response<RevokeApiKeyResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let id = request.into_inner().api_key;
-        let token = self.operations.revoke_api_key(&id, actor, deadline).await;
-        Ok(Response::new(RevokeApiKeyResponse {
-            token: token.map_err(status::write)?.to_string(),
-        }))
+    async fn revoke(&self, request: Request<RevokeApiKeyRequest>) -> RpcResult<RevokeApiKeyResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let token = operations
+                .revoke_api_key(&request.api_key, actor, deadline)
+                .await?;
+            Ok(RevokeApiKeyResponse {
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn list_denied(
-        &self,
-        request: Request<ListDeniedRequest>,
-    ) -> Result<Response<ListDeniedResponse>, Status> {
-        let page = self.denied_page(request.into_inner()).await;
-        page.map(Response::new).map_err(status::read)
+    async fn list_denied(&self, request: Request<ListDeniedRequest>) -> RpcResult<ListDeniedResponse> {
+        read_response(self.denied_page(request.into_inner()).await)
     }
 
     async fn create_portal_link(
         &self,
         request: Request<CreatePortalLinkRequest>,
-    ) -> Result<Response<CreatePortalLinkResponse>, Status> {
+    ) -> RpcResult<CreatePortalLinkResponse> {
         let caller = request.extensions().get::<Caller>().cloned();
         let link = portal_link::create(
             &self.operations,
@@ -94,7 +81,7 @@ impl api_keys_server::ApiKeys for ApiKeys {
             caller.as_ref(),
             request.into_inner(),
         );
-        link.await.map(Response::new).map_err(status::read)
+        read_response(link.await)
     }
 }
 

@@ -17,11 +17,12 @@ use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::convert;
 use crate::grpc::page::{PageRequest, read_page};
 use crate::grpc::request_heads::RequestHeads;
+use crate::grpc::rpc::{RpcResult, read_response};
 use crate::grpc::{deadline, filter, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
@@ -34,10 +35,7 @@ service!(
 
 #[tonic::async_trait]
 impl attempts_server::Attempts for Attempts {
-    async fn list(
-        &self,
-        request: Request<ListAttemptsRequest>,
-    ) -> Result<Response<ListAttemptsResponse>, Status> {
+    async fn list(&self, request: Request<ListAttemptsRequest>) -> RpcResult<ListAttemptsResponse> {
         let listed = match request.get_ref().by_record {
             true => {
                 let wait = recorded::wait(request.get_ref()).map_err(status::read)?;
@@ -46,7 +44,7 @@ impl attempts_server::Attempts for Attempts {
             }
             false => self.list_page(request.into_inner()).await,
         };
-        listed.map(Response::new).map_err(status::read)
+        read_response(listed)
     }
 }
 

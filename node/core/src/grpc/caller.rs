@@ -45,17 +45,16 @@ pub(super) fn own_tenant<T>(request: &Request<T>) -> Option<TenantId> {
     request.extensions().get::<Caller>()?.tenant.clone()
 }
 
-/// Extracts the message from a request. If the caller is limited to one tenant, this also makes the request id specific
-/// to that tenant. The id then cannot collide with one that a deleted tenant of the same name used.
+/// If the caller is limited to one tenant, makes the request id specific to that tenant. The id then cannot collide
+/// with one that a deleted tenant of the same name used.
 pub(super) fn scoped<T>(
     operations: &Operations,
-    request: Request<T>,
+    mut request: Request<T>,
     request_id: impl FnOnce(&mut T) -> &mut String,
-) -> Result<T, ApiError> {
-    let tenant = own_tenant(&request);
-    let mut request = request.into_inner();
-    if let Some(tenant) = tenant {
-        namesakes::scope_request_id(&operations.replica().view(), &tenant, request_id(&mut request))?;
+) -> Result<Request<T>, ApiError> {
+    if let Some(tenant) = own_tenant(&request) {
+        let request_id = request_id(request.get_mut());
+        namesakes::scope_request_id(&operations.replica().view(), &tenant, request_id)?;
     }
     Ok(request)
 }

@@ -14,15 +14,15 @@ use pushrail_model::change::{Action, Change};
 use pushrail_model::ids::{ChangeId, EventSeq, JobId, TenantId};
 use pushrail_model::time::Timestamp;
 use sha2::Sha256;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::convert;
 use crate::grpc::page::{PAGE_BYTES_WANTED, PageRequest};
+use crate::grpc::rpc::{RpcResult, read_response};
 use crate::grpc::{caller, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
 use crate::operations::settings::namesakes;
-use crate::operations::status;
 
 service!(
     /// Lists changes.
@@ -31,16 +31,10 @@ service!(
 
 #[tonic::async_trait]
 impl changes_server::Changes for Changes {
-    async fn list(
-        &self,
-        request: Request<ListChangesRequest>,
-    ) -> Result<Response<ListChangesResponse>, Status> {
+    async fn list(&self, request: Request<ListChangesRequest>) -> RpcResult<ListChangesResponse> {
         let own_tenant = caller::own_tenant(&request);
         let operates = caller::operates(&request);
-        self.list_page(request.into_inner(), own_tenant, operates)
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+        read_response(self.list_page(request.into_inner(), own_tenant, operates).await)
     }
 }
 

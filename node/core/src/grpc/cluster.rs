@@ -25,6 +25,7 @@ use tonic::{Request, Response, Status};
 
 use crate::convert;
 use crate::grpc::cluster::member_fields::{member, members};
+use crate::grpc::rpc::{RpcResult, read_response, write_response};
 use crate::grpc::{address_check, caller, format, membership, service};
 use crate::operations::error::{ApiError, applied_but};
 use crate::operations::status;
@@ -40,38 +41,19 @@ service!(
 
 #[tonic::async_trait]
 impl cluster_server::Cluster for Cluster {
-    async fn init(
-        &self,
-        request: Request<InitClusterRequest>,
-    ) -> Result<Response<InitClusterResponse>, Status> {
-        self.form(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::write)
+    async fn init(&self, request: Request<InitClusterRequest>) -> RpcResult<InitClusterResponse> {
+        write_response(self.form(request.into_inner()).await)
     }
 
-    async fn status(
-        &self,
-        _: Request<ClusterStatusRequest>,
-    ) -> Result<Response<ClusterStatusResponse>, Status> {
-        self.cluster_status()
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn status(&self, _: Request<ClusterStatusRequest>) -> RpcResult<ClusterStatusResponse> {
+        read_response(self.cluster_status().await)
     }
 
-    async fn raise_format(
-        &self,
-        _: Request<RaiseFormatRequest>,
-    ) -> Result<Response<RaiseFormatResponse>, Status> {
-        let raised = format::raise(&self.operations).await;
-        raised.map(Response::new).map_err(status::write)
+    async fn raise_format(&self, _: Request<RaiseFormatRequest>) -> RpcResult<RaiseFormatResponse> {
+        write_response(format::raise(&self.operations).await)
     }
 
-    async fn add_member(
-        &self,
-        request: Request<AddMemberRequest>,
-    ) -> Result<Response<AddMemberResponse>, Status> {
+    async fn add_member(&self, request: Request<AddMemberRequest>) -> RpcResult<AddMemberResponse> {
         let change = |request: AddMemberRequest| {
             let (node, addresses) = member("member", request.member)?;
             Ok(MemberChange::Add { node, addresses })
@@ -80,10 +62,7 @@ impl cluster_server::Cluster for Cluster {
         Ok(Response::new(AddMemberResponse { token }))
     }
 
-    async fn remove_member(
-        &self,
-        request: Request<RemoveMemberRequest>,
-    ) -> Result<Response<RemoveMemberResponse>, Status> {
+    async fn remove_member(&self, request: Request<RemoveMemberRequest>) -> RpcResult<RemoveMemberResponse> {
         let change = |request: RemoveMemberRequest| {
             let node = NodeId(request.node);
             Ok(MemberChange::Remove { node })
@@ -95,7 +74,7 @@ impl cluster_server::Cluster for Cluster {
     async fn replace_member(
         &self,
         request: Request<ReplaceMemberRequest>,
-    ) -> Result<Response<ReplaceMemberResponse>, Status> {
+    ) -> RpcResult<ReplaceMemberResponse> {
         let change = |request: ReplaceMemberRequest| {
             let (successor, addresses) = member("successor", request.successor)?;
             Ok(MemberChange::Replace {
@@ -108,10 +87,7 @@ impl cluster_server::Cluster for Cluster {
         Ok(Response::new(ReplaceMemberResponse { token }))
     }
 
-    async fn update_member(
-        &self,
-        request: Request<UpdateMemberRequest>,
-    ) -> Result<Response<UpdateMemberResponse>, Status> {
+    async fn update_member(&self, request: Request<UpdateMemberRequest>) -> RpcResult<UpdateMemberResponse> {
         let change = |request: UpdateMemberRequest| {
             let (node, addresses) = member("member", request.member)?;
             Ok(MemberChange::Move { node, addresses })

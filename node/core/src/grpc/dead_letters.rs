@@ -27,16 +27,15 @@ use pushrail_model::replay::{DiscardAnswer, ReplayAnswer, ReplayOf};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use tokio::time::Instant;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::convert;
-use crate::grpc::deadline::call_deadline;
 use crate::grpc::page::{PageRequest, read_page};
-use crate::grpc::{caller, filter, service};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::{filter, service};
 use crate::operations::error::{ApiError, FieldError, ObjectType};
 use crate::operations::parse;
 use crate::operations::settings::validator::Validator;
-use crate::operations::status;
 
 /// The approximate size in bytes of a dead letter in a response, assuming a long error message.
 const ROW_BYTES: usize = 1536;
@@ -48,138 +47,87 @@ service!(
 
 #[tonic::async_trait]
 impl dead_letters_server::DeadLetters for DeadLetters {
-    async fn list(
-        &self,
-        request: Request<ListDeadLettersRequest>,
-    ) -> Result<Response<ListDeadLettersResponse>, Status> {
-        self.list_page(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn list(&self, request: Request<ListDeadLettersRequest>) -> RpcResult<ListDeadLettersResponse> {
+        read_response(self.list_page(request.into_inner()).await)
     }
 
     async fn replay(
         &self,
         request: Request<ReplayDeadLettersRequest>,
-    ) -> Result<Response<ReplayDeadLettersResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        self.replay_chosen(request.into_inner(), actor, deadline)
+    ) -> RpcResult<ReplayDeadLettersResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(|_, request, actor, deadline| self.replay_chosen(request, actor, deadline))
             .await
-            .map(Response::new)
-            .map_err(failed)
     }
 
     async fn list_causes(
         &self,
         request: Request<ListDeadLetterCausesRequest>,
-    ) -> Result<Response<ListDeadLetterCausesResponse>, Status> {
-        details::causes(&self.operations, request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    ) -> RpcResult<ListDeadLetterCausesResponse> {
+        read_response(details::causes(&self.operations, request.into_inner()).await)
     }
 
-    async fn count(
-        &self,
-        request: Request<CountDeadLettersRequest>,
-    ) -> Result<Response<CountDeadLettersResponse>, Status> {
-        count::count(&self.operations, request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn count(&self, request: Request<CountDeadLettersRequest>) -> RpcResult<CountDeadLettersResponse> {
+        read_response(count::count(&self.operations, request.into_inner()).await)
     }
 
-    async fn get(
-        &self,
-        request: Request<GetDeadLetterRequest>,
-    ) -> Result<Response<GetDeadLetterResponse>, Status> {
-        details::get(&self.operations, request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn get(&self, request: Request<GetDeadLetterRequest>) -> RpcResult<GetDeadLetterResponse> {
+        read_response(details::get(&self.operations, request.into_inner()).await)
     }
 
     async fn discard(
         &self,
         request: Request<DiscardDeadLettersRequest>,
-    ) -> Result<Response<DiscardDeadLettersResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        self.discard_chosen(request.into_inner(), actor, deadline)
+    ) -> RpcResult<DiscardDeadLettersResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(|_, request, actor, deadline| self.discard_chosen(request, actor, deadline))
             .await
-            .map(Response::new)
-            .map_err(status::write)
     }
 
     async fn start_job(
         &self,
         request: Request<StartDeadLetterJobRequest>,
-    ) -> Result<Response<StartDeadLetterJobResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        jobs::start(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(failed)
+    ) -> RpcResult<StartDeadLetterJobResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(jobs::start).await
     }
 
     async fn get_job(
         &self,
         request: Request<GetDeadLetterJobRequest>,
-    ) -> Result<Response<GetDeadLetterJobResponse>, Status> {
-        jobs::get(&self.operations, request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    ) -> RpcResult<GetDeadLetterJobResponse> {
+        read_response(jobs::get(&self.operations, request.into_inner()).await)
     }
 
     async fn list_jobs(
         &self,
         request: Request<ListDeadLetterJobsRequest>,
-    ) -> Result<Response<ListDeadLetterJobsResponse>, Status> {
-        jobs::list(&self.operations, request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    ) -> RpcResult<ListDeadLetterJobsResponse> {
+        read_response(jobs::list(&self.operations, request.into_inner()).await)
     }
 
     async fn cancel_job(
         &self,
         request: Request<CancelDeadLetterJobRequest>,
-    ) -> Result<Response<CancelDeadLetterJobResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        jobs::cancel(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(status::write)
+    ) -> RpcResult<CancelDeadLetterJobResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(jobs::cancel).await
     }
 
     async fn pause_job(
         &self,
         request: Request<PauseDeadLetterJobRequest>,
-    ) -> Result<Response<PauseDeadLetterJobResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        jobs::pause(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(status::write)
+    ) -> RpcResult<PauseDeadLetterJobResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(jobs::pause).await
     }
 
     async fn resume_job(
         &self,
         request: Request<ResumeDeadLetterJobRequest>,
-    ) -> Result<Response<ResumeDeadLetterJobResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        jobs::resume(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(status::write)
+    ) -> RpcResult<ResumeDeadLetterJobResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(jobs::resume).await
     }
 }
 

@@ -23,15 +23,14 @@ use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, Ten
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::convert;
-use crate::grpc::deadline::call_deadline;
 use crate::grpc::page::PageRequest;
-use crate::grpc::{caller, filter, service};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::{filter, service};
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
-use crate::operations::status;
 
 service!(
     /// Lists deliveries and sends them again.
@@ -40,99 +39,53 @@ service!(
 
 #[tonic::async_trait]
 impl deliveries_server::Deliveries for Deliveries {
-    async fn list(
-        &self,
-        request: Request<ListDeliveriesRequest>,
-    ) -> Result<Response<ListDeliveriesResponse>, Status> {
-        self.list_page(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn list(&self, request: Request<ListDeliveriesRequest>) -> RpcResult<ListDeliveriesResponse> {
+        read_response(self.list_page(request.into_inner()).await)
     }
 
-    async fn retry(
-        &self,
-        request: Request<RetryDeliveriesRequest>,
-    ) -> Result<Response<RetryDeliveriesResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        chosen::retry(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(failed)
+    async fn retry(&self, request: Request<RetryDeliveriesRequest>) -> RpcResult<RetryDeliveriesResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(chosen::retry).await
     }
 
     async fn retry_all(
         &self,
         request: Request<RetryAllDeliveriesRequest>,
-    ) -> Result<Response<RetryAllDeliveriesResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        replays::retry_all(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(failed)
+    ) -> RpcResult<RetryAllDeliveriesResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(replays::retry_all).await
     }
 
-    async fn count_replay(
-        &self,
-        request: Request<CountReplayRequest>,
-    ) -> Result<Response<CountReplayResponse>, Status> {
-        replays::count(&self.operations, request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn count_replay(&self, request: Request<CountReplayRequest>) -> RpcResult<CountReplayResponse> {
+        read_response(replays::count(&self.operations, request.into_inner()).await)
     }
 
-    async fn replay(
-        &self,
-        request: Request<ReplayDeliveriesRequest>,
-    ) -> Result<Response<ReplayDeliveriesResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        replays::start(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(failed)
+    async fn replay(&self, request: Request<ReplayDeliveriesRequest>) -> RpcResult<ReplayDeliveriesResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(replays::start).await
     }
 
     async fn recover(
         &self,
         request: Request<v1::RecoverDeliveriesRequest>,
-    ) -> Result<Response<v1::RecoverDeliveriesResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        recover::start(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(failed)
+    ) -> RpcResult<v1::RecoverDeliveriesResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(recover::start).await
     }
 
     async fn count_backfill(
         &self,
         request: Request<v1::CountBackfillRequest>,
-    ) -> Result<Response<v1::CountBackfillResponse>, Status> {
-        backfill::count(&self.operations, request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    ) -> RpcResult<v1::CountBackfillResponse> {
+        read_response(backfill::count(&self.operations, request.into_inner()).await)
     }
 
     async fn backfill(
         &self,
         request: Request<v1::BackfillDeliveriesRequest>,
-    ) -> Result<Response<v1::BackfillDeliveriesResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        backfill::start(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(failed)
+    ) -> RpcResult<v1::BackfillDeliveriesResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(backfill::start).await
     }
 }
 

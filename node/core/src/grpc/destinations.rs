@@ -20,15 +20,14 @@ use pushrail_model::tenant::Tenant;
 use pushrail_model::token::Token;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
-use crate::grpc::deadline::call_deadline;
-use crate::grpc::{caller, destination_test, routes, service};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_response, write_response};
+use crate::grpc::{destination_test, routes, service};
 use crate::operations::error::{ApiError, applied_but};
 use crate::operations::parse;
 use crate::operations::settings::Removal;
 use crate::operations::settings::redirects::FromConsole;
-use crate::operations::status;
 
 service!(
     /// Manages destinations and their credentials.
@@ -40,212 +39,161 @@ impl destinations_server::Destinations for Destinations {
     async fn create(
         &self,
         request: Request<CreateDestinationRequest>,
-    ) -> Result<Response<CreateDestinationResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let request =
-            caller::scoped(&self.operations, request, |request| &mut request.request_id).map_err(failed)?;
-        let tenant = request.tenant.clone();
-        let made = self.operations.create_destination(request, actor, deadline).await;
-        let (made, route) = made.map_err(failed)?;
-        let route = match route {
-            Some(id) => routes::subscription(&self.operations, &tenant, id, &made, deadline)
-                .await
-                .map_err(failed)?,
-            None => None,
-        };
-        let destination = self
-            .with_counters(&tenant, made.destination, made.token, deadline)
-            .await
-            .map_err(failed)?;
-        Ok(Response::new(CreateDestinationResponse {
-            route,
-            destination: Some(destination),
-            credential: String::from_utf8_lossy(&made.credential).into_owned(),
-            token: made.token.to_string(),
-        }))
+    ) -> RpcResult<CreateDestinationResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = call.scoped(|request| &mut request.request_id)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let tenant = request.tenant.clone();
+            let (made, route) = operations.create_destination(request, actor, deadline).await?;
+            let route = match route {
+                Some(id) => routes::subscription(operations, &tenant, id, &made, deadline).await?,
+                None => None,
+            };
+            let destination = self
+                .with_counters(&tenant, made.destination, made.token, deadline)
+                .await?;
+            Ok(CreateDestinationResponse {
+                route,
+                destination: Some(destination),
+                credential: String::from_utf8_lossy(&made.credential).into_owned(),
+                token: made.token.to_string(),
+            })
+        })
+        .await
     }
 
     async fn preview(
         &self,
         request: Request<PreviewTransformRequest>,
-    ) -> Result<Response<PreviewTransformResponse>, Status> {
-        self.operations
-            .preview_transform(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    ) -> RpcResult<PreviewTransformResponse> {
+        read_response(self.operations.preview_transform(request.into_inner()).await)
     }
 
-    async fn get(
-        &self,
-        request: Request<GetDestinationRequest>,
-    ) -> Result<Response<GetDestinationResponse>, Status> {
-        self.find(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn get(&self, request: Request<GetDestinationRequest>) -> RpcResult<GetDestinationResponse> {
+        read_response(self.find(request.into_inner()).await)
     }
 
-    async fn list(
-        &self,
-        request: Request<ListDestinationsRequest>,
-    ) -> Result<Response<ListDestinationsResponse>, Status> {
-        self.list_page(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn list(&self, request: Request<ListDestinationsRequest>) -> RpcResult<ListDestinationsResponse> {
+        read_response(self.list_page(request.into_inner()).await)
     }
 
-    async fn pause(
-        &self,
-        request: Request<PauseDestinationRequest>,
-    ) -> Result<Response<PauseDestinationResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
-            .map_err(status::write)?;
-        let paused = self.operations.set_state(
-            &request.tenant,
-            &request.destination,
-            WantedState::Paused,
-            request.request_id,
-            actor,
-            deadline,
-        );
-        let (current, token) = paused.await.map_err(status::write)?;
-        let destination = self
-            .with_counters(&request.tenant, current, token, deadline)
-            .await
-            .map_err(status::write)?;
-        Ok(Response::new(PauseDestinationResponse {
-            destination: Some(destination),
-            token: token.to_string(),
-        }))
+    async fn pause(&self, request: Request<PauseDestinationRequest>) -> RpcResult<PauseDestinationResponse> {
+        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let paused = operations.set_state(
+                &request.tenant,
+                &request.destination,
+                WantedState::Paused,
+                request.request_id,
+                actor,
+                deadline,
+            );
+            let (current, token) = paused.await?;
+            let destination = self
+                .with_counters(&request.tenant, current, token, deadline)
+                .await?;
+            Ok(PauseDestinationResponse {
+                destination: Some(destination),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
     async fn resume(
         &self,
         request: Request<ResumeDestinationRequest>,
-    ) -> Result<Response<ResumeDestinationResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
-            .map_err(status::write)?;
-        let resumed = self.operations.set_state(
-            &request.tenant,
-            &request.destination,
-            WantedState::Active,
-            request.request_id,
-            actor,
-            deadline,
-        );
-        let (current, token) = resumed.await.map_err(status::write)?;
-        let destination = self
-            .with_counters(&request.tenant, current, token, deadline)
-            .await
-            .map_err(status::write)?;
-        Ok(Response::new(ResumeDestinationResponse {
-            destination: Some(destination),
-            token: token.to_string(),
-        }))
+    ) -> RpcResult<ResumeDestinationResponse> {
+        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let resumed = operations.set_state(
+                &request.tenant,
+                &request.destination,
+                WantedState::Active,
+                request.request_id,
+                actor,
+                deadline,
+            );
+            let (current, token) = resumed.await?;
+            let destination = self
+                .with_counters(&request.tenant, current, token, deadline)
+                .await?;
+            Ok(ResumeDestinationResponse {
+                destination: Some(destination),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn test(
-        &self,
-        request: Request<TestDestinationRequest>,
-    ) -> Result<Response<TestDestinationResponse>, Status> {
-        destination_test::test(&self.operations, request)
-            .await
-            .map(Response::new)
-            .map_err(status::write)
+    async fn test(&self, request: Request<TestDestinationRequest>) -> RpcResult<TestDestinationResponse> {
+        write_response(destination_test::test(&self.operations, request).await)
     }
 
-    async fn test_draft(
-        &self,
-        request: Request<TestDraftRequest>,
-    ) -> Result<Response<TestDraftResponse>, Status> {
-        destination_test::test_draft(&self.operations, request)
-            .await
-            .map(Response::new)
-            .map_err(status::write)
+    async fn test_draft(&self, request: Request<TestDraftRequest>) -> RpcResult<TestDraftResponse> {
+        write_response(destination_test::test_draft(&self.operations, request).await)
     }
 
     async fn update(
         &self,
         request: Request<UpdateDestinationRequest>,
-    ) -> Result<Response<UpdateDestinationResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
+    ) -> RpcResult<UpdateDestinationResponse> {
         let console = request.extensions().get::<FromConsole>().cloned();
-        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
-            .map_err(status::write)?;
-        let tenant = request.tenant.clone();
-        let updated = self
-            .operations
-            .update_destination(request, console, actor, deadline)
-            .await;
-        let (current, token) = updated.map_err(status::write)?;
-        let destination = self
-            .with_counters(&tenant, current, token, deadline)
-            .await
-            .map_err(status::write)?;
-        Ok(Response::new(UpdateDestinationResponse {
-            destination: Some(destination),
-            token: token.to_string(),
-        }))
+        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let tenant = request.tenant.clone();
+            let (current, token) = operations
+                .update_destination(request, console, actor, deadline)
+                .await?;
+            let destination = self.with_counters(&tenant, current, token, deadline).await?;
+            Ok(UpdateDestinationResponse {
+                destination: Some(destination),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
     async fn delete(
         &self,
         request: Request<DeleteDestinationRequest>,
-    ) -> Result<Response<DeleteDestinationResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
-            .map_err(status::write)?;
-        let removal = Removal {
-            tenant: request.tenant,
-            object: request.destination,
-            version: request.version,
-            request_id: request.request_id,
-            actor,
-        };
-        let token = self
-            .operations
-            .delete_destination(removal, deadline)
-            .await
-            .map_err(status::write)?;
-        Ok(Response::new(DeleteDestinationResponse {
-            token: token.to_string(),
-        }))
+    ) -> RpcResult<DeleteDestinationResponse> {
+        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let removal = Removal {
+                tenant: request.tenant,
+                object: request.destination,
+                version: request.version,
+                request_id: request.request_id,
+                actor,
+            };
+            let token = operations.delete_destination(removal, deadline).await?;
+            Ok(DeleteDestinationResponse {
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
     async fn rotate_credential(
         &self,
         request: Request<RotateCredentialRequest>,
-    ) -> Result<Response<RotateCredentialResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let request =
-            caller::scoped(&self.operations, request, |request| &mut request.request_id).map_err(failed)?;
-        let tenant = request.tenant.clone();
-        let rotated = self
-            .operations
-            .rotate_credential(request, actor, deadline)
-            .await
-            .map_err(failed)?;
-        let destination = self
-            .with_counters(&tenant, rotated.destination, rotated.token, deadline)
-            .await
-            .map_err(failed)?;
-        Ok(Response::new(RotateCredentialResponse {
-            destination: Some(destination),
-            credential: String::from_utf8_lossy(&rotated.credential).into_owned(),
-            token: rotated.token.to_string(),
-        }))
+    ) -> RpcResult<RotateCredentialResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = call.scoped(|request| &mut request.request_id)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let tenant = request.tenant.clone();
+            let rotated = operations.rotate_credential(request, actor, deadline).await?;
+            let destination = self
+                .with_counters(&tenant, rotated.destination, rotated.token, deadline)
+                .await?;
+            Ok(RotateCredentialResponse {
+                destination: Some(destination),
+                credential: String::from_utf8_lossy(&rotated.credential).into_owned(),
+                token: rotated.token.to_string(),
+            })
+        })
+        .await
     }
 }
 

@@ -15,15 +15,15 @@ use pushrail_model::event::EventType;
 use pushrail_model::event_types::{RegisteredType, TypeDocuments};
 use pushrail_model::ids::TenantId;
 use pushrail_model::tenant::Tenant;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::convert;
-use crate::grpc::deadline::{call_deadline, deadline};
 use crate::grpc::page::{PAGE_BYTES_WANTED, PageRequest};
-use crate::grpc::{caller, service};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::event_types::full_type;
-use crate::operations::{parse, status};
+use crate::operations::{Operations, parse};
 
 /// The time limit of an import, which parses a large document and then proposes up to thousands of commands.
 const IMPORT_WITHIN: Duration = Duration::from_secs(110);
@@ -35,82 +35,56 @@ service!(
 
 #[tonic::async_trait]
 impl event_types_server::EventTypes for EventTypes {
-    async fn create(
-        &self,
-        request: Request<CreateEventTypeRequest>,
-    ) -> Result<Response<CreateEventTypeResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let name = request.get_ref().event_type.clone();
-        let created = self
-            .operations
-            .create_event_type(request.into_inner(), actor, deadline);
-        let ((registered, documents), token) = created.await.map_err(failed)?;
-        Ok(Response::new(CreateEventTypeResponse {
-            event_type: Some(message(name, registered, documents)),
-            token: token.to_string(),
-        }))
+    async fn create(&self, request: Request<CreateEventTypeRequest>) -> RpcResult<CreateEventTypeResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(|operations, request, actor, deadline| async move {
+            let name = request.event_type.clone();
+            let created = operations.create_event_type(request, actor, deadline);
+            let ((registered, documents), token) = created.await?;
+            Ok(CreateEventTypeResponse {
+                event_type: Some(message(name, registered, documents)),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn get(
-        &self,
-        request: Request<GetEventTypeRequest>,
-    ) -> Result<Response<GetEventTypeResponse>, Status> {
-        let found = self.find(request.into_inner()).await;
-        found.map(Response::new).map_err(status::read)
+    async fn get(&self, request: Request<GetEventTypeRequest>) -> RpcResult<GetEventTypeResponse> {
+        read_response(self.find(request.into_inner()).await)
     }
 
-    async fn list(
-        &self,
-        request: Request<ListEventTypesRequest>,
-    ) -> Result<Response<ListEventTypesResponse>, Status> {
-        let page = self.list_page(request.into_inner()).await;
-        page.map(Response::new).map_err(status::read)
+    async fn list(&self, request: Request<ListEventTypesRequest>) -> RpcResult<ListEventTypesResponse> {
+        read_response(self.list_page(request.into_inner()).await)
     }
 
-    async fn update(
-        &self,
-        request: Request<UpdateEventTypeRequest>,
-    ) -> Result<Response<UpdateEventTypeResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let name = request.get_ref().event_type.clone();
-        let updated = self
-            .operations
-            .update_event_type(request.into_inner(), actor, deadline);
-        let ((registered, documents), token) = updated.await.map_err(status::write)?;
-        Ok(Response::new(UpdateEventTypeResponse {
-            event_type: Some(message(name, registered, documents)),
-            token: token.to_string(),
-        }))
+    async fn update(&self, request: Request<UpdateEventTypeRequest>) -> RpcResult<UpdateEventTypeResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let name = request.event_type.clone();
+            let updated = operations.update_event_type(request, actor, deadline);
+            let ((registered, documents), token) = updated.await?;
+            Ok(UpdateEventTypeResponse {
+                event_type: Some(message(name, registered, documents)),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn delete(
-        &self,
-        request: Request<DeleteEventTypeRequest>,
-    ) -> Result<Response<DeleteEventTypeResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let deleted = self
-            .operations
-            .delete_event_type(request.into_inner(), actor, deadline);
-        let token = deleted.await.map_err(status::write)?;
-        Ok(Response::new(DeleteEventTypeResponse {
-            token: token.to_string(),
-        }))
+    async fn delete(&self, request: Request<DeleteEventTypeRequest>) -> RpcResult<DeleteEventTypeResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let token = operations.delete_event_type(request, actor, deadline).await?;
+            Ok(DeleteEventTypeResponse {
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn import(
-        &self,
-        request: Request<ImportEventTypesRequest>,
-    ) -> Result<Response<ImportEventTypesResponse>, Status> {
-        let deadline = deadline(&request, IMPORT_WITHIN);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let imported = self
-            .operations
-            .import_event_types(request.into_inner(), actor, deadline);
-        imported.await.map(Response::new).map_err(status::write)
+    async fn import(&self, request: Request<ImportEventTypesRequest>) -> RpcResult<ImportEventTypesResponse> {
+        let call = WriteCall::new(&self.operations, request)?.with_timeout(IMPORT_WITHIN);
+        call.run(Operations::import_event_types).await
     }
 }
 

@@ -20,16 +20,17 @@ use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::state::view::Freshness;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::convert;
 use crate::grpc::deliveries::chosen;
 use crate::grpc::events::explain::{DestinationContext, ExplainInput};
 use crate::grpc::request_heads::RequestHeads;
+use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
 use crate::grpc::{caller, deadline, filter, service};
 use crate::operations::error::{ApiError, ObjectType};
-use crate::operations::parse;
 use crate::operations::status;
+use crate::operations::{Operations, parse};
 
 service!(
     /// Lists, reads, explains and replays events.
@@ -38,61 +39,30 @@ service!(
 
 #[tonic::async_trait]
 impl events_server::Events for Events {
-    async fn list(
-        &self,
-        request: Request<ListEventsRequest>,
-    ) -> Result<Response<ListEventsResponse>, Status> {
+    async fn list(&self, request: Request<ListEventsRequest>) -> RpcResult<ListEventsResponse> {
         let wait = list::wait(request.get_ref()).map_err(status::read)?;
         let until = deadline::deadline(&request, wait);
-        list::list(&self.operations, request.get_ref(), until)
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+        read_response(list::list(&self.operations, request.get_ref(), until).await)
     }
 
-    async fn expunge(
-        &self,
-        request: Request<ExpungeEventRequest>,
-    ) -> Result<Response<ExpungeEventResponse>, Status> {
-        let deadline = deadline::call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        self.operations
-            .expunge_event(request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(status::write)
+    async fn expunge(&self, request: Request<ExpungeEventRequest>) -> RpcResult<ExpungeEventResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(Operations::expunge_event).await
     }
 
-    async fn get(&self, request: Request<GetEventRequest>) -> Result<Response<GetEventResponse>, Status> {
+    async fn get(&self, request: Request<GetEventRequest>) -> RpcResult<GetEventResponse> {
         let own = caller::own_tenant(&request);
-        self.find(request.into_inner(), own)
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+        read_response(self.find(request.into_inner(), own).await)
     }
 
-    async fn explain(
-        &self,
-        request: Request<ExplainEventRequest>,
-    ) -> Result<Response<ExplainEventResponse>, Status> {
+    async fn explain(&self, request: Request<ExplainEventRequest>) -> RpcResult<ExplainEventResponse> {
         let own = caller::own_tenant(&request);
-        self.explain_event(request.into_inner(), own)
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+        read_response(self.explain_event(request.into_inner(), own).await)
     }
 
-    async fn replay(
-        &self,
-        request: Request<ReplayEventRequest>,
-    ) -> Result<Response<ReplayEventResponse>, Status> {
-        let deadline = deadline::call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        chosen::replay_event(&self.operations, request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(failed)
+    async fn replay(&self, request: Request<ReplayEventRequest>) -> RpcResult<ReplayEventResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(chosen::replay_event).await
     }
 }
 

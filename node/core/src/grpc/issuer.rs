@@ -6,11 +6,12 @@ use pushrail_api::v1::{
     GetSubjectResponse, RotateIssuerKeyRequest, RotateIssuerKeyResponse, SetIssuerRequest, SetIssuerResponse,
 };
 use pushrail_model::ids::TenantId;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use crate::convert;
 use crate::grpc::deadline::call_deadline;
-use crate::grpc::{caller, service};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::service;
 use crate::operations::settings::issuer::message;
 use crate::operations::{parse, status};
 
@@ -21,7 +22,7 @@ service!(
 
 #[tonic::async_trait]
 impl issuer_server::Issuer for Issuer {
-    async fn get(&self, request: Request<GetIssuerRequest>) -> Result<Response<GetIssuerResponse>, Status> {
+    async fn get(&self, request: Request<GetIssuerRequest>) -> RpcResult<GetIssuerResponse> {
         let freshness = parse::freshness(request.get_ref().consistency.as_ref()).map_err(status::read)?;
         let replica = self.operations.replica().clone();
         let read = self
@@ -35,58 +36,50 @@ impl issuer_server::Issuer for Issuer {
         }))
     }
 
-    async fn set(&self, request: Request<SetIssuerRequest>) -> Result<Response<SetIssuerResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let changed = self.operations.set_issuer(request.into_inner(), actor, deadline);
-        let (issuer, token) = changed.await.map_err(failed)?;
-        Ok(Response::new(SetIssuerResponse {
-            issuer: Some(issuer),
-            token: token.to_string(),
-        }))
+    async fn set(&self, request: Request<SetIssuerRequest>) -> RpcResult<SetIssuerResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(|operations, request, actor, deadline| async move {
+            let (issuer, token) = operations.set_issuer(request, actor, deadline).await?;
+            Ok(SetIssuerResponse {
+                issuer: Some(issuer),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
     async fn rotate_key(
         &self,
         request: Request<RotateIssuerKeyRequest>,
-    ) -> Result<Response<RotateIssuerKeyResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let changed = self
-            .operations
-            .rotate_issuer_key(request.into_inner(), actor, deadline);
-        let (issuer, token) = changed.await.map_err(failed)?;
-        Ok(Response::new(RotateIssuerKeyResponse {
-            issuer: Some(issuer),
-            token: token.to_string(),
-        }))
+    ) -> RpcResult<RotateIssuerKeyResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(|operations, request, actor, deadline| async move {
+            let (issuer, token) = operations.rotate_issuer_key(request, actor, deadline).await?;
+            Ok(RotateIssuerKeyResponse {
+                issuer: Some(issuer),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn disable(
-        &self,
-        request: Request<DisableIssuerRequest>,
-    ) -> Result<Response<DisableIssuerResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let changed = self
-            .operations
-            .disable_issuer(request.into_inner().request_id, actor, deadline);
-        let (issuer, token) = changed.await.map_err(failed)?;
-        Ok(Response::new(DisableIssuerResponse {
-            issuer: Some(issuer),
-            token: token.to_string(),
-        }))
+    async fn disable(&self, request: Request<DisableIssuerRequest>) -> RpcResult<DisableIssuerResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(|operations, request, actor, deadline| async move {
+            let (issuer, token) = operations
+                .disable_issuer(request.request_id, actor, deadline)
+                .await?;
+            Ok(DisableIssuerResponse {
+                issuer: Some(issuer),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn get_subject(
-        &self,
-        request: Request<GetSubjectRequest>,
-    ) -> Result<Response<GetSubjectResponse>, Status> {
+    async fn get_subject(&self, request: Request<GetSubjectRequest>) -> RpcResult<GetSubjectResponse> {
         let tenant: TenantId = parse::id("tenant", &request.get_ref().tenant).map_err(status::read)?;
         let found = self.operations.subject(&tenant, call_deadline(&request));
-        found.await.map(Response::new).map_err(status::read)
+        read_response(found.await)
     }
 }

@@ -17,11 +17,12 @@ use pushrail_machine::query;
 use pushrail_model::event::EventType;
 use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use crate::auth::Caller;
 use crate::convert;
 use crate::grpc::deadline::call_deadline;
+use crate::grpc::rpc::{RpcResult, read_response};
 use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::settings::validator::Validator;
@@ -37,7 +38,7 @@ service!(
 
 #[tonic::async_trait]
 impl kinds_server::Kinds for Kinds {
-    async fn get(&self, request: Request<GetKindRequest>) -> Result<Response<GetKindResponse>, Status> {
+    async fn get(&self, request: Request<GetKindRequest>) -> RpcResult<GetKindResponse> {
         let name = request.into_inner().kind;
         match registry::adapter(&name) {
             Some(adapter) => Ok(Response::new(GetKindResponse {
@@ -50,7 +51,7 @@ impl kinds_server::Kinds for Kinds {
         }
     }
 
-    async fn list(&self, _: Request<ListKindsRequest>) -> Result<Response<ListKindsResponse>, Status> {
+    async fn list(&self, _: Request<ListKindsRequest>) -> RpcResult<ListKindsResponse> {
         let has_issuer = self.has_issuer().map_err(status::read)?;
         let mut kinds: Vec<Kind> = registry::all()
             .iter()
@@ -60,9 +61,8 @@ impl kinds_server::Kinds for Kinds {
         Ok(Response::new(ListKindsResponse { kinds }))
     }
 
-    async fn setup(&self, request: Request<SetupKindRequest>) -> Result<Response<SetupKindResponse>, Status> {
-        let steps = self.steps_for_caller(&request).await;
-        steps.map(Response::new).map_err(status::read)
+    async fn setup(&self, request: Request<SetupKindRequest>) -> RpcResult<SetupKindResponse> {
+        read_response(self.steps_for_caller(&request).await)
     }
 }
 

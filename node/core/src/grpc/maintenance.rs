@@ -14,12 +14,11 @@ use tonic::{Request, Response, Status};
 
 use crate::grpc::caller;
 use crate::grpc::maintenance::backups::Backups;
+use crate::grpc::rpc::{RpcResult, read_response};
 use crate::operations::Operations;
 use crate::operations::error::applied_but;
 use crate::operations::settings::ANSWER_WITHIN;
 use crate::operations::status;
-
-type Answer<T> = Result<Response<T>, Status>;
 
 /// Backs up, resumes and verifies the cluster.
 pub(super) struct Maintenance {
@@ -60,25 +59,24 @@ impl maintenance_server::Maintenance for Maintenance {
     async fn start_backup(
         &self,
         request: Request<v1::StartBackupRequest>,
-    ) -> Answer<v1::StartBackupResponse> {
+    ) -> RpcResult<v1::StartBackupResponse> {
         let actor = caller::actor(&self.operations, &request).map_err(status::read)?;
         let started = self.backups.start(&self.operations).await.map_err(status::read)?;
         tracing::info!(actor = actor.name, address = actor.address, "backup started");
         Ok(Response::new(started))
     }
 
-    async fn read_backup(&self, request: Request<v1::ReadBackupRequest>) -> Answer<v1::ReadBackupResponse> {
-        self.backups
-            .read(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn read_backup(
+        &self,
+        request: Request<v1::ReadBackupRequest>,
+    ) -> RpcResult<v1::ReadBackupResponse> {
+        read_response(self.backups.read(request.into_inner()).await)
     }
 
     async fn finish_backup(
         &self,
         request: Request<v1::FinishBackupRequest>,
-    ) -> Answer<v1::FinishBackupResponse> {
+    ) -> RpcResult<v1::FinishBackupResponse> {
         self.backups
             .finish(request.get_ref(), self.operations.replica().lease().wall_now());
         Ok(Response::new(v1::FinishBackupResponse {}))
@@ -87,7 +85,7 @@ impl maintenance_server::Maintenance for Maintenance {
     async fn preview_resume(
         &self,
         _: Request<v1::PreviewResumeRequest>,
-    ) -> Answer<v1::PreviewResumeResponse> {
+    ) -> RpcResult<v1::PreviewResumeResponse> {
         let now = self.operations.replica().lease().wall_now();
         let answered = self
             .operations
@@ -96,7 +94,10 @@ impl maintenance_server::Maintenance for Maintenance {
         Ok(Response::new(answered.map_err(status::read)?.value))
     }
 
-    async fn resume(&self, request: Request<v1::ResumeClusterRequest>) -> Answer<v1::ResumeClusterResponse> {
+    async fn resume(
+        &self,
+        request: Request<v1::ResumeClusterRequest>,
+    ) -> RpcResult<v1::ResumeClusterResponse> {
         let actor = Some(caller::actor(&self.operations, &request).map_err(status::write)?);
         let proposed = self
             .carry_out(Command::ResumeCluster(ResumeCluster { actor }))
@@ -106,7 +107,7 @@ impl maintenance_server::Maintenance for Maintenance {
         }))
     }
 
-    async fn verify(&self, _: Request<v1::VerifyClusterRequest>) -> Answer<v1::VerifyClusterResponse> {
+    async fn verify(&self, _: Request<v1::VerifyClusterRequest>) -> RpcResult<v1::VerifyClusterResponse> {
         let proposed = self.carry_out(Command::VerifyState(VerifyState)).await?;
         Ok(Response::new(v1::VerifyClusterResponse {
             index: proposed.index.0,
@@ -116,7 +117,7 @@ impl maintenance_server::Maintenance for Maintenance {
     async fn get_verification(
         &self,
         _: Request<v1::GetVerificationRequest>,
-    ) -> Answer<v1::GetVerificationResponse> {
+    ) -> RpcResult<v1::GetVerificationResponse> {
         let latest = self.operations.replica().comparison();
         Ok(Response::new(
             latest.as_ref().map(verification).unwrap_or_default(),

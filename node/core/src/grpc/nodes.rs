@@ -8,9 +8,10 @@ use pushrail_raft::config::LEASE;
 use pushrail_raft::error::Unfit;
 use pushrail_raft::state::view::Freshness;
 use pushrail_raft::status::{MemberStatus, Role};
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 use tracing::info;
 
+use crate::grpc::rpc::{RpcResult, write_response};
 use crate::grpc::service;
 use crate::operations::error::ApiError;
 use crate::operations::status;
@@ -22,15 +23,11 @@ service!(
 
 #[tonic::async_trait]
 impl nodes_server::Nodes for Nodes {
-    async fn drain(&self, request: Request<DrainNodeRequest>) -> Result<Response<DrainNodeResponse>, Status> {
-        let drained = self.drain_node(request.get_ref().node).await;
-        drained.map(Response::new).map_err(status::write)
+    async fn drain(&self, request: Request<DrainNodeRequest>) -> RpcResult<DrainNodeResponse> {
+        write_response(self.drain_node(request.get_ref().node).await)
     }
 
-    async fn resume(
-        &self,
-        request: Request<ResumeNodeRequest>,
-    ) -> Result<Response<ResumeNodeResponse>, Status> {
+    async fn resume(&self, request: Request<ResumeNodeRequest>) -> RpcResult<ResumeNodeResponse> {
         self.check_node(request.get_ref().node).map_err(status::write)?;
         let replica = self.operations.replica();
         if replica.is_drained() {

@@ -6,11 +6,11 @@ use pushrail_api::v1::{
     UpdatePortalSettingsResponse,
 };
 use pushrail_machine::query::portal;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use crate::convert;
-use crate::grpc::deadline::call_deadline;
-use crate::grpc::{caller, service};
+use crate::grpc::rpc::{RpcResult, WriteCall};
+use crate::grpc::service;
 use crate::operations::settings::portal::message;
 use crate::operations::{parse, status};
 
@@ -24,7 +24,7 @@ impl portal_server::Portal for Portal {
     async fn get_settings(
         &self,
         request: Request<GetPortalSettingsRequest>,
-    ) -> Result<Response<GetPortalSettingsResponse>, Status> {
+    ) -> RpcResult<GetPortalSettingsResponse> {
         let request = request.into_inner();
         let freshness = parse::freshness(request.consistency.as_ref()).map_err(status::read)?;
         let include_image = request.include_image;
@@ -45,17 +45,15 @@ impl portal_server::Portal for Portal {
     async fn update_settings(
         &self,
         request: Request<UpdatePortalSettingsRequest>,
-    ) -> Result<Response<UpdatePortalSettingsResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let updated = self
-            .operations
-            .update_portal(request.into_inner(), actor, deadline);
-        let (settings, token) = updated.await.map_err(failed)?;
-        Ok(Response::new(UpdatePortalSettingsResponse {
-            settings: Some(message(settings)),
-            token: token.to_string(),
-        }))
+    ) -> RpcResult<UpdatePortalSettingsResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(|operations, request, actor, deadline| async move {
+            let (settings, token) = operations.update_portal(request, actor, deadline).await?;
+            Ok(UpdatePortalSettingsResponse {
+                settings: Some(message(settings)),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 }

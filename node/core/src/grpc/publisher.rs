@@ -11,9 +11,10 @@ use pushrail_api::v1::{
 use pushrail_api::{content, failure};
 use pushrail_model::limits;
 use pushrail_model::trace::TraceContext;
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response};
 
 use crate::grpc::deadline::deadline;
+use crate::grpc::rpc::RpcResult;
 use crate::grpc::service;
 use crate::metrics::{PUBLISH_ACK_DURATION_SECONDS, PUBLISH_ACKNOWLEDGED_TOTAL, PUBLISH_REJECTED_TOTAL};
 use crate::operations::error::{ApiError, FieldError};
@@ -29,7 +30,7 @@ service!(
 
 #[tonic::async_trait]
 impl publisher_server::Publisher for Publisher {
-    async fn publish(&self, request: Request<PublishRequest>) -> Result<Response<PublishResponse>, Status> {
+    async fn publish(&self, request: Request<PublishRequest>) -> RpcResult<PublishResponse> {
         let until = deadline(&request, ANSWER_WITHIN);
         let parent = traces::context::of_headers(request.metadata().as_ref());
         let event = request.into_inner().event;
@@ -45,10 +46,7 @@ impl publisher_server::Publisher for Publisher {
         }
     }
 
-    async fn publish_batch(
-        &self,
-        request: Request<PublishBatchRequest>,
-    ) -> Result<Response<PublishBatchResponse>, Status> {
+    async fn publish_batch(&self, request: Request<PublishBatchRequest>) -> RpcResult<PublishBatchResponse> {
         let until = deadline(&request, ANSWER_WITHIN);
         let parent = traces::context::of_headers(request.metadata().as_ref());
         let events = request.into_inner().events;

@@ -13,17 +13,16 @@ use pushrail_model::route;
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::convert;
-use crate::grpc::deadline::call_deadline;
 use crate::grpc::page::{PageRequest, fit_page};
-use crate::grpc::{caller, service};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType, applied_but};
 use crate::operations::patterns::PatternCheck;
 use crate::operations::settings::Removal;
 use crate::operations::settings::destinations::DestinationWithCredential;
-use crate::operations::status;
 use crate::operations::{Operations, parse};
 
 service!(
@@ -33,95 +32,61 @@ service!(
 
 #[tonic::async_trait]
 impl routes_server::Routes for Routes {
-    async fn create(
-        &self,
-        request: Request<CreateRouteRequest>,
-    ) -> Result<Response<CreateRouteResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        let request =
-            caller::scoped(&self.operations, request, |request| &mut request.request_id).map_err(failed)?;
-        let tenant = request.tenant.clone();
-        let (made, token) = self
-            .operations
-            .create_route(request, actor, deadline)
-            .await
-            .map_err(failed)?;
-        Ok(Response::new(CreateRouteResponse {
-            route: Some(checked(&self.operations, &tenant, &made).await),
-            token: token.to_string(),
-        }))
+    async fn create(&self, request: Request<CreateRouteRequest>) -> RpcResult<CreateRouteResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        let call = call.scoped(|request| &mut request.request_id)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let tenant = request.tenant.clone();
+            let (made, token) = operations.create_route(request, actor, deadline).await?;
+            Ok(CreateRouteResponse {
+                route: Some(checked(operations, &tenant, &made).await),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn test(&self, request: Request<TestRouteRequest>) -> Result<Response<TestRouteResponse>, Status> {
-        self.operations
-            .test_route(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn test(&self, request: Request<TestRouteRequest>) -> RpcResult<TestRouteResponse> {
+        read_response(self.operations.test_route(request.into_inner()).await)
     }
 
-    async fn get(&self, request: Request<GetRouteRequest>) -> Result<Response<GetRouteResponse>, Status> {
-        self.find(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn get(&self, request: Request<GetRouteRequest>) -> RpcResult<GetRouteResponse> {
+        read_response(self.find(request.into_inner()).await)
     }
 
-    async fn list(
-        &self,
-        request: Request<ListRoutesRequest>,
-    ) -> Result<Response<ListRoutesResponse>, Status> {
-        self.list_page(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn list(&self, request: Request<ListRoutesRequest>) -> RpcResult<ListRoutesResponse> {
+        read_response(self.list_page(request.into_inner()).await)
     }
 
-    async fn update(
-        &self,
-        request: Request<UpdateRouteRequest>,
-    ) -> Result<Response<UpdateRouteResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
-            .map_err(status::write)?;
-        let tenant = request.tenant.clone();
-        let (current, token) = self
-            .operations
-            .update_route(request, actor, deadline)
-            .await
-            .map_err(status::write)?;
-        Ok(Response::new(UpdateRouteResponse {
-            route: Some(checked(&self.operations, &tenant, &current).await),
-            token: token.to_string(),
-        }))
+    async fn update(&self, request: Request<UpdateRouteRequest>) -> RpcResult<UpdateRouteResponse> {
+        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let tenant = request.tenant.clone();
+            let (current, token) = operations.update_route(request, actor, deadline).await?;
+            Ok(UpdateRouteResponse {
+                route: Some(checked(operations, &tenant, &current).await),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn delete(
-        &self,
-        request: Request<DeleteRouteRequest>,
-    ) -> Result<Response<DeleteRouteResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let request = caller::scoped(&self.operations, request, |request| &mut request.request_id)
-            .map_err(status::write)?;
-        let removal = Removal {
-            tenant: request.tenant,
-            object: request.route,
-            version: request.version,
-            request_id: request.request_id,
-            actor,
-        };
-        let token = self
-            .operations
-            .delete_route(removal, deadline)
-            .await
-            .map_err(status::write)?;
-        Ok(Response::new(DeleteRouteResponse {
-            token: token.to_string(),
-        }))
+    async fn delete(&self, request: Request<DeleteRouteRequest>) -> RpcResult<DeleteRouteResponse> {
+        let call = WriteCall::new(&self.operations, request)?.scoped(|request| &mut request.request_id)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let removal = Removal {
+                tenant: request.tenant,
+                object: request.route,
+                version: request.version,
+                request_id: request.request_id,
+                actor,
+            };
+            let token = operations.delete_route(removal, deadline).await?;
+            Ok(DeleteRouteResponse {
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 }
 

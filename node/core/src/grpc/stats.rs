@@ -13,13 +13,13 @@ use pushrail_model::ids::{DestinationId, DestinationNo, TenantId, TenantNo};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::convert;
+use crate::grpc::rpc::{RpcResult, read_response};
 use crate::grpc::service;
 use crate::operations::error::{ApiError, ObjectType};
 use crate::operations::parse;
-use crate::operations::status;
 
 service!(
     /// Counts the outcomes of attempts.
@@ -34,11 +34,8 @@ const MINUTES_MAX: usize = 1_000_000;
 
 #[tonic::async_trait]
 impl stats_server::Stats for Stats {
-    async fn get(&self, request: Request<GetStatsRequest>) -> Result<Response<GetStatsResponse>, Status> {
-        self.count(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn get(&self, request: Request<GetStatsRequest>) -> RpcResult<GetStatsResponse> {
+        read_response(self.count(request.into_inner()).await)
     }
 }
 

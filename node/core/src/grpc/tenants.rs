@@ -10,15 +10,14 @@ use pushrail_api::v1::{
 use pushrail_machine::query::config;
 use pushrail_model::ids::TenantId;
 use pushrail_model::{limits, tenant};
-use tonic::{Request, Response, Status};
+use tonic::Request;
 
 use crate::convert;
-use crate::grpc::deadline::call_deadline;
 use crate::grpc::page::{PageRequest, fit_page};
-use crate::grpc::{caller, service};
+use crate::grpc::rpc::{RpcResult, WriteCall, read_response};
+use crate::grpc::service;
 use crate::operations::error::ApiError;
-use crate::operations::parse;
-use crate::operations::status;
+use crate::operations::{Operations, parse};
 
 service!(
     /// Manages tenants.
@@ -27,100 +26,60 @@ service!(
 
 #[tonic::async_trait]
 impl tenants_server::Tenants for Tenants {
-    async fn create(
-        &self,
-        request: Request<CreateTenantRequest>,
-    ) -> Result<Response<CreateTenantResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let created = self
-            .operations
-            .create_tenant(request.into_inner(), actor, deadline)
-            .await
-            .map_err(status::write)?;
-        Ok(Response::new(CreateTenantResponse {
-            tenant: Some(message(&created.tenant)),
-            existed: created.existed,
-            token: created.token.to_string(),
-        }))
+    async fn create(&self, request: Request<CreateTenantRequest>) -> RpcResult<CreateTenantResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let created = operations.create_tenant(request, actor, deadline).await?;
+            Ok(CreateTenantResponse {
+                tenant: Some(message(&created.tenant)),
+                existed: created.existed,
+                token: created.token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn get_expunge(
-        &self,
-        request: Request<GetExpungeRequest>,
-    ) -> Result<Response<GetExpungeResponse>, Status> {
-        self.operations
-            .expunge_progress(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn get_expunge(&self, request: Request<GetExpungeRequest>) -> RpcResult<GetExpungeResponse> {
+        read_response(self.operations.expunge_progress(request.into_inner()).await)
     }
 
-    async fn expunge(
-        &self,
-        request: Request<ExpungeTenantRequest>,
-    ) -> Result<Response<ExpungeTenantResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let failed = status::keyed_write(&request.get_ref().request_id);
-        let actor = caller::actor(&self.operations, &request).map_err(failed)?;
-        self.operations
-            .expunge_tenant(request.into_inner(), actor, deadline)
-            .await
-            .map(Response::new)
-            .map_err(failed)
+    async fn expunge(&self, request: Request<ExpungeTenantRequest>) -> RpcResult<ExpungeTenantResponse> {
+        let call = WriteCall::new(&self.operations, request)?.keyed(|request| &request.request_id);
+        call.run(Operations::expunge_tenant).await
     }
 
-    async fn get(&self, request: Request<GetTenantRequest>) -> Result<Response<GetTenantResponse>, Status> {
-        self.find(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn get(&self, request: Request<GetTenantRequest>) -> RpcResult<GetTenantResponse> {
+        read_response(self.find(request.into_inner()).await)
     }
 
-    async fn list(
-        &self,
-        request: Request<ListTenantsRequest>,
-    ) -> Result<Response<ListTenantsResponse>, Status> {
-        self.list_page(request.into_inner())
-            .await
-            .map(Response::new)
-            .map_err(status::read)
+    async fn list(&self, request: Request<ListTenantsRequest>) -> RpcResult<ListTenantsResponse> {
+        read_response(self.list_page(request.into_inner()).await)
     }
 
-    async fn update(
-        &self,
-        request: Request<UpdateTenantRequest>,
-    ) -> Result<Response<UpdateTenantResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let (current, token) = self
-            .operations
-            .update_tenant(request.into_inner(), actor, deadline)
-            .await
-            .map_err(status::write)?;
-        Ok(Response::new(UpdateTenantResponse {
-            tenant: Some(message(&current)),
-            token: token.to_string(),
-        }))
+    async fn update(&self, request: Request<UpdateTenantRequest>) -> RpcResult<UpdateTenantResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let (current, token) = operations.update_tenant(request, actor, deadline).await?;
+            Ok(UpdateTenantResponse {
+                tenant: Some(message(&current)),
+                token: token.to_string(),
+            })
+        })
+        .await
     }
 
-    async fn delete(
-        &self,
-        request: Request<DeleteTenantRequest>,
-    ) -> Result<Response<DeleteTenantResponse>, Status> {
-        let deadline = call_deadline(&request);
-        let actor = caller::actor(&self.operations, &request).map_err(status::write)?;
-        let erases_payloads = request.get_ref().erase_payloads;
-        let deleted = self
-            .operations
-            .delete_tenant(request.into_inner(), actor, deadline)
-            .await
-            .map_err(status::write)?;
-        Ok(Response::new(DeleteTenantResponse {
-            running: deleted.running,
-            erases_payloads,
-            token: deleted.token.to_string(),
-        }))
+    async fn delete(&self, request: Request<DeleteTenantRequest>) -> RpcResult<DeleteTenantResponse> {
+        let call = WriteCall::new(&self.operations, request)?;
+        call.run(|operations, request, actor, deadline| async move {
+            let erases_payloads = request.erase_payloads;
+            let deleted = operations.delete_tenant(request, actor, deadline).await?;
+            Ok(DeleteTenantResponse {
+                running: deleted.running,
+                erases_payloads,
+                token: deleted.token.to_string(),
+            })
+        })
+        .await
     }
 }
 

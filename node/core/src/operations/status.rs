@@ -51,13 +51,12 @@ pub(crate) fn write(error: ApiError) -> Status {
 
 /// Returns a function that converts the error of a write. `key` is the write's idempotency key or request id. If it is
 /// empty, the write is not safe to repeat.
-pub(crate) fn keyed_write(key: &str) -> impl Fn(ApiError) -> Status + Copy + use<> {
-    let call = if key.is_empty() {
-        Call::UnkeyedWrite
+pub(crate) fn keyed_write(key: &str) -> fn(ApiError) -> Status {
+    if key.is_empty() {
+        |error| status(&error, Call::UnkeyedWrite)
     } else {
-        Call::Write
-    };
-    move |error| status(&error, call)
+        write
+    }
 }
 
 fn status(error: &ApiError, call: Call) -> Status {
@@ -393,7 +392,8 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
             id,
             holds,
         } => {
-            details.add_precondition_failure_violation("NOT_EMPTY", format!("{object_type}/{id}"), holds);
+            let subject = format!("{object_type}/{id}");
+            details.add_precondition_failure_violation(reasons::NOT_EMPTY.name, subject, holds);
         }
         ApiError::OverQuota { what, limit, wait } => {
             details.add_quota_failure_violation(*what, format!("at most {limit}"));
