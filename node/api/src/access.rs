@@ -61,6 +61,12 @@ static METHODS: LazyLock<HashMap<String, Method>> = LazyLock::new(|| {
         .collect()
 });
 
+/// Returns the path of the method whose request message has this name. No two methods share a request message.
+pub(crate) fn path_for_request(name: &str) -> Option<&'static str> {
+    let (path, _) = METHODS.iter().find(|(_, method)| method.input.name() == name)?;
+    Some(path)
+}
+
 fn path_to_tenant(input: &MessageDescriptor) -> Option<Vec<u32>> {
     if let Some(field) = input.get_field_by_name("tenant") {
         return Some(vec![field.number()]);
@@ -124,6 +130,13 @@ mod tests {
 
     use super::*;
     use crate::v1;
+
+    #[test]
+    fn request_type_identifies_its_method() {
+        for (path, method) in METHODS.iter() {
+            assert_eq!(path_for_request(method.input.name()), Some(path.as_str()));
+        }
+    }
 
     #[test]
     fn every_method_that_is_no_administrators_says_what_it_does() {

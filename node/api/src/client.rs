@@ -16,7 +16,7 @@ use std::time::Duration;
 use tonic::metadata::{AsciiMetadataValue, BinaryMetadataValue};
 use tonic::transport::{Channel, Endpoint};
 
-pub use calls::random_id;
+pub use calls::{ApiRequest, random_id};
 pub use error::{ClientError, Lost, Try};
 pub use trust::{TlsProblem, Trust};
 

@@ -72,7 +72,7 @@ impl Visit {
 
     /// Calls the API for the page's tenant. If the URL has an `applied` parameter, as it does after a change, reads use
     /// it as their consistency token so that they include the change.
-    pub(super) async fn call<C: Call>(&self, request: C) -> Result<C::Answer, Status> {
+    pub(super) async fn call<C: Call>(&self, request: C) -> Result<C::Response, Status> {
         self.call_with(request, String::new()).await
     }
 
@@ -81,13 +81,13 @@ impl Visit {
         &self,
         request: C,
         credential: String,
-    ) -> Result<C::Answer, Status> {
+    ) -> Result<C::Response, Status> {
         self.send(&self.tenant, request, credential).await
     }
 
     /// Like `call`, but for the given tenant instead of the page's tenant. An empty `tenant` means none. The node still
     /// authorizes the call.
-    pub(super) async fn call_for<C: Call>(&self, tenant: &str, request: C) -> Result<C::Answer, Status> {
+    pub(super) async fn call_for<C: Call>(&self, tenant: &str, request: C) -> Result<C::Response, Status> {
         self.send(tenant, request, String::new()).await
     }
 
@@ -96,7 +96,7 @@ impl Visit {
         tenant: &str,
         mut request: C,
         credential: String,
-    ) -> Result<C::Answer, Status> {
+    ) -> Result<C::Response, Status> {
         let at_least = self.params.has("applied").then(|| Consistency {
             level: Some(consistency::Level::AtLeast(self.params.text("applied"))),
         });
@@ -104,11 +104,11 @@ impl Visit {
         let (backend, request) = (&self.console.backend, Bytes::from(request.encode_to_vec()));
         let session = self.session.as_ref();
         let answer = match backend
-            .call(C::PATH, request.clone(), credential, session, &self.parts)
+            .call(C::path(), request.clone(), credential, session, &self.parts)
             .await
         {
             Err(error) if self.is_portal() => return Err(wording::error(self, &error)),
-            answer => C::Answer::decode(answer?),
+            answer => C::Response::decode(answer?),
         };
         let mut answer = answer.map_err(|_| Status::internal("the API response could not be decoded"))?;
         if self.is_portal() {

@@ -3,295 +3,285 @@
 
 use super::outcome::{self, Repeat};
 use super::{Client, ClientError};
-use crate::v1::api_keys_client::ApiKeysClient;
-use crate::v1::attempts_client::AttemptsClient;
-use crate::v1::changes_client::ChangesClient;
-use crate::v1::cluster_client::ClusterClient;
-use crate::v1::dead_letters_client::DeadLettersClient;
-use crate::v1::deliveries_client::DeliveriesClient;
-use crate::v1::destinations_client::DestinationsClient;
-use crate::v1::event_types_client::EventTypesClient;
-use crate::v1::events_client::EventsClient;
-use crate::v1::issuer_client::IssuerClient;
-use crate::v1::kinds_client::KindsClient;
-use crate::v1::maintenance_client::MaintenanceClient;
-use crate::v1::nodes_client::NodesClient;
-use crate::v1::portal_client::PortalClient;
+use crate::access;
 use crate::v1::publisher_client::PublisherClient;
-use crate::v1::routes_client::RoutesClient;
-use crate::v1::stats_client::StatsClient;
-use crate::v1::tenants_client::TenantsClient;
 use crate::v1::*;
 
 /// The maximum size of a response. It is larger than a full page of any list.
 const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
 
+/// Links a request type to its method, for the console, which calls the services without a [`Client`].
+#[doc(hidden)]
+pub trait ApiRequest: prost::Name {
+    /// The method's response type.
+    type Response: prost::Message + Default + 'static;
+
+    /// Returns the method's gRPC path, such as `/pushrail.v1.Tenants/Get`.
+    fn path() -> &'static str {
+        access::path_for_request(Self::NAME).expect("every request in the table belongs to a method")
+    }
+}
+
+/// Applies a retry rule to a request. A rule is `RequestId`, `IdempotencyKey` or a variant of [`Repeat`].
+macro_rules! retry_rule {
+    (RequestId) => {
+        |request| named(&mut request.request_id)
+    };
+    (IdempotencyKey) => {
+        |request| keyed(request.event.iter())
+    };
+    ($repeat:ident) => {
+        |_| Repeat::$repeat
+    };
+}
+
+/// Generates a method of [`Client`] and an [`ApiRequest`] implementation for each row. Rows are grouped by service.
 macro_rules! calls {
-    ($($(#[$doc:meta])* $name:ident = $client:ident.$rpc:ident($request:ty) -> $response:ty, $prepare:expr;)*) => {
+    ($(
+        [$module:ident::$client:ident]
+        $($(#[$doc:meta])* $name:ident = $rpc:ident($request:ty) -> $response:ty, $rule:ident;)*
+    )*) => {
         impl Client {
-            $(
+            $($(
                 $(#[$doc])*
                 pub async fn $name(&self, mut request: $request) -> Result<$response, ClientError> {
-                    let prepare: fn(&mut $request) -> Repeat = $prepare;
+                    let prepare: fn(&mut $request) -> Repeat = retry_rule!($rule);
                     let repeat = prepare(&mut request);
                     self.call(repeat, request, |channel, request| async move {
-                        let mut client = $client::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
+                        let mut client = $module::$client::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
                         client.$rpc(request).await
                     })
                     .await
                 }
-            )*
+            )*)*
         }
+
+        $($(impl ApiRequest for $request {
+            type Response = $response;
+        })*)*
     };
 }
 
 calls! {
+    [publisher_client::PublisherClient]
     /// Publishes one event. The client retries the call only if the event has an idempotency key, or was certainly not
     /// accepted.
-    publish = PublisherClient.publish(PublishRequest) -> PublishResponse, |request| keyed(request.event.iter());
+    publish = publish(PublishRequest) -> PublishResponse, IdempotencyKey;
+
+    [tenants_client::TenantsClient]
     /// Creates a tenant.
-    create_tenant = TenantsClient.create(CreateTenantRequest) -> CreateTenantResponse,
-        |request| named(&mut request.request_id);
+    create_tenant = create(CreateTenantRequest) -> CreateTenantResponse, RequestId;
     /// Returns a tenant.
-    get_tenant = TenantsClient.get(GetTenantRequest) -> GetTenantResponse, |_| Repeat::Read;
+    get_tenant = get(GetTenantRequest) -> GetTenantResponse, Read;
     /// Changes a tenant.
-    update_tenant = TenantsClient.update(UpdateTenantRequest) -> UpdateTenantResponse,
-        |request| named(&mut request.request_id);
+    update_tenant = update(UpdateTenantRequest) -> UpdateTenantResponse, RequestId;
     /// Removes a tenant.
-    delete_tenant = TenantsClient.delete(DeleteTenantRequest) -> DeleteTenantResponse,
-        |request| named(&mut request.request_id);
+    delete_tenant = delete(DeleteTenantRequest) -> DeleteTenantResponse, RequestId;
     /// Starts erasing a tenant's payloads.
-    expunge_tenant = TenantsClient.expunge(ExpungeTenantRequest) -> ExpungeTenantResponse,
-        |request| named(&mut request.request_id);
+    expunge_tenant = expunge(ExpungeTenantRequest) -> ExpungeTenantResponse, RequestId;
     /// Returns the progress of a tenant's erasure.
-    get_expunge = TenantsClient.get_expunge(GetExpungeRequest) -> GetExpungeResponse, |_| Repeat::Read;
+    get_expunge = get_expunge(GetExpungeRequest) -> GetExpungeResponse, Read;
     /// Lists tenants.
-    list_tenants = TenantsClient.list(ListTenantsRequest) -> ListTenantsResponse, |_| Repeat::Read;
+    list_tenants = list(ListTenantsRequest) -> ListTenantsResponse, Read;
 
+    [portal_client::PortalClient]
     /// Returns the portal's settings.
-    get_portal_settings = PortalClient.get_settings(GetPortalSettingsRequest) -> GetPortalSettingsResponse,
-        |_| Repeat::Read;
+    get_portal_settings = get_settings(GetPortalSettingsRequest) -> GetPortalSettingsResponse, Read;
     /// Changes the portal's settings.
-    update_portal_settings = PortalClient.update_settings(UpdatePortalSettingsRequest) -> UpdatePortalSettingsResponse,
-        |request| named(&mut request.request_id);
+    update_portal_settings = update_settings(UpdatePortalSettingsRequest) -> UpdatePortalSettingsResponse, RequestId;
 
+    [issuer_client::IssuerClient]
     /// Returns the issuer's URL and keys.
-    get_issuer = IssuerClient.get(GetIssuerRequest) -> GetIssuerResponse, |_| Repeat::Read;
+    get_issuer = get(GetIssuerRequest) -> GetIssuerResponse, Read;
     /// Sets the issuer's URL.
-    set_issuer = IssuerClient.set(SetIssuerRequest) -> SetIssuerResponse, |request| named(&mut request.request_id);
+    set_issuer = set(SetIssuerRequest) -> SetIssuerResponse, RequestId;
     /// Gives the issuer a new signing key.
-    rotate_issuer_key = IssuerClient.rotate_key(RotateIssuerKeyRequest) -> RotateIssuerKeyResponse,
-        |request| named(&mut request.request_id);
+    rotate_issuer_key = rotate_key(RotateIssuerKeyRequest) -> RotateIssuerKeyResponse, RequestId;
     /// Turns the issuer off.
-    disable_issuer = IssuerClient.disable(DisableIssuerRequest) -> DisableIssuerResponse,
-        |request| named(&mut request.request_id);
+    disable_issuer = disable(DisableIssuerRequest) -> DisableIssuerResponse, RequestId;
     /// Returns the subject of a tenant's tokens.
-    get_subject = IssuerClient.get_subject(GetSubjectRequest) -> GetSubjectResponse, |_| Repeat::Read;
+    get_subject = get_subject(GetSubjectRequest) -> GetSubjectResponse, Read;
 
+    [destinations_client::DestinationsClient]
     /// Creates a destination.
-    create_destination = DestinationsClient.create(CreateDestinationRequest) -> CreateDestinationResponse,
-        |request| named(&mut request.request_id);
+    create_destination = create(CreateDestinationRequest) -> CreateDestinationResponse, RequestId;
     /// Returns a destination.
-    get_destination = DestinationsClient.get(GetDestinationRequest) -> GetDestinationResponse, |_| Repeat::Read;
+    get_destination = get(GetDestinationRequest) -> GetDestinationResponse, Read;
     /// Lists a tenant's destinations.
-    list_destinations = DestinationsClient.list(ListDestinationsRequest) -> ListDestinationsResponse,
-        |_| Repeat::Read;
+    list_destinations = list(ListDestinationsRequest) -> ListDestinationsResponse, Read;
     /// Changes a destination.
-    update_destination = DestinationsClient.update(UpdateDestinationRequest) -> UpdateDestinationResponse,
-        |request| named(&mut request.request_id);
+    update_destination = update(UpdateDestinationRequest) -> UpdateDestinationResponse, RequestId;
     /// Removes a destination.
-    delete_destination = DestinationsClient.delete(DeleteDestinationRequest) -> DeleteDestinationResponse,
-        |request| named(&mut request.request_id);
+    delete_destination = delete(DeleteDestinationRequest) -> DeleteDestinationResponse, RequestId;
     /// Rotates a destination's credential.
-    rotate_credential = DestinationsClient.rotate_credential(RotateCredentialRequest) -> RotateCredentialResponse,
-        |request| named(&mut request.request_id);
+    rotate_credential = rotate_credential(RotateCredentialRequest) -> RotateCredentialResponse, RequestId;
     /// Pauses a destination.
-    pause_destination = DestinationsClient.pause(PauseDestinationRequest) -> PauseDestinationResponse,
-        |request| named(&mut request.request_id);
+    pause_destination = pause(PauseDestinationRequest) -> PauseDestinationResponse, RequestId;
     /// Resumes a destination.
-    resume_destination = DestinationsClient.resume(ResumeDestinationRequest) -> ResumeDestinationResponse,
-        |request| named(&mut request.request_id);
-
+    resume_destination = resume(ResumeDestinationRequest) -> ResumeDestinationResponse, RequestId;
     /// Previews a transform.
-    preview_transform = DestinationsClient.preview(PreviewTransformRequest) -> PreviewTransformResponse,
-        |_| Repeat::Read;
+    preview_transform = preview(PreviewTransformRequest) -> PreviewTransformResponse, Read;
     /// Tests a destination that has not been saved. The client does not repeat the call.
-    test_draft = DestinationsClient.test_draft(TestDraftRequest) -> TestDraftResponse,
-        |_| Repeat::Harmful;
+    test_draft = test_draft(TestDraftRequest) -> TestDraftResponse, Harmful;
     /// Tests a destination. The client does not repeat the call: each test sends a request to the receiver.
-    test_destination = DestinationsClient.test(TestDestinationRequest) -> TestDestinationResponse,
-        |_| Repeat::Harmful;
+    test_destination = test(TestDestinationRequest) -> TestDestinationResponse, Harmful;
 
+    [routes_client::RoutesClient]
     /// Creates a route.
-    create_route = RoutesClient.create(CreateRouteRequest) -> CreateRouteResponse,
-        |request| named(&mut request.request_id);
+    create_route = create(CreateRouteRequest) -> CreateRouteResponse, RequestId;
     /// Changes a route.
-    update_route = RoutesClient.update(UpdateRouteRequest) -> UpdateRouteResponse,
-        |request| named(&mut request.request_id);
+    update_route = update(UpdateRouteRequest) -> UpdateRouteResponse, RequestId;
     /// Removes a route.
-    delete_route = RoutesClient.delete(DeleteRouteRequest) -> DeleteRouteResponse,
-        |request| named(&mut request.request_id);
+    delete_route = delete(DeleteRouteRequest) -> DeleteRouteResponse, RequestId;
     /// Tests a route.
-    test_route = RoutesClient.test(TestRouteRequest) -> TestRouteResponse, |_| Repeat::Read;
+    test_route = test(TestRouteRequest) -> TestRouteResponse, Read;
     /// Returns a route.
-    get_route = RoutesClient.get(GetRouteRequest) -> GetRouteResponse, |_| Repeat::Read;
+    get_route = get(GetRouteRequest) -> GetRouteResponse, Read;
     /// Lists a tenant's routes.
-    list_routes = RoutesClient.list(ListRoutesRequest) -> ListRoutesResponse, |_| Repeat::Read;
+    list_routes = list(ListRoutesRequest) -> ListRoutesResponse, Read;
 
+    [event_types_client::EventTypesClient]
     /// Registers an event type.
-    create_event_type = EventTypesClient.create(CreateEventTypeRequest) -> CreateEventTypeResponse,
-        |request| named(&mut request.request_id);
+    create_event_type = create(CreateEventTypeRequest) -> CreateEventTypeResponse, RequestId;
     /// Returns a registered event type.
-    get_event_type = EventTypesClient.get(GetEventTypeRequest) -> GetEventTypeResponse, |_| Repeat::Read;
+    get_event_type = get(GetEventTypeRequest) -> GetEventTypeResponse, Read;
     /// Lists event types.
-    list_event_types = EventTypesClient.list(ListEventTypesRequest) -> ListEventTypesResponse, |_| Repeat::Read;
+    list_event_types = list(ListEventTypesRequest) -> ListEventTypesResponse, Read;
     /// Changes a registered event type.
-    update_event_type = EventTypesClient.update(UpdateEventTypeRequest) -> UpdateEventTypeResponse,
-        |request| named(&mut request.request_id);
+    update_event_type = update(UpdateEventTypeRequest) -> UpdateEventTypeResponse, RequestId;
     /// Removes an event type from the catalogue.
-    delete_event_type = EventTypesClient.delete(DeleteEventTypeRequest) -> DeleteEventTypeResponse,
-        |request| named(&mut request.request_id);
+    delete_event_type = delete(DeleteEventTypeRequest) -> DeleteEventTypeResponse, RequestId;
     /// Imports event types from a document. For a large document, use [`Client::waiting`].
-    import_event_types = EventTypesClient.import(ImportEventTypesRequest) -> ImportEventTypesResponse,
-        |_| Repeat::Harmless;
+    import_event_types = import(ImportEventTypesRequest) -> ImportEventTypesResponse, Harmless;
 
+    [events_client::EventsClient]
     /// Returns an event.
-    get_event = EventsClient.get(GetEventRequest) -> GetEventResponse, |_| Repeat::Read;
+    get_event = get(GetEventRequest) -> GetEventResponse, Read;
     /// Lists a tenant's events. If the request sets `wait`, call this on a client from [`Client::waiting`], which has
     /// longer timeouts.
-    list_events = EventsClient.list(ListEventsRequest) -> ListEventsResponse, |_| Repeat::Read;
+    list_events = list(ListEventsRequest) -> ListEventsResponse, Read;
     /// Returns how an event was routed and what happened to its deliveries.
-    explain_event = EventsClient.explain(ExplainEventRequest) -> ExplainEventResponse, |_| Repeat::Read;
-
+    explain_event = explain(ExplainEventRequest) -> ExplainEventResponse, Read;
     /// Erases an event's payload.
-    expunge_event = EventsClient.expunge(ExpungeEventRequest) -> ExpungeEventResponse, |_| Repeat::Harmless;
+    expunge_event = expunge(ExpungeEventRequest) -> ExpungeEventResponse, Harmless;
     /// Sends an event again.
-    replay_event = EventsClient.replay(ReplayEventRequest) -> ReplayEventResponse,
-        |request| named(&mut request.request_id);
+    replay_event = replay(ReplayEventRequest) -> ReplayEventResponse, RequestId;
 
+    [deliveries_client::DeliveriesClient]
     /// Retries waiting deliveries immediately.
-    retry_deliveries = DeliveriesClient.retry(RetryDeliveriesRequest) -> RetryDeliveriesResponse,
-        |request| named(&mut request.request_id);
+    retry_deliveries = retry(RetryDeliveriesRequest) -> RetryDeliveriesResponse, RequestId;
     /// Starts a job that immediately retries all of a destination's waiting deliveries.
-    retry_all_deliveries = DeliveriesClient.retry_all(RetryAllDeliveriesRequest) -> RetryAllDeliveriesResponse,
-        |request| named(&mut request.request_id);
+    retry_all_deliveries = retry_all(RetryAllDeliveriesRequest) -> RetryAllDeliveriesResponse, RequestId;
     /// Counts the events that a replay of a time range would send.
-    count_replay = DeliveriesClient.count_replay(CountReplayRequest) -> CountReplayResponse, |_| Repeat::Read;
+    count_replay = count_replay(CountReplayRequest) -> CountReplayResponse, Read;
     /// Starts a job that sends a destination's waiting deliveries and dead letters.
-    recover_deliveries = DeliveriesClient.recover(RecoverDeliveriesRequest) -> RecoverDeliveriesResponse,
-        |request| named(&mut request.request_id);
+    recover_deliveries = recover(RecoverDeliveriesRequest) -> RecoverDeliveriesResponse, RequestId;
     /// Counts the events that a backfill would send and skip.
-    count_backfill = DeliveriesClient.count_backfill(CountBackfillRequest) -> CountBackfillResponse,
-        |_| Repeat::Read;
+    count_backfill = count_backfill(CountBackfillRequest) -> CountBackfillResponse, Read;
     /// Starts a job that sends stored events to a destination to which they were not routed.
-    backfill_deliveries = DeliveriesClient.backfill(BackfillDeliveriesRequest) -> BackfillDeliveriesResponse,
-        |request| named(&mut request.request_id);
+    backfill_deliveries = backfill(BackfillDeliveriesRequest) -> BackfillDeliveriesResponse, RequestId;
     /// Starts a job that replays the events of a time range.
-    replay_deliveries = DeliveriesClient.replay(ReplayDeliveriesRequest) -> ReplayDeliveriesResponse,
-        |request| named(&mut request.request_id);
+    replay_deliveries = replay(ReplayDeliveriesRequest) -> ReplayDeliveriesResponse, RequestId;
     /// Lists deliveries.
-    list_deliveries = DeliveriesClient.list(ListDeliveriesRequest) -> ListDeliveriesResponse, |_| Repeat::Read;
+    list_deliveries = list(ListDeliveriesRequest) -> ListDeliveriesResponse, Read;
+
+    [changes_client::ChangesClient]
     /// Lists the change log.
-    list_changes = ChangesClient.list(ListChangesRequest) -> ListChangesResponse, |_| Repeat::Read;
+    list_changes = list(ListChangesRequest) -> ListChangesResponse, Read;
 
+    [stats_client::StatsClient]
     /// Returns delivery statistics.
-    get_stats = StatsClient.get(GetStatsRequest) -> GetStatsResponse, |_| Repeat::Read;
+    get_stats = get(GetStatsRequest) -> GetStatsResponse, Read;
 
+    [attempts_client::AttemptsClient]
     /// Lists attempts.
-    list_attempts = AttemptsClient.list(ListAttemptsRequest) -> ListAttemptsResponse, |_| Repeat::Read;
+    list_attempts = list(ListAttemptsRequest) -> ListAttemptsResponse, Read;
 
+    [dead_letters_client::DeadLettersClient]
     /// Lists dead letters.
-    list_dead_letters = DeadLettersClient.list(ListDeadLettersRequest) -> ListDeadLettersResponse,
-        |_| Repeat::Read;
+    list_dead_letters = list(ListDeadLettersRequest) -> ListDeadLettersResponse, Read;
     /// Counts dead letters by cause.
-    list_dead_letter_causes = DeadLettersClient.list_causes(ListDeadLetterCausesRequest)
-        -> ListDeadLetterCausesResponse, |_| Repeat::Read;
+    list_dead_letter_causes = list_causes(ListDeadLetterCausesRequest) -> ListDeadLetterCausesResponse, Read;
     /// Counts dead letters by when they failed.
-    count_dead_letters = DeadLettersClient.count(CountDeadLettersRequest) -> CountDeadLettersResponse,
-        |_| Repeat::Read;
+    count_dead_letters = count(CountDeadLettersRequest) -> CountDeadLettersResponse, Read;
     /// Returns a dead letter with the details of its failure.
-    get_dead_letter = DeadLettersClient.get(GetDeadLetterRequest) -> GetDeadLetterResponse, |_| Repeat::Read;
+    get_dead_letter = get(GetDeadLetterRequest) -> GetDeadLetterResponse, Read;
     /// Discards dead letters.
-    discard_dead_letters = DeadLettersClient.discard(DiscardDeadLettersRequest) -> DiscardDeadLettersResponse,
-        |_| Repeat::Harmless;
+    discard_dead_letters = discard(DiscardDeadLettersRequest) -> DiscardDeadLettersResponse, Harmless;
     /// Starts a job that replays or discards a destination's dead letters.
-    start_dead_letter_job = DeadLettersClient.start_job(StartDeadLetterJobRequest) -> StartDeadLetterJobResponse,
-        |request| named(&mut request.request_id);
+    start_dead_letter_job = start_job(StartDeadLetterJobRequest) -> StartDeadLetterJobResponse, RequestId;
     /// Returns a job.
-    get_dead_letter_job = DeadLettersClient.get_job(GetDeadLetterJobRequest) -> GetDeadLetterJobResponse,
-        |_| Repeat::Read;
+    get_dead_letter_job = get_job(GetDeadLetterJobRequest) -> GetDeadLetterJobResponse, Read;
     /// Lists a tenant's jobs.
-    list_dead_letter_jobs = DeadLettersClient.list_jobs(ListDeadLetterJobsRequest) -> ListDeadLetterJobsResponse,
-        |_| Repeat::Read;
+    list_dead_letter_jobs = list_jobs(ListDeadLetterJobsRequest) -> ListDeadLetterJobsResponse, Read;
     /// Cancels a job.
-    cancel_dead_letter_job = DeadLettersClient.cancel_job(CancelDeadLetterJobRequest) -> CancelDeadLetterJobResponse,
-        |_| Repeat::Harmless;
+    cancel_dead_letter_job = cancel_job(CancelDeadLetterJobRequest) -> CancelDeadLetterJobResponse, Harmless;
     /// Pauses a job.
-    pause_dead_letter_job = DeadLettersClient.pause_job(PauseDeadLetterJobRequest) -> PauseDeadLetterJobResponse,
-        |_| Repeat::Harmless;
+    pause_dead_letter_job = pause_job(PauseDeadLetterJobRequest) -> PauseDeadLetterJobResponse, Harmless;
     /// Resumes a job.
-    resume_dead_letter_job = DeadLettersClient.resume_job(ResumeDeadLetterJobRequest)
-        -> ResumeDeadLetterJobResponse, |_| Repeat::Harmless;
+    resume_dead_letter_job = resume_job(ResumeDeadLetterJobRequest) -> ResumeDeadLetterJobResponse, Harmless;
     /// Replays dead letters.
-    replay_dead_letters = DeadLettersClient.replay(ReplayDeadLettersRequest) -> ReplayDeadLettersResponse,
-        |request| named(&mut request.request_id);
+    replay_dead_letters = replay(ReplayDeadLettersRequest) -> ReplayDeadLettersResponse, RequestId;
 
+    [kinds_client::KindsClient]
     /// Returns a destination type.
-    get_kind = KindsClient.get(GetKindRequest) -> GetKindResponse, |_| Repeat::Read;
+    get_kind = get(GetKindRequest) -> GetKindResponse, Read;
     /// Returns the steps that prepare a receiving system.
-    setup_kind = KindsClient.setup(SetupKindRequest) -> SetupKindResponse, |_| Repeat::Read;
+    setup_kind = setup(SetupKindRequest) -> SetupKindResponse, Read;
     /// Lists all destination types.
-    list_kinds = KindsClient.list(ListKindsRequest) -> ListKindsResponse, |_| Repeat::Read;
+    list_kinds = list(ListKindsRequest) -> ListKindsResponse, Read;
 
+    [cluster_client::ClusterClient]
     /// Forms the cluster.
-    init_cluster = ClusterClient.init(InitClusterRequest) -> InitClusterResponse, |_| Repeat::Harmless;
+    init_cluster = init(InitClusterRequest) -> InitClusterResponse, Harmless;
     /// Returns the cluster's status.
-    cluster_status = ClusterClient.status(ClusterStatusRequest) -> ClusterStatusResponse, |_| Repeat::Read;
+    cluster_status = status(ClusterStatusRequest) -> ClusterStatusResponse, Read;
     /// Raises the cluster's data format.
-    raise_format = ClusterClient.raise_format(RaiseFormatRequest) -> RaiseFormatResponse, |_| Repeat::Harmless;
+    raise_format = raise_format(RaiseFormatRequest) -> RaiseFormatResponse, Harmless;
     /// Adds a member.
-    add_member = ClusterClient.add_member(AddMemberRequest) -> AddMemberResponse, |_| Repeat::Harmless;
+    add_member = add_member(AddMemberRequest) -> AddMemberResponse, Harmless;
     /// Permanently removes a member.
-    remove_member = ClusterClient.remove_member(RemoveMemberRequest) -> RemoveMemberResponse, |_| Repeat::Harmless;
+    remove_member = remove_member(RemoveMemberRequest) -> RemoveMemberResponse, Harmless;
     /// Replaces a member with a new node.
-    replace_member = ClusterClient.replace_member(ReplaceMemberRequest) -> ReplaceMemberResponse, |_| Repeat::Harmless;
+    replace_member = replace_member(ReplaceMemberRequest) -> ReplaceMemberResponse, Harmless;
     /// Updates a member's addresses.
-    update_member = ClusterClient.update_member(UpdateMemberRequest) -> UpdateMemberResponse, |_| Repeat::Harmless;
+    update_member = update_member(UpdateMemberRequest) -> UpdateMemberResponse, Harmless;
 
+    [api_keys_client::ApiKeysClient]
     /// Creates an API key. Its secret is shown once, so the call is retried only if the key was definitely not created.
-    create_api_key = ApiKeysClient.create(CreateApiKeyRequest) -> CreateApiKeyResponse, |_| Repeat::Harmful;
+    create_api_key = create(CreateApiKeyRequest) -> CreateApiKeyResponse, Harmful;
     /// Returns an API key without its secret.
-    get_api_key = ApiKeysClient.get(GetApiKeyRequest) -> GetApiKeyResponse, |_| Repeat::Read;
+    get_api_key = get(GetApiKeyRequest) -> GetApiKeyResponse, Read;
     /// Lists API keys without their secrets.
-    list_api_keys = ApiKeysClient.list(ListApiKeysRequest) -> ListApiKeysResponse, |_| Repeat::Read;
+    list_api_keys = list(ListApiKeysRequest) -> ListApiKeysResponse, Read;
     /// Revokes an API key.
-    revoke_api_key = ApiKeysClient.revoke(RevokeApiKeyRequest) -> RevokeApiKeyResponse, |_| Repeat::Harmless;
+    revoke_api_key = revoke(RevokeApiKeyRequest) -> RevokeApiKeyResponse, Harmless;
     /// Creates a link to the customer portal. The call stores nothing, so the client retries it like a read.
-    create_portal_link = ApiKeysClient.create_portal_link(CreatePortalLinkRequest) -> CreatePortalLinkResponse,
-        |_| Repeat::Read;
+    create_portal_link = create_portal_link(CreatePortalLinkRequest) -> CreatePortalLinkResponse, Read;
     /// Lists denied requests.
-    list_denied = ApiKeysClient.list_denied(ListDeniedRequest) -> ListDeniedResponse, |_| Repeat::Read;
+    list_denied = list_denied(ListDeniedRequest) -> ListDeniedResponse, Read;
 
+    [maintenance_client::MaintenanceClient]
     /// Starts a backup on the node that responds.
-    start_backup = MaintenanceClient.start_backup(StartBackupRequest) -> StartBackupResponse, |_| Repeat::Read;
+    start_backup = start_backup(StartBackupRequest) -> StartBackupResponse, Read;
     /// Reads a piece of a backup.
-    read_backup = MaintenanceClient.read_backup(ReadBackupRequest) -> ReadBackupResponse, |_| Repeat::Read;
+    read_backup = read_backup(ReadBackupRequest) -> ReadBackupResponse, Read;
     /// Ends a backup.
-    finish_backup = MaintenanceClient.finish_backup(FinishBackupRequest) -> FinishBackupResponse, |_| Repeat::Read;
+    finish_backup = finish_backup(FinishBackupRequest) -> FinishBackupResponse, Read;
     /// Returns the deliveries that a cluster restored from a backup would send once it is resumed.
-    preview_resume = MaintenanceClient.preview_resume(PreviewResumeRequest) -> PreviewResumeResponse, |_| Repeat::Read;
+    preview_resume = preview_resume(PreviewResumeRequest) -> PreviewResumeResponse, Read;
     /// Resumes a restored cluster.
-    resume_cluster = MaintenanceClient.resume(ResumeClusterRequest) -> ResumeClusterResponse, |_| Repeat::Harmless;
+    resume_cluster = resume(ResumeClusterRequest) -> ResumeClusterResponse, Harmless;
     /// Starts a comparison of the nodes' states.
-    verify_cluster = MaintenanceClient.verify(VerifyClusterRequest) -> VerifyClusterResponse, |_| Repeat::Harmless;
+    verify_cluster = verify(VerifyClusterRequest) -> VerifyClusterResponse, Harmless;
     /// Returns the result of the latest comparison of the nodes' states.
-    get_verification = MaintenanceClient.get_verification(GetVerificationRequest) -> GetVerificationResponse,
-        |_| Repeat::Read;
+    get_verification = get_verification(GetVerificationRequest) -> GetVerificationResponse, Read;
 
+    [nodes_client::NodesClient]
     /// Starts draining a node. If the node is already draining, returns the progress.
-    drain_node = NodesClient.drain(DrainNodeRequest) -> DrainNodeResponse, |_| Repeat::Harmless;
+    drain_node = drain(DrainNodeRequest) -> DrainNodeResponse, Harmless;
     /// Resumes a drained node.
-    resume_node = NodesClient.resume(ResumeNodeRequest) -> ResumeNodeResponse, |_| Repeat::Harmless;
+    resume_node = resume(ResumeNodeRequest) -> ResumeNodeResponse, Harmless;
 }
 
 impl Client {
