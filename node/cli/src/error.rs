@@ -3,7 +3,7 @@
 use std::io::{self, Write as _};
 use std::process::ExitCode;
 
-use pushrail_api::reasons::TLS_REQUIRED;
+use pushrail_api::reasons::{FENCE_PENDING, FIELD_INVALID, STATE_BEHIND, TLS_REQUIRED};
 use pushrail_api::{Accepted, ClientError, Lost, Try, failure};
 use tonic::{Code, Status};
 
@@ -145,11 +145,11 @@ impl CliError {
             this.notes.extend(wrong);
         }
         let (reason, accepted) = (failure::reason(status), failure::accepted(status));
-        let carried_out = matches!(reason.as_deref(), Some("FENCE_PENDING" | "STATE_BEHIND"));
+        let carried_out = [Some(FENCE_PENDING.name), Some(STATE_BEHIND.name)].contains(&reason.as_deref());
         this.stands = carried_out && accepted == Some(Accepted::Unknown);
         this.accepted(accepted);
         this.help = match reason.as_deref() {
-            Some("FIELD_INVALID") => Help::against_fields(&violations),
+            Some(reason) if reason == FIELD_INVALID.name => Help::against_fields(&violations),
             Some(reason) => Help::against(reason),
             None => None,
         };

@@ -1,6 +1,6 @@
 //! Advice that is printed after an error message: `try:` suggests a command, and `help:` gives an explanation.
 
-use pushrail_api::reasons::Reason;
+use pushrail_api::reasons::{self, Reason};
 use pushrail_api::{TlsProblem, Try, Violation};
 
 /// The most common destination type.
@@ -103,20 +103,21 @@ impl Help {
     /// Returns the advice for an API error reason. By default this is the reason's remedy from `pushrail_api::reasons`.
     /// Those remedies are written for API callers, so for many reasons this function suggests a command to run instead.
     pub(super) fn against(reason: &str) -> Option<Self> {
-        let command = match reason {
+        let reason = Reason::named(reason)?;
+        let command = match *reason {
             // This error needs no advice, because its message has all the details.
-            "FIELD_INVALID" => return None,
-            "NOT_EMPTY" => "the same command with --cascade, to delete everything in the tenant too",
-            "PAGE_TOKEN_INVALID" | "ROUTING_UNSETTLED" => "the same command again",
-            "TENANT_NOT_FOUND" => "pushrail tenants list; pushrail tenants create <id>",
-            "DESTINATION_NOT_FOUND" => "pushrail destinations list --tenant <tenant>",
-            "ROUTE_NOT_FOUND" => "pushrail routes list --tenant <tenant>",
-            "EVENT_TYPE_NOT_FOUND" => "pushrail event-types list",
-            "EVENT_NOT_FOUND" => {
+            reasons::FIELD_INVALID => return None,
+            reasons::NOT_EMPTY => "the same command with --cascade, to delete everything in the tenant too",
+            reasons::PAGE_TOKEN_INVALID | reasons::ROUTING_UNSETTLED => "the same command again",
+            reasons::TENANT_NOT_FOUND => "pushrail tenants list; pushrail tenants create <id>",
+            reasons::DESTINATION_NOT_FOUND => "pushrail destinations list --tenant <tenant>",
+            reasons::ROUTE_NOT_FOUND => "pushrail routes list --tenant <tenant>",
+            reasons::EVENT_TYPE_NOT_FOUND => "pushrail event-types list",
+            reasons::EVENT_NOT_FOUND => {
                 return Some(Self::Words("if the event is new, add --consistency linearizable; if it may belong to another tenant, omit \
                  --tenant and unset PUSHRAIL_TENANT; an old event may have been deleted after its retention period".to_owned()));
             }
-            "DEAD_LETTER_NOT_FOUND" => {
+            reasons::DEAD_LETTER_NOT_FOUND => {
                 return Some(Self::Words(
                     "the dead letter may have been replayed or discarded, or may have expired (see `pushrail \
                      events explain <event>`); if the delivery has only just failed, use --consistency \
@@ -124,28 +125,28 @@ impl Help {
                         .to_owned(),
                 ));
             }
-            "JOB_NOT_FOUND" => "pushrail dlq jobs list --tenant <tenant>",
-            "KIND_NOT_FOUND" => "pushrail kinds list",
-            "REMOVED_SINCE" => "the same command with a new --request-id to run it again",
-            "CLUSTER_NOT_FORMED" => "pushrail cluster init --member 1=<peer>,<client>,<http> …",
-            "CLUSTER_EXISTS"
-            | "NO_QUORUM"
-            | "MEMBERS_OUTDATED"
-            | "QUORUM_AT_RISK"
-            | "LAST_NODE_IN_SERVICE" => "pushrail cluster status",
-            "FORMAT_NEEDED" => "pushrail cluster raise-format, once every node runs the new version",
-            "IDEMPOTENCY_KEY_CONFLICT" => {
+            reasons::JOB_NOT_FOUND => "pushrail dlq jobs list --tenant <tenant>",
+            reasons::KIND_NOT_FOUND => "pushrail kinds list",
+            reasons::REMOVED_SINCE => "the same command with a new --request-id to run it again",
+            reasons::CLUSTER_NOT_FORMED => "pushrail cluster init --member 1=<peer>,<client>,<http> …",
+            reasons::CLUSTER_EXISTS
+            | reasons::NO_QUORUM
+            | reasons::MEMBERS_OUTDATED
+            | reasons::QUORUM_AT_RISK
+            | reasons::LAST_NODE_IN_SERVICE => "pushrail cluster status",
+            reasons::FORMAT_NEEDED => "pushrail cluster raise-format, once every node runs the new version",
+            reasons::IDEMPOTENCY_KEY_CONFLICT => {
                 return Some(Self::Words(
                     "use a different idempotency key for each event".to_owned(),
                 ));
             }
-            "FENCE_PENDING" => {
+            reasons::FENCE_PENDING => {
                 return Some(Self::Words(
                     "run the command again with the same request ID to continue waiting for the confirmation"
                         .to_owned(),
                 ));
             }
-            _ => return Reason::named(reason).map(|reason| Self::Words(fragment(reason.remedy))),
+            _ => return Some(Self::Words(fragment(reason.remedy))),
         };
         Some(Self::Command(command.to_owned()))
     }

@@ -2,11 +2,11 @@
 //! and save. All steps are one form, and nothing is stored until it is saved.
 
 use askama::Template;
-use pushrail_api::failure;
 use pushrail_api::v1::{
     CreateDestinationRequest, CreateDestinationResponse, CreateRouteRequest, EventType, GetKindRequest, Kind,
     Subscription, TestRouteRequest,
 };
+use pushrail_api::{failure, reasons};
 use tonic::Status;
 
 use crate::frame::{self, Outcome, Reply};
@@ -150,7 +150,7 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
         ..Default::default()
     };
     let made = match visit.call(request.clone()).await {
-        Err(error) if failure::reason(&error).as_deref() == Some("FORMAT_NEEDED") => {
+        Err(error) if failure::reason(&error).as_deref() == Some(reasons::FORMAT_NEEDED.name) => {
             create_in_two_steps(visit, request, &mut lead).await?
         }
         made => made?,

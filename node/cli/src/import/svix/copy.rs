@@ -10,7 +10,7 @@ use indicatif::ProgressBar;
 use pushrail_api::v1::{
     CreateDestinationRequest, CreateRouteRequest, GetTenantRequest, PreviewTransformRequest, Tenant,
 };
-use pushrail_api::{Client, ClientError, failure};
+use pushrail_api::{Client, ClientError, failure, reasons};
 use pushrail_model::limits::ROUTES_PER_TENANT_MAX;
 
 use super::history::{self, Deleted, Inventory};
@@ -23,12 +23,12 @@ use crate::error::CliError;
 
 /// The error reasons that concern only the object being created. Any other error ends the import.
 const REJECTIONS: [&str; 6] = [
-    "FIELD_INVALID",
-    "REQUEST_TOO_LARGE",
-    "LIMIT_REACHED",
-    "ALREADY_EXISTS",
-    "TENANT_DELETING",
-    "DESTINATION_NOT_FOUND",
+    reasons::FIELD_INVALID.name,
+    reasons::REQUEST_TOO_LARGE.name,
+    reasons::LIMIT_REACHED.name,
+    reasons::ALREADY_EXISTS.name,
+    reasons::TENANT_DELETING.name,
+    reasons::DESTINATION_NOT_FOUND.name,
 ];
 
 /// Copies objects from Svix to the cluster.
@@ -117,7 +117,7 @@ impl Copier<'_> {
         };
         match self.client.get_tenant(request).await {
             Ok(response) => Ok(response.tenant),
-            Err(error) if reason(&error) == "TENANT_NOT_FOUND" => Ok(None),
+            Err(error) if reason(&error) == reasons::TENANT_NOT_FOUND.name => Ok(None),
             Err(error) => Err(CliError::of(format!("read the tenant {id}"), &error)),
         }
     }
@@ -215,7 +215,7 @@ impl Copier<'_> {
         match Box::pin(self.client.preview_transform(request)).await {
             Ok(_) => Ok(None),
             // A dry run has not created the tenant that a preview needs.
-            Err(error) if self.dry_run && reason(&error) == "TENANT_NOT_FOUND" => Ok(None),
+            Err(error) if self.dry_run && reason(&error) == reasons::TENANT_NOT_FOUND.name => Ok(None),
             Err(error) => {
                 let id = format!("{}/{}", destination.tenant, destination.destination);
                 rejection(&id, &error).map(Some)
