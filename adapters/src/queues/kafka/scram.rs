@@ -4,6 +4,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, KeyInit, Mac};
 use rand::RngExt as _;
+use ring::pbkdf2;
 use sha2::{Digest as _, Sha256, Sha512};
 
 /// The allowed iteration counts, which are the same as in Kafka's `ScramMechanism`. Without the upper limit, a broker
@@ -50,9 +51,9 @@ impl Scram {
         let salted = self.salted(&salt, rounds);
         let without = format!("c=biws,r={nonce}");
         let all = format!("{},{message},{without}", self.first);
-        let client = self.mac(&salted, &[b"Client Key"]);
-        let signature = self.mac(&self.hash(&client), &[all.as_bytes()]);
-        self.expected = self.mac(&self.mac(&salted, &[b"Server Key"]), &[all.as_bytes()]);
+        let client = self.mac(&salted, b"Client Key");
+        let signature = self.mac(&self.hash(&client), all.as_bytes());
+        self.expected = self.mac(&self.mac(&salted, b"Server Key"), all.as_bytes());
         let proof = client.iter().zip(&signature).map(|(one, other)| one ^ other);
         Ok(format!(
             "{without},p={}",
@@ -94,16 +95,14 @@ impl Scram {
 
     /// Derives the salted password with PBKDF2. Only one block of output is needed.
     fn salted(&self, salt: &[u8], rounds: u32) -> Vec<u8> {
-        let password = self.password.as_bytes();
-        let mut last = self.mac(password, &[salt, &1_u32.to_be_bytes()]);
-        let mut salted = last.clone();
-        for _ in 1..rounds {
-            last = self.mac(password, &[&last]);
-            salted
-                .iter_mut()
-                .zip(&last)
-                .for_each(|(byte, other)| *byte ^= other);
-        }
+        let (algorithm, length) = if self.is_long {
+            (pbkdf2::PBKDF2_HMAC_SHA512, Sha512::output_size())
+        } else {
+            (pbkdf2::PBKDF2_HMAC_SHA256, Sha256::output_size())
+        };
+        let rounds = rounds.try_into().expect("`ROUNDS` excludes zero");
+        let mut salted = vec![0; length];
+        pbkdf2::derive(algorithm, rounds, salt, self.password.as_bytes(), &mut salted);
         salted
     }
 
@@ -114,15 +113,15 @@ impl Scram {
         }
     }
 
-    fn mac(&self, key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
-        fn of<M: Mac + KeyInit>(key: &[u8], parts: &[&[u8]]) -> Vec<u8> {
+    fn mac(&self, key: &[u8], message: &[u8]) -> Vec<u8> {
+        fn of<M: Mac + KeyInit>(key: &[u8], message: &[u8]) -> Vec<u8> {
             let mut mac = <M as KeyInit>::new_from_slice(key).expect("HMAC takes keys of any length");
-            parts.iter().for_each(|part| mac.update(part));
+            mac.update(message);
             mac.finalize().into_bytes().to_vec()
         }
         match self.is_long {
-            true => of::<Hmac<Sha512>>(key, parts),
-            false => of::<Hmac<Sha256>>(key, parts),
+            true => of::<Hmac<Sha512>>(key, message),
+            false => of::<Hmac<Sha256>>(key, message),
         }
     }
 }
@@ -160,11 +159,24 @@ mod tests {
         assert!(scram.check(b"v=AAAA").is_err());
     }
 
+    /// The expected value comes from Python's `hashlib.pbkdf2_hmac`.
+    #[test]
+    fn derives_salted_password_with_sha512() {
+        let scram = Scram::new("SCRAM-SHA-512", "user", "pencil");
+
+        let salted = scram.salted(b"salt", 4096);
+
+        assert_eq!(
+            STANDARD.encode(salted),
+            "LP46HBUWYrHqSdE/WVZ0ocZmrdcN8V09AiVOmQWZOHgmHadAf9EcL+5LCjDfUVSxp1L4ahM4Dd1L3Zp8lY7HaQ=="
+        );
+    }
+
     #[test]
     fn a_server_cannot_keep_a_node_busy() {
         let mut scram = Scram::with_nonce("SCRAM-SHA-512", "user", "pencil", "abc".to_owned());
 
-        for rounds in [16_385, 4_000_000_000_u32] {
+        for rounds in [0, 16_385, 4_000_000_000_u32] {
             let refused = scram.last(format!("r=abcdef,s=W22ZaJ0SNY7soEsUEjb6gQ==,i={rounds}").as_bytes());
 
             assert!(refused.unwrap_err().contains("iterations"));
