@@ -8,6 +8,7 @@ use http::StatusCode;
 use pushrail_model::outcome::Cause;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::timeout;
+use tracing::warn;
 
 use crate::adapter::Fault;
 use crate::net::Failed;
@@ -119,8 +120,8 @@ impl<T: Clone> Tokens<T> {
             (None, Some((at, failed))) if asked < *at => return Err(copy(failed)),
             (None, _) => renew.await,
         };
-        match (renewed, living) {
-            (Ok((value, life)), _) => {
+        match renewed {
+            Ok((value, life)) => {
                 self.present().token = Some(Token {
                     value: value.clone(),
                     renewed_from: began + life.mul_f64(RENEWED_AFTER),
@@ -128,20 +129,26 @@ impl<T: Clone> Tokens<T> {
                 });
                 Ok(value)
             }
-            (Err(_), Some(token)) => {
-                let renewed_from = Instant::now() + TRIED_AGAIN_AFTER;
-                let value = token.value.clone();
-                self.present().token = Some(Token {
-                    renewed_from,
-                    ..token
-                });
-                Ok(value)
-            }
-            (Err(failed), None) => {
+            Err(failed) => {
+                if let Some(value) = self.postpone_renewal() {
+                    // Omit the detail, because it can quote the provider's response, which can repeat a secret.
+                    warn!(error = ?failed.fault, "token renewal failed; the current token is still valid");
+                    return Ok(value);
+                }
                 *turn = Some((Instant::now(), copy(&failed)));
                 Err(failed)
             }
         }
+    }
+
+    /// Delays the next renewal and returns the current token. Returns `None` if the token expired or another caller
+    /// discarded it during the failed renewal.
+    fn postpone_renewal(&self) -> Option<T> {
+        let now = Instant::now();
+        let mut cache = self.present();
+        let token = cache.token.as_mut().filter(|token| now < token.ends)?;
+        token.renewed_from = now + TRIED_AGAIN_AFTER;
+        Some(token.value.clone())
     }
 
     /// Returns the current token, unless it has expired.
@@ -315,5 +322,22 @@ mod tests {
 
         tokens.present().token.as_mut().unwrap().renewed_from = Instant::now();
         assert!(tokens.replaces(Some(&second)), "it has ended on its way");
+    }
+
+    #[tokio::test]
+    async fn failed_renewal_does_not_restore_discarded_token() {
+        let tokens = Tokens::default();
+        let issue = |value| async move { Ok((value, Duration::from_secs(60))) };
+        tokens.get(issue(1)).await.unwrap();
+        tokens.present().token.as_mut().unwrap().renewed_from = Instant::now();
+
+        let renewal = async {
+            assert!(tokens.replaces(Some(&1)));
+            Err(late())
+        };
+        let result = tokens.get(renewal).await;
+
+        assert_eq!(result.unwrap_err().fault, Fault::Timeout);
+        assert_eq!(tokens.get(issue(2)).await.unwrap(), 2);
     }
 }
