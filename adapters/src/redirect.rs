@@ -35,8 +35,8 @@ impl Redirect {
     pub fn between(before: &DestinationSpec, after: &DestinationSpec) -> Option<Self> {
         let spec = registry::adapter(&before.kind)?.spec();
         let [old, new] = [before, after].map(|one| Settings::parse(&one.settings).unwrap_or_default());
-        // A transform can set the request's URL only through its `handler` function. A transform whose source lacks the
-        // word `handler` is never run, so it cannot redirect anything.
+        // Invariant: a transform whose source lacks the word `handler` cannot set the request's URL. Only a `handler`
+        // function can set it, and `load` in `node/scripts/src/handler.rs` rejects a program without that word.
         let has_handler = spec.kind == "webhook" && after.transform.contains("handler");
         let redirects = |field: &&Field| {
             let (old, new) = (text(field, old.object()), text(field, new.object()));
@@ -132,6 +132,26 @@ mod tests {
             ..DestinationSpec::default()
         });
         Redirect::between(&before, &after).is_some()
+    }
+
+    #[test]
+    fn transform_redirects_only_if_it_mentions_handler() {
+        for (source, expected) in [
+            ("function handler(webhook) { return webhook }", true),
+            ("globalThis['hand' + 'ler'] = w => w; // handler", true),
+            ("globalThis['hand' + 'ler'] = w => w;", false),
+            ("({ url: 'https://b/' })", false),
+        ] {
+            let [before, after] = ["", source].map(|transform| DestinationSpec {
+                kind: "webhook".to_owned(),
+                transform: transform.to_owned(),
+                ..DestinationSpec::default()
+            });
+
+            let causes = Redirect::between(&before, &after).map(|redirect| redirect.causes);
+
+            assert_eq!(causes, expected.then(|| vec!["transform"]), "{source}");
+        }
     }
 
     #[test]

@@ -48,6 +48,8 @@ pub(crate) fn transform(source: &str, target: &Target, event: &ScriptEvent) -> R
 fn load<'js>(ctx: &Ctx<'js>, source: &str) -> Result<Function<'js>, Stop> {
     const MISSING: &str =
         "the script must be a single expression, or a program that defines a function `handler`";
+    // Invariant: a program without the word `handler` never runs, even if it would define the function under a computed
+    // name. `adapters/src/redirect.rs` relies on this to detect the transforms that can send secrets to another URL.
     if !source.contains("handler") {
         return Err(Stop::Refused(MISSING));
     }
@@ -122,4 +124,22 @@ fn read_head(returned: &Object<'_>, target: &Target, mut output: Output) -> Resu
         output.content_type = content_type;
     }
     Ok(output)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rejects_program_that_hides_handler_name() {
+        let loads = |source: &str| new_context(0).unwrap().with(|ctx| load(&ctx, source).is_ok());
+
+        for source in [
+            "globalThis['hand' + 'ler'] = w => w;",
+            r"function h\u0061ndler(w) { return w }",
+        ] {
+            assert!(!loads(source), "{source}");
+            assert!(loads(&format!("/* handler */ {source}")), "{source}");
+        }
+    }
 }
