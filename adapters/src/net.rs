@@ -52,7 +52,7 @@ use crate::net::stream::Streams;
 use crate::net::trust::tls;
 use crate::shares::Shares;
 
-pub use crate::net::names::{Answers, Names};
+pub use crate::net::names::{AddressSource, Names};
 
 /// How much of a response is read beyond the excerpt so that its connection can be reused. If the response is longer,
 /// the connection is closed.

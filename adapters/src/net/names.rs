@@ -16,27 +16,14 @@ pub enum Names {
     System,
     /// A fixed table of names and their addresses, for tests. Names that are not in the table do not resolve.
     Only(BTreeMap<String, Vec<IpAddr>>),
-    /// A function, for tests in which the addresses change.
-    Asked(Answers),
+    /// A source that the caller provides. The guard checks its addresses like any others.
+    Custom(Arc<dyn AddressSource>),
 }
 
-/// A function that returns the addresses of a host name. An empty list means that the name does not resolve.
-#[derive(Clone)]
-pub struct Answers(Arc<Answering>);
-
-type Answering = dyn Fn(&str) -> Vec<IpAddr> + Send + Sync;
-
-impl Answers {
-    /// Wraps a function.
-    pub fn of(answers: impl Fn(&str) -> Vec<IpAddr> + Send + Sync + 'static) -> Self {
-        Self(Arc::new(answers))
-    }
-}
-
-impl fmt::Debug for Answers {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Answers(…)")
-    }
+/// Looks up the addresses of host names without blocking.
+pub trait AddressSource: fmt::Debug + Send + Sync {
+    /// Returns a host's addresses. An empty list means that the name does not resolve.
+    fn addresses(&self, host: &str) -> Vec<IpAddr>;
 }
 
 /// Resolves names and filters the addresses through the guard.
@@ -96,7 +83,7 @@ impl Resolver {
                 Some(addresses) => Ok(addresses.as_slice().into()),
                 None => Err("host name not found".into()),
             },
-            Names::Asked(Answers(answers)) => Ok(answers(host).into()),
+            Names::Custom(source) => Ok(source.addresses(host).into()),
         }
     }
 }

@@ -5,11 +5,12 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use pushrail_adapters::adapter::Fault;
-use pushrail_adapters::net::{Answers, Names, Net};
+use pushrail_adapters::net::{Names, Net};
 use pushrail_adapters::registry;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use tokio::net::TcpListener;
 
+use crate::fake_dns::resolve_with;
 use crate::support::{Answer, Receiver, SECRET, destination, net_with, response, send, webhook};
 use crate::webhook::{class, outcome};
 
@@ -195,9 +196,7 @@ fn rebinding(answer: impl Fn(usize) -> Vec<IpAddr> + Send + Sync + 'static) -> (
     let counted = Arc::clone(&asked);
     let net = net_with(|config| {
         config.allowed_networks = vec!["127.0.0.2/32".parse().unwrap()];
-        config.names = Names::Asked(Answers::of(move |_| {
-            answer(counted.fetch_add(1, Ordering::SeqCst))
-        }));
+        config.names = resolve_with(move |_| answer(counted.fetch_add(1, Ordering::SeqCst)));
     });
     (net, asked)
 }

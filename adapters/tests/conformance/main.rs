@@ -8,6 +8,7 @@ mod addresses;
 mod client_certificates;
 mod connections;
 mod echoes;
+mod fake_dns;
 #[cfg(all(feature = "storage", feature = "warehouses"))]
 mod federation;
 #[cfg(feature = "storage")]

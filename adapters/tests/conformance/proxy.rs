@@ -6,11 +6,12 @@ use std::time::Duration;
 
 use pushrail_adapters::adapter::Fault;
 use pushrail_adapters::net::proxy::Proxy;
-use pushrail_adapters::net::{Answers, Names, Net};
+use pushrail_adapters::net::{Names, Net};
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::TcpStream;
 
+use crate::fake_dns::resolve_with;
 use crate::support::{Receiver, net_with, send, webhook};
 use crate::tls::{CERTIFICATE, http2_receiver};
 use crate::webhook::{class, outcome};
@@ -249,13 +250,13 @@ async fn the_proxys_own_name_is_looked_up_once_a_dial_where_all_names_are() {
         // does not check the proxy's own address.
         config.allowed_networks = vec!["192.0.2.0/24".parse().unwrap()];
         let asked = Arc::clone(&lookups);
-        config.names = Names::Asked(Answers::of(move |name| {
+        config.names = resolve_with(move |name| {
             asked.lock().unwrap().push(name.to_owned());
             match name {
                 "proxy.internal" => vec![Ipv4Addr::LOCALHOST.into()],
                 _ => [1, 2, 3].map(|n| Ipv4Addr::new(192, 0, 2, n).into()).into(),
             }
-        }));
+        });
         config.proxy = Some(proxy);
     });
 
