@@ -30,9 +30,8 @@ const SKIPPED: &[&str] = &[
     // These commands install packages and build Pushrail.
     ". deploy/build-tools.sh && need_build_tools",
     "cargo build --release --locked --bin pushrail",
-    "./deploy/release",
+    "cargo install --locked --git \"$REPOSITORY_URL\" pushrail-server",
     "./deploy/demo",
-    "./deploy/prove",
     "./tests/run",
     // The tests in `application.rs` run these commands.
     "python3 -m venv ~/shop/venv",
@@ -137,17 +136,8 @@ async fn fail_and_replay(shell: &Shell, sandbox: &Sandbox, page: &mut Page) {
 async fn the_readmes_first_event_is_delivered_and_explained() {
     let shell = Shell::new();
     let mut page = Page::open(README);
-    // This tarball has the layout of a release's, with a link in place of the binary.
-    shell.run(
-        "mkdir -p pushrail-0/bin; cp -P target/release/pushrail pushrail-0/bin
-         tar -czf pushrail-0-linux-x86_64.tar.gz pushrail-0",
-    );
-    shell.run(&page.command("mkdir -p ~/.local && tar"));
     shell.run(&page.command("export PATH="));
-    has(&shell.run("command -v pushrail"), "/.local/bin/pushrail");
-    let from_source = Shell::new();
-    from_source.run(&page.command("export PATH="));
-    from_source.run("[ \"$(command -v pushrail)\" = \"$PWD/target/release/pushrail\" ]");
+    has(&shell.run("command -v pushrail"), "/target/debug/pushrail");
     let sandbox = Sandbox::start(&shell, &page.command("pushrail sandbox")).await;
 
     let receipt: Value = serde_json::from_str(&shell.run(&page.command("curl"))).unwrap();
@@ -163,6 +153,14 @@ async fn the_readmes_first_event_is_delivered_and_explained() {
     received(sandbox.receiver, event, 200).await;
     sandbox.stop().await;
 
+    // This tarball has the layout of a release's, with a link in place of the binary.
+    shell.run(
+        "mkdir -p pushrail-0/bin; cp -P target/release/pushrail pushrail-0/bin
+         tar -czf pushrail-0-linux-x86_64.tar.gz pushrail-0",
+    );
+    shell.run(&page.command("mkdir -p ~/.local && tar"));
+    shell.run(&page.command("export PATH="));
+    has(&shell.run("command -v pushrail"), "/.local/bin/pushrail");
     start_a_single_node(&shell, &page.command("pushrail serve")).await;
     page.finish();
 }
@@ -231,7 +229,7 @@ impl Page {
 }
 
 /// Simulates the terminal of someone who follows the documentation. Its directory has the binary under test in
-/// `target/release`, as if it had just been built.
+/// `target/debug` and `target/release`, as if it had just been built.
 struct Shell {
     directory: TempDir,
 }
@@ -239,9 +237,11 @@ struct Shell {
 impl Shell {
     fn new() -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let release = directory.path().join("target/release");
-        fs::create_dir_all(&release).unwrap();
-        symlink(pushrail(), release.join("pushrail")).unwrap();
+        for profile in ["target/debug", "target/release"] {
+            let folder = directory.path().join(profile);
+            fs::create_dir_all(&folder).unwrap();
+            symlink(pushrail(), folder.join("pushrail")).unwrap();
+        }
         fs::write(directory.path().join("variables"), "").unwrap();
         Self { directory }
     }
