@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use pushrail_model::event::Details;
+use pushrail_model::event::EventDetails;
 use pushrail_model::ids::{AttemptNumber, DeliveryId};
 use pushrail_model::limits;
 use pushrail_model::outcome::Observed;
@@ -126,7 +126,7 @@ pub struct Dispatch<'a> {
     /// The changes that a transform made to a webhook's request.
     pub overrides: Option<&'a Overrides>,
     /// The event's other metadata from the publisher, such as its attributes and ordering key.
-    pub details: &'a Details,
+    pub details: &'a EventDetails,
     /// When the event was accepted, according to the shard's replicated clock.
     pub created: Timestamp,
     /// When this attempt starts, in wall-clock time. Receivers compare it with their own clocks.

@@ -278,7 +278,7 @@ impl Kind {
 
 /// Parses one level of an array or an object.
 fn children<'a, T: serde::Deserialize<'a>>(container: &'a str) -> Result<T, String> {
-    if json::length(container.as_bytes()) > JSON_VALUES_MAX {
+    if json::count_top_level_items(container.as_bytes()) > JSON_VALUES_MAX {
         return Err(format!("it has more than {JSON_VALUES_MAX} elements"));
     }
     serde_json::from_str(container).map_err(|_| "a key is not valid Unicode".to_owned())

@@ -3,7 +3,7 @@
 //! Invariant: a `traceparent` that the destination or the publisher has set in another way is never replaced.
 
 use http::{HeaderMap, HeaderValue};
-use pushrail_model::event::Details;
+use pushrail_model::event::EventDetails;
 use pushrail_model::trace::TraceContext;
 
 use crate::settings::form::Form;
@@ -35,7 +35,7 @@ impl Forwarding {
     }
 
     /// Returns the names and values to add to a message that also carries the event's attributes.
-    pub(crate) fn attributes(self, details: &Details) -> Vec<(&'static str, String)> {
+    pub(crate) fn attributes(self, details: &EventDetails) -> Vec<(&'static str, String)> {
         let is_free = |name: &str| {
             !details
                 .attributes
@@ -101,7 +101,7 @@ mod tests {
         let attributes = attributes
             .iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        let details = Details {
+        let details = EventDetails {
             attributes: attributes.collect(),
             trace: Some(Arc::new(TraceContext {
                 trace_id: 10,
@@ -109,7 +109,7 @@ mod tests {
                 flags: 1,
                 state: "vendor=7".to_owned(),
             })),
-            ..Details::default()
+            ..EventDetails::default()
         };
         let event = Dispatch {
             details: &details,

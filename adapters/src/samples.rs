@@ -20,7 +20,10 @@ pub(crate) fn dispatch(event_id: &str, body: &'static [u8]) -> Dispatch<'static>
     let event = "evt_00gg0000000004k7000000g".parse().unwrap();
     Dispatch {
         event_id: event_id.to_owned(),
-        delivery: DeliveryId { event, place: 0 },
+        delivery: DeliveryId {
+            event,
+            destination_index: 0,
+        },
         number: AttemptNumber(1),
         tenant: "acme",
         event_type: "order.paid",

@@ -76,7 +76,10 @@ mod tests {
         };
         Dispatch {
             event_id: event.to_string(),
-            delivery: DeliveryId { event, place: 0 },
+            delivery: DeliveryId {
+                event,
+                destination_index: 0,
+            },
             number: AttemptNumber(1),
             tenant: "acme",
             event_type: "order.paid",

@@ -454,9 +454,9 @@ fn read(path: &Path) -> io::Result<Result<(u8, Identity), Unreadable>> {
 
 const fn version_for(format: u32) -> u8 {
     match format {
-        ..=format::FIRST => FIRST_VERSION,
-        format::SECOND => FIRST_VERSION + 1,
-        format::THIRD.. => FIRST_VERSION + 2,
+        ..=format::FORMAT_V1 => FIRST_VERSION,
+        format::FORMAT_V2 => FIRST_VERSION + 1,
+        format::FORMAT_V3.. => FIRST_VERSION + 2,
     }
 }
 

@@ -19,7 +19,7 @@ use pushrail_machine::command::{Batch, Command};
 use pushrail_model::ids::{BatchNumber, BootId, LogIndex, NodeId};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
@@ -60,7 +60,7 @@ pub struct Proposed {
     /// which it was first applied.
     pub index: LogIndex,
     /// A consistency token. A read that is at least as new as this token sees the command's effects.
-    pub token: Token,
+    pub token: ConsistencyToken,
 }
 
 /// The results of several commands that were applied in one entry.
@@ -69,7 +69,7 @@ pub struct ProposedAll {
     /// The state machine's responses, in the order of the commands.
     pub responses: Vec<Response>,
     /// A consistency token for the entry.
-    pub token: Token,
+    pub token: ConsistencyToken,
 }
 
 /// A handle for submitting commands to the batcher.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use prost::Message;
-use pushrail_model::event::Details;
+use pushrail_model::event::EventDetails;
 use pushrail_model::ids::AttemptNumber;
 use pushrail_model::limits::EXCERPT_FAILED_BYTES_MAX;
 use pushrail_model::outcome::Observed;
@@ -194,7 +194,7 @@ impl Trace {
 
 impl Event {
     pub(super) fn of(dispatch: &Dispatch<'_>) -> Self {
-        let Details {
+        let EventDetails {
             attributes,
             ordering_key,
             time,
@@ -221,8 +221,8 @@ impl Event {
         }
     }
 
-    pub(super) fn take_details(&mut self) -> Details {
-        Details {
+    pub(super) fn take_details(&mut self) -> EventDetails {
+        EventDetails {
             attributes: std::mem::take(&mut self.attributes),
             ordering_key: std::mem::take(&mut self.ordering_key),
             time: self.time.map(Timestamp),
@@ -232,7 +232,7 @@ impl Event {
         }
     }
 
-    pub(super) fn dispatch<'a>(&'a self, details: &'a Details) -> Dispatch<'a> {
+    pub(super) fn dispatch<'a>(&'a self, details: &'a EventDetails) -> Dispatch<'a> {
         Dispatch {
             event_id: self.id.clone(),
             delivery: self.delivery.parse().expect("the node sends valid delivery ids"),

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use pushrail_model::units::{show_duration, show_size};
+use pushrail_model::units::{format_duration, format_size};
 use serde_json::{Map, Value};
 
 use crate::settings::Invalid;
@@ -140,10 +140,10 @@ impl fmt::Display for Form {
                 write!(
                     f,
                     "a duration such as 500ms, 2s or 1m, up to {}",
-                    show_duration(*max)
+                    format_duration(*max)
                 )
             }
-            Self::Size { max } => write!(f, "a size such as 512KiB or 4MiB, up to {}", show_size(*max)),
+            Self::Size { max } => write!(f, "a size such as 512KiB or 4MiB, up to {}", format_size(*max)),
             Self::Map(members) => f.write_str(members.words),
             Self::Group(fields) => {
                 let names: Vec<String> = fields

@@ -4,7 +4,7 @@
 use std::panic::resume_unwind;
 
 use bytes::Bytes;
-use pushrail_model::event::Details;
+use pushrail_model::event::EventDetails;
 use pushrail_model::ids::{AttemptNumber, DeliveryId};
 use pushrail_model::time::Timestamp;
 
@@ -38,7 +38,7 @@ struct OwnedEvent {
     content_type: String,
     body: Bytes,
     is_transformed: bool,
-    details: Details,
+    details: EventDetails,
     created: Timestamp,
     now: Timestamp,
 }

@@ -287,7 +287,7 @@ pub(crate) fn webhook(url: &str, net: &Net) -> Arc<dyn Link> {
 
 pub(crate) fn dispatch(body: &'static [u8]) -> Dispatch<'static> {
     let event = EventId {
-        partition: Partition::of(&"acme".parse().unwrap()),
+        partition: Partition::for_tenant(&"acme".parse().unwrap()),
         seq: EventSeq {
             index: 4711,
             position: 2,
@@ -296,7 +296,10 @@ pub(crate) fn dispatch(body: &'static [u8]) -> Dispatch<'static> {
     let now = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap();
     Dispatch {
         event_id: event.to_string(),
-        delivery: DeliveryId { event, place: 0 },
+        delivery: DeliveryId {
+            event,
+            destination_index: 0,
+        },
         number: AttemptNumber(1),
         tenant: "acme",
         event_type: "order.paid",

@@ -99,7 +99,7 @@ fn present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<&'de RawValue>, 
 /// Counts the events up to the first syntax error, without storing them.
 pub fn count(text: &str) -> usize {
     if text.trim_start().starts_with('[') {
-        return json::length(text.as_bytes());
+        return json::count_top_level_items(text.as_bytes());
     }
     let values = serde_json::Deserializer::from_str(text).into_iter::<IgnoredAny>();
     values.map_while(Result::ok).count()
@@ -194,7 +194,7 @@ fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
 }
 
 fn attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
-    let count = json::length(object.get().as_bytes());
+    let count = json::count_top_level_items(object.get().as_bytes());
     if count > limits::JSON_MEMBERS_MAX {
         return Err(format!(
             "the event has {count} attributes; the limit is {}",

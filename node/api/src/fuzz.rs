@@ -113,7 +113,7 @@ fn any_json_is_parsed_as_serde_json_does() {
     Fuzzer::new(samples).cases(400).memory(MIB, 160).run(|input| {
         let (parsed, length) = (
             pushrail_model::json::parse(input),
-            pushrail_model::json::length(input),
+            pushrail_model::json::count_top_level_items(input),
         );
         if let Ok(Json::Array(array)) = &parsed {
             assert_eq!(array.len(), length);

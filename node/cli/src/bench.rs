@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum as _};
 use pushrail_api::Client;
-use pushrail_model::units::{allowed_sizes, parse_size};
+use pushrail_model::units::{describe_size_range, parse_size};
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::bench::modes::{Mode, Run};
@@ -124,7 +124,7 @@ fn time(text: &str) -> Result<Duration, String> {
 fn size(text: &str) -> Result<usize, String> {
     let (min, max) = (load::PAYLOAD_BYTES_MIN, 1024 * 1024);
     let size = parse_size(text).filter(|size| (min..=max).contains(size));
-    size.ok_or_else(|| format!("allowed sizes: {}", allowed_sizes(min, max)))
+    size.ok_or_else(|| format!("allowed sizes: {}", describe_size_range(min, max)))
 }
 
 pub(crate) async fn run(session: &mut Session, options: Options) -> Result<(), CliError> {

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use pushrail_api::v1::{Consistency, consistency};
-use pushrail_model::stray;
+use pushrail_model::shell_syntax;
 
 use crate::error::{CliError, Help};
 use crate::free_text::FreeText;
@@ -218,14 +218,14 @@ pub(crate) fn text(text: &str) -> Result<String, String> {
 /// environment file, because some tools that load such files do not strip the quotes.
 pub(crate) fn bare(given: &str) -> Result<String, String> {
     let given = text(given.trim())?;
-    match stray::reason(&given) {
+    match shell_syntax::find_problem(&given) {
         Some(reason) => Err(reason.to_owned()),
         None => Ok(given),
     }
 }
 
 fn actor(given: &str) -> Result<String, String> {
-    match stray::enclosed(given) {
+    match shell_syntax::check_enclosing_quotes(given) {
         Some(reason) => Err(reason.to_owned()),
         None => text(given),
     }

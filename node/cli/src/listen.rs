@@ -146,7 +146,7 @@ async fn newest(session: &Session, tenant: &str) -> Result<String, CliError> {
         .parse()
         .map_err(|error: pushrail_model::ids::InvalidId| CliError::usage(TRIED, error.to_string()))?;
     let before_all = EventId {
-        partition: Partition::of(&tenant),
+        partition: Partition::for_tenant(&tenant),
         seq: EventSeq::ZERO,
     };
     Ok(before_all.to_string())

@@ -6,7 +6,7 @@ use std::future::Future;
 use prost_types::{Duration, Timestamp};
 use pushrail_api::v1;
 use pushrail_api::{ClientError, random_id};
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use serde_json::{Map, Value, json};
 
 use crate::connection_args::{Pages, RequestId};
@@ -84,7 +84,7 @@ impl StateInfo {
 
 /// Returns the log index in a consistency token as JSON, or null if this version cannot parse the token.
 pub(crate) fn index(token: &str) -> Value {
-    let token = token.parse::<Token>();
+    let token = token.parse::<ConsistencyToken>();
     token.map_or(Value::Null, |token| json!(token.index.0))
 }
 
@@ -324,7 +324,7 @@ mod tests {
 
     #[test]
     fn json_bears_the_plain_index_beside_the_token() {
-        let token = Token {
+        let token = ConsistencyToken {
             group: 0,
             term: 3,
             index: LogIndex(1234),

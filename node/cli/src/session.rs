@@ -6,7 +6,7 @@ use std::io::{self, Write as _};
 use std::time::Duration;
 
 use pushrail_api::{Client, ClientError, ClientOptions, Patience, Trust};
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use serde_json::Value;
 
 use crate::connection_args::{ConnectionArgs, Format};
@@ -189,7 +189,7 @@ impl<T> Trying<T> for Result<T, ClientError> {
 fn reflects(reflected: &StateInfo) -> String {
     let applied = &reflected.applied;
     let index = applied
-        .parse::<Token>()
+        .parse::<ConsistencyToken>()
         .map_or_else(|_| applied.clone(), |token| format!("index {}", token.index));
     match times::length_of(reflected.age) {
         Some(age) => format!("as of {index}, at most {} old ({applied})", times::length(age)),
@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn an_answer_says_which_state_it_reflects() {
-        let token = Token {
+        let token = ConsistencyToken {
             group: 0,
             term: 3,
             index: LogIndex(1234),

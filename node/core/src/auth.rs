@@ -70,7 +70,7 @@ struct Inner {
 impl Guard {
     /// Returns the cluster's data format, or the first format if the state cannot be read.
     pub(crate) fn data_format(&self) -> u32 {
-        pushrail_machine::query::format(&self.0.replica.view()).unwrap_or(pushrail_model::format::FIRST)
+        pushrail_machine::query::format(&self.0.replica.view()).unwrap_or(pushrail_model::format::FORMAT_V1)
     }
 
     /// Creates a guard, which requires API keys if `is_on` is true.

@@ -13,7 +13,7 @@ pub(crate) use pushrail_api::convert::{
 };
 use pushrail_api::v1;
 use pushrail_model::api_key::Role;
-use pushrail_model::delivery::{Delivery, DeliveryState, Filtering, NEVER};
+use pushrail_model::delivery::{Delivery, DeliveryState, FilteringState, NEVER};
 use pushrail_model::event::Event;
 use pushrail_model::ids::{DeliveryId, TenantId};
 use pushrail_model::payload::Payload;
@@ -120,7 +120,7 @@ pub(crate) fn delivery(id: DeliveryId, destination: &str, delivery: &Delivery) -
         event_type: String::new(),
         accepted: None,
         discarded_by: delivery.discarded_by.clone(),
-        excluded: delivery.filtering == Filtering::Excluded,
+        excluded: delivery.filtering == FilteringState::Excluded,
     }
 }
 

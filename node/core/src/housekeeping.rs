@@ -117,7 +117,7 @@ impl Totals {
         let mut hints = self.changes.take();
         let view = replica.view();
         let issuer = query::issuer(&view)?;
-        if issuer.is_on() || issuer.version == 0 {
+        if issuer.is_enabled() || issuer.version == 0 {
             self.keyless = None;
         } else if self.keyless.is_none() || hints.is_none() {
             (self.keyless, hints) = (Some(HashSet::new()), None);
@@ -177,10 +177,12 @@ impl Totals {
 
     fn read_changed(&mut self, view: &dyn Read, keyring: &Keyring, hint: Hint) -> Result<(), StoreError> {
         match hint {
-            Hint::Health { of, .. } => match query::counts::destination(view, of.0, of.1, of.2)?.dead {
-                0 => drop(self.dead_letters.remove(&of)),
-                dead => drop(self.dead_letters.insert(of, dead)),
-            },
+            Hint::Health { destination: of, .. } => {
+                match query::counts::destination(view, of.0, of.1, of.2)?.dead {
+                    0 => drop(self.dead_letters.remove(&of)),
+                    dead => drop(self.dead_letters.insert(of, dead)),
+                }
+            }
             Hint::Destination { queue } => {
                 let of = queue.destination_ref();
                 let destination = query::config::destination_by_number(view, of.0, of.1, of.2)?;

@@ -52,7 +52,7 @@ impl Identity for TenantIdentity {
     fn token(&self, audience: &str) -> Result<String, String> {
         let view = self.replica.view();
         let issuer = query::issuer(&view).map_err(unreadable)?;
-        let key = issuer.signing(key_time(&self.replica, &view).map_err(unreadable)?);
+        let key = issuer.signing_key(key_time(&self.replica, &view).map_err(unreadable)?);
         let key = key.ok_or("an operator has turned keyless access off")?;
         let tenant = config::tenant_by_number(&view, self.tenant.0, self.tenant.1).map_err(unreadable)?;
         let tenant = tenant.filter(|tenant| tenant.removed.is_none());

@@ -73,7 +73,7 @@ pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> S
         });
         present.has_all_candidates &= hints.is_some();
         for hint in hints.unwrap_or_default() {
-            if let Hint::Health { of, at } = hint {
+            if let Hint::Health { destination: of, at } = hint {
                 present.candidates.add(of, at);
             }
         }

@@ -12,7 +12,7 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{LinearizableReadError, RaftError};
 use pushrail_machine::query;
 use pushrail_model::ids::{LogIndex, NodeId};
-use pushrail_model::member::MemberWish;
+use pushrail_model::member::DesiredMember;
 use pushrail_model::shard::{Ownership, ShardId};
 use pushrail_model::time::Timestamp;
 use tokio::time::{timeout, timeout_at};
@@ -206,7 +206,7 @@ impl LeaderService {
             return Ok(false);
         }
         let wishes = query::members::wishes(&self.state.view()).map_err(unreadable)?;
-        Ok(wishes.get(&node).is_some_and(MemberWish::is_retired))
+        Ok(wishes.get(&node).is_some_and(DesiredMember::is_retired))
     }
 
     /// Whether `node` has recently responded to this leader. A node that can send messages but not receive them must

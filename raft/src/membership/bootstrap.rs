@@ -101,7 +101,7 @@ impl Bootstrapper {
                 return format::NEWEST;
             }
             let found = self.introduced(*node, &addresses.peer, until).await;
-            found.map_or(format::FIRST, |found| found.format.max(format::FIRST))
+            found.map_or(format::FORMAT_V1, |found| found.format.max(format::FORMAT_V1))
         });
         let formats = join_all(asked).await;
         formats.into_iter().fold(format::NEWEST, u32::min)
@@ -199,9 +199,9 @@ impl Bootstrapper {
                     .map(|(node, addresses)| (NodeId(node), addresses));
                 return Err(belongs(found.cluster, &theirs.collect::<Vec<_>>()));
             }
-            if found.format.max(format::FIRST) < format {
+            if found.format.max(format::FORMAT_V1) < format {
                 return Err(MemberError::UnsupportedFormat {
-                    supported: found.format.max(format::FIRST),
+                    supported: found.format.max(format::FORMAT_V1),
                     required: format,
                 });
             }

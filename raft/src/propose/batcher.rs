@@ -10,7 +10,7 @@ use pushrail_machine::answers::Answers;
 use pushrail_machine::command::Batch;
 use pushrail_model::ids::{BatchNumber, BootId, NodeId};
 use pushrail_model::limits;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use tokio::sync::{mpsc, watch};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -184,7 +184,7 @@ impl Batcher {
     }
 
     fn may_open_batch(&self) -> bool {
-        let places = if self.waiting_bytes >= limits::ENTRY_BYTES_WANTED / 4 {
+        let places = if self.waiting_bytes >= limits::ENTRY_BYTES_TARGET / 4 {
             LARGE_BATCHES_IN_FLIGHT
         } else if self.announcements.any() {
             // Reserve one batch for the commands that callers have announced but not yet proposed. If a small batch
@@ -342,7 +342,7 @@ impl Batcher {
         let Some(open) = self.open.remove(&number) else {
             return;
         };
-        let token = Token {
+        let token = ConsistencyToken {
             group: 0,
             term,
             index: answers.index,

@@ -24,7 +24,7 @@ impl Load {
 
     /// Whether the load is within the target limits for an entry. A single command may exceed them on its own.
     pub(crate) fn is_wanted(self) -> bool {
-        self.bytes <= limits::ENTRY_BYTES_WANTED && self.weight <= limits::ENTRY_WEIGHT_WANTED
+        self.bytes <= limits::ENTRY_BYTES_TARGET && self.weight <= limits::ENTRY_WEIGHT_TARGET
     }
 }
 
@@ -40,13 +40,13 @@ mod tests {
         };
         let all = |count: usize| (0..count).fold(Load::default(), |load, _| load.and(small));
 
-        let fit = limits::ENTRY_WEIGHT_WANTED / 256;
+        let fit = limits::ENTRY_WEIGHT_TARGET / 256;
         assert!(all(fit).is_wanted());
         assert!(!all(fit + 1).is_wanted());
         assert!(
             !all(1)
                 .and(Load {
-                    bytes: limits::ENTRY_BYTES_WANTED,
+                    bytes: limits::ENTRY_BYTES_TARGET,
                     weight: 1,
                 })
                 .is_wanted()

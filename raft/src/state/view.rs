@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use pushrail_machine::store::{KeyRange, Read, StoreError, Table, Visit};
 use pushrail_model::ids::LogIndex;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 
 /// How fresh the state must be for a read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -14,7 +14,7 @@ pub enum Freshness {
     /// The read uses this node's current state, however far behind it is.
     Local,
     /// At least as new as the token.
-    AtLeast(Token),
+    AtLeast(ConsistencyToken),
     /// Includes everything acknowledged before the read began, as confirmed by the leader.
     Linearizable,
 }
@@ -39,8 +39,8 @@ impl View {
     }
 
     /// Returns a consistency token for this view.
-    pub fn token(&self) -> Token {
-        Token {
+    pub fn token(&self) -> ConsistencyToken {
+        ConsistencyToken {
             group: 0,
             term: self.term,
             index: self.applied,
@@ -73,7 +73,7 @@ pub struct Answered<T> {
     /// The query's result.
     pub value: T,
     /// The token of the state that was read.
-    pub token: Token,
+    pub token: ConsistencyToken,
     /// An upper bound on how stale the result is: the time since this node was last known to be up to date with the
     /// leader.
     pub age: Option<Duration>,

@@ -114,7 +114,7 @@ impl Trimmer {
             return false;
         };
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
-        format >= format::SECOND && dir.as_mut().is_some_and(|dir| dir.raise(format).is_ok())
+        format >= format::FORMAT_V2 && dir.as_mut().is_some_and(|dir| dir.raise(format).is_ok())
     }
 }
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use pushrail_model::ids::LogIndex;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::error::ReadError;
 use pushrail_raft::state::view::Freshness;
 
@@ -52,7 +52,7 @@ async fn a_read_at_least_as_new_as_a_token_sees_what_its_giver_did() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_token_of_another_group_is_refused() {
     let world = World::unformed(1).await;
-    let foreign = Token {
+    let foreign = ConsistencyToken {
         group: 1,
         term: 1,
         index: LogIndex(1),

@@ -306,7 +306,7 @@ fn fill(log: &mut Log, tenants: &[Tenant], attempts: u64) {
     for entry in 0..entries {
         log.time = BEGINNING.plus(Span(DAYS * Span::DAY.0 / entries * entry));
         let tenant = &tenants[usize::try_from(entry).unwrap() % tenants.len()];
-        let partition = Partition::of(&tenant.id);
+        let partition = Partition::for_tenant(&tenant.id);
         let events = (0..IN_ENTRY).map(|place| event(tenant, entry, place)).collect();
         log.apply(Command::AcceptEvents(AcceptEvents { partition, events }));
         let index = log.index;
@@ -357,7 +357,7 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, start: Timestam
     };
     Attempt {
         exchange: None,
-        refusals: Vec::new(),
+        rejections: Vec::new(),
         transformed_by: None,
         sent: None,
         transformed: None,
@@ -367,14 +367,14 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, start: Timestam
             destination: DestinationNo(1),
             seq,
         },
-        place: Some(0),
+        destination_index: Some(0),
         event_type: Some("order.paid".parse().unwrap()),
         run: Run(1),
         number: AttemptNumber(1),
         epoch: Epoch(0),
         node: NodeId(1),
         start,
-        took: Span::from_millis(20),
+        duration: Span::from_millis(20),
         verdict: match dies {
             false => Verdict::Settle,
             true => Verdict::DeadLetter(DeathReason::Permanent),

@@ -3,7 +3,7 @@
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::{AttemptMark, Delivery};
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::limits;
 use pushrail_model::time::Timestamp;
 
@@ -42,7 +42,7 @@ pub(crate) fn record(
     let row = encode_attempt_record(attempt, context.now, effective, next_due);
     context.txn.put(AttemptKey::TABLE, key.encode(), row);
     tables::mark(context.txn, &key.by_tenant());
-    if context.format >= SECOND {
+    if context.format >= FORMAT_V2 {
         if let Some(failed) = FailedAttemptKey::of(attempt) {
             tables::mark(context.txn, &failed);
         }
@@ -51,15 +51,15 @@ pub(crate) fn record(
     if delivery.marks.len() >= limits::ATTEMPT_MARKS_MAX {
         delivery.marks.remove(0);
     }
-    delivery.marks.push(attempt.mark());
+    delivery.marks.push(attempt.to_mark());
     if let Some(transformed) = &attempt.transformed {
         tables::put(
             context.txn,
-            &TransformedKey::of(&attempt.delivery, &attempt.mark()),
+            &TransformedKey::of(&attempt.delivery, &attempt.to_mark()),
             transformed,
         );
         if attempt.run == delivery.run {
-            delivery.transformed_by.get_or_insert(attempt.mark());
+            delivery.transformed_by.get_or_insert(attempt.to_mark());
         }
     }
 }

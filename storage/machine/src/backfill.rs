@@ -3,7 +3,7 @@
 
 use pushrail_model::event::Event;
 use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
-use pushrail_model::job::Skip;
+use pushrail_model::job::SkipReason;
 use pushrail_model::limits;
 use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
@@ -45,21 +45,22 @@ impl Rules {
     }
 
     /// Returns why an event cannot be backfilled to `destination`, regardless of the routes.
-    pub(crate) fn obstacle(&self, event: &Event, destination: DestinationNo) -> Option<Skip> {
+    pub(crate) fn obstacle(&self, event: &Event, destination: DestinationNo) -> Option<SkipReason> {
         let new = &event.new;
         if new.destinations.contains(&destination) {
-            Some(Skip::AlreadyRouted)
+            Some(SkipReason::AlreadyRouted)
         } else if event.id.seq < self.deleted_before
             || retention::event_over(event.accepted, &self.retention, self.now)
             || new.details.expires_at.is_some_and(|at| at <= self.now)
         {
-            Some(Skip::Expired)
+            Some(SkipReason::Expired)
         } else if event.stripped.is_some() || self.erased_until.is_some_and(|until| event.accepted <= until) {
-            Some(Skip::Erased)
+            Some(SkipReason::Erased)
         } else if new.payload.is_sealed() {
-            Some(Skip::Private)
+            Some(SkipReason::Private)
         } else {
-            (new.destinations.len() >= limits::EVENT_DESTINATIONS_MAX).then_some(Skip::TooManyDestinations)
+            (new.destinations.len() >= limits::EVENT_DESTINATIONS_MAX)
+                .then_some(SkipReason::TooManyDestinations)
         }
     }
 }

@@ -31,7 +31,7 @@ impl ChangeChain {
     /// by a hash.
     pub(crate) fn write(self, txn: &mut Txn<'_>, format: u32) -> Result<(), StoreError> {
         for (key, mut change) in self.changes {
-            if format >= format::SECOND {
+            if format >= format::FORMAT_V2 {
                 link(txn, &key, &mut change)?;
             }
             tables::mark(txn, &key.by_time());

@@ -16,10 +16,10 @@ use pushrail_model::ids::{ChangeId, JobId};
 use pushrail_model::member::NodeAddresses;
 use pushrail_model::portal::{Logo, PortalSettings};
 use pushrail_model::retention::Retention;
-use pushrail_model::retry::{RetryPolicy, Waits};
+use pushrail_model::retry::{RetryDelays, RetryPolicy};
 use pushrail_model::tenant::Profile;
 use pushrail_model::time::{Span, Timestamp};
-use pushrail_model::units::show_duration;
+use pushrail_model::units::format_duration;
 
 use crate::change_record::object::Object;
 use crate::codec::proto;
@@ -306,7 +306,7 @@ fn policy(policy: &RetryPolicy) -> Object {
     } = policy;
     let mut object = Object::default();
     match waits {
-        Waits::Exponential {
+        RetryDelays::Exponential {
             first,
             factor,
             cap,
@@ -317,8 +317,8 @@ fn policy(policy: &RetryPolicy) -> Object {
             object.length("cap", Some(*cap));
             object.number("retries", (*retries).into());
         }
-        Waits::Explicit(waits) => {
-            let waits = waits.iter().map(|wait| show_duration(wait.as_duration()));
+        RetryDelays::Explicit(waits) => {
+            let waits = waits.iter().map(|wait| format_duration(wait.as_duration()));
             object.texts("waits", waits);
         }
     }

@@ -28,7 +28,7 @@ pub(crate) fn record(
         return;
     };
     let key = ChangeKey {
-        partition: Partition::of(&details.tenant),
+        partition: Partition::for_tenant(&details.tenant),
         tenant: Ended(details.tenant.clone()),
         at: context.now,
         seq: context.next_change(),
@@ -61,7 +61,10 @@ impl Chosen {
         };
         Self {
             key: *key,
-            id: DeliveryId { event, place },
+            id: DeliveryId {
+                event,
+                destination_index: place,
+            },
         }
     }
 }
@@ -81,7 +84,7 @@ pub(crate) fn record_by_destination(
         groups.entry((key.tenant, key.destination)).or_default().push(*id);
     }
     for ((number, destination), deliveries) in groups {
-        let partition = Partition::of(tenant);
+        let partition = Partition::for_tenant(tenant);
         let object = names::of_destination(context.txn, partition, number, destination)?;
         let details = ChangeDetails {
             count: u64::try_from(deliveries.len()).unwrap_or(u64::MAX),

@@ -308,7 +308,10 @@ impl<'t, 'b> Context<'t, 'b> {
     /// earliest due time for each queue.
     pub(crate) fn finish(self) -> Result<Vec<Hint>, StoreError> {
         let health = self.tally.write(self.txn)?;
-        let health = health.into_iter().map(|of| Hint::Health { of, at: self.began });
+        let health = health.into_iter().map(|of| Hint::Health {
+            destination: of,
+            at: self.began,
+        });
         self.change_chain.write(self.txn, self.format)?;
         let index = self.index.0 + self.id_offset;
         self.record_order.write(self.txn, self.now, index);
@@ -328,7 +331,7 @@ impl<'t, 'b> Context<'t, 'b> {
                 tenant,
                 destination: destination.number,
             },
-            held: destination.held_until(self.now),
+            held: destination.total_held_time(self.now),
             removed: destination.is_removed(),
             holds_behind_dead: destination.spec.hold_behind_dead,
         }

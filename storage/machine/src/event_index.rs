@@ -4,7 +4,7 @@
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use pushrail_model::event::NewEvent;
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::{EventId, EventSeq, TenantNo};
 use pushrail_model::shard::Partition;
 
@@ -51,7 +51,7 @@ pub(crate) fn terms(event: &NewEvent) -> impl Iterator<Item = Term<'_>> {
 
 /// Writes the index rows of a newly accepted event.
 pub(crate) fn put(context: &mut Context<'_, '_>, id: EventId, event: &NewEvent) {
-    if context.format < SECOND {
+    if context.format < FORMAT_V2 {
         return;
     }
     for term in terms(event) {

@@ -2,7 +2,7 @@
 //! open deliveries are discarded, and the metadata of its attempts is kept.
 
 use pushrail_model::attempt::Attempt;
-use pushrail_model::delivery::{Content, DeliveryKey};
+use pushrail_model::delivery::{DeliveryKey, PayloadState};
 use pushrail_model::event::Event;
 
 use crate::context::Context;
@@ -23,7 +23,7 @@ pub(crate) fn payload(context: &mut Context<'_, '_>, event: &Event, actor: &str)
             discarded += 1;
         }
         if let Some(mut delivery) = tables::get(context.txn, &key)? {
-            (delivery.content, delivery.transformed_by) = (Content::Expunged, None);
+            (delivery.content, delivery.transformed_by) = (PayloadState::Expunged, None);
             lifecycle::remember(context, &key, &delivery);
         }
     }
@@ -87,7 +87,7 @@ fn shared_answers(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<()
         };
         answer(context, &first)?;
     }
-    for refusal in &attempt.refusals {
+    for refusal in &attempt.rejections {
         own_answers(
             context,
             &DeliveryKey {
@@ -102,6 +102,6 @@ fn shared_answers(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<()
 /// Erases an attempt's responses. Returns whether there was anything to erase.
 fn erase(attempt: &mut Attempt) -> bool {
     attempt
-        .observations()
+        .responses_mut()
         .fold(false, |any, observed| observed.erase() | any)
 }

@@ -12,13 +12,13 @@ use crate::tables::cluster::Format;
 
 /// Returns the current data format.
 pub(crate) fn present(read: &dyn Read) -> Result<u32, StoreError> {
-    Ok(tables::get(read, &FormatKey {})?.map_or(format::FIRST, |row| row.format))
+    Ok(tables::get(read, &FormatKey {})?.map_or(format::FORMAT_V1, |row| row.format))
 }
 
 /// Raises the data format to `format`, unless the state has already reached it.
 pub(crate) fn raise(context: &mut Context<'_, '_>, format: u32) -> Result<(), StoreError> {
     if format > context.format {
-        if context.format < format::SECOND {
+        if context.format < format::FORMAT_V2 {
             record_order::begin(context);
         }
         let row = Format {

@@ -16,8 +16,8 @@ mod settings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::ControlFlow;
 
-use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, Filtering};
-use pushrail_model::health::Latest;
+use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, FilteringState};
+use pushrail_model::health::LatestAttempts;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, EventId, TenantNo};
 use pushrail_model::limits;
@@ -132,9 +132,10 @@ impl Check {
             });
             let counts = counts.or_default();
             let is_cancelled = matches!(delivery.state, DeliveryState::Cancelled { .. });
-            self.expect(is_cancelled || delivery.filtering != Filtering::Excluded, || {
-                format!("the delivery {key:?} is excluded by filtering, but was not cancelled")
-            });
+            self.expect(
+                is_cancelled || delivery.filtering != FilteringState::Excluded,
+                || format!("the delivery {key:?} is excluded by filtering, but was not cancelled"),
+            );
             match delivery.state {
                 DeliveryState::Scheduled { due: at } => {
                     due.insert(DueKey::of(queue, at, key.seq));
@@ -194,7 +195,11 @@ impl Check {
         };
         let event = events::get(read, key.tenant, id)?;
         let there = event.as_ref().is_some_and(|event| {
-            event.new.destinations.get(usize::from(delivery.place)) == Some(&key.destination)
+            event
+                .new
+                .destinations
+                .get(usize::from(delivery.destination_index))
+                == Some(&key.destination)
         });
         self.expect(there, || {
             format!("the event of {key:?} is missing, or lists another destination at the delivery's index")
@@ -434,7 +439,7 @@ fn with_rows(counts: DestinationCounts) -> DestinationCounts {
         discarded_dropped: 0,
         delivered_dropped: 0,
         expired_dropped: 0,
-        latest: Latest::default(),
+        latest: LatestAttempts::default(),
         ..counts
     }
 }

@@ -4,7 +4,7 @@
 //! Invariant: a job's `retrying` and pending counts equal the numbers of deliveries that refer to it.
 
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
-use pushrail_model::job::{FollowedBy, Job, JobOutcome};
+use pushrail_model::job::{Job, JobOutcome, TrackingJob};
 
 use crate::context::Context;
 use crate::keys::JobKey;
@@ -24,11 +24,11 @@ pub(crate) fn follow(
     if job.outcome.is_none() {
         return Ok(());
     }
-    let new = FollowedBy {
+    let new = TrackingJob {
         job: job.number,
         has_failed: false,
     };
-    match delivery.followed_by.replace(new) {
+    match delivery.tracked_by.replace(new) {
         Some(earlier) if earlier.has_failed => count(context, key, earlier, |outcome| &mut outcome.failed),
         Some(earlier) => count(context, key, earlier, |outcome| &mut outcome.cancelled),
         None => Ok(()),
@@ -42,12 +42,12 @@ pub(crate) fn note(
     key: &DeliveryKey,
     delivery: &mut Delivery,
 ) -> Result<(), StoreError> {
-    let Some(by) = delivery.followed_by.take() else {
+    let Some(by) = delivery.tracked_by.take() else {
         return Ok(());
     };
     match delivery.state {
         DeliveryState::Scheduled { .. } => {
-            delivery.followed_by = Some(FollowedBy {
+            delivery.tracked_by = Some(TrackingJob {
                 has_failed: true,
                 ..by
             });
@@ -70,7 +70,7 @@ pub(crate) fn note(
 fn count(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,
-    by: FollowedBy,
+    by: TrackingJob,
     counter: fn(&mut JobOutcome) -> &mut u64,
 ) -> Result<(), StoreError> {
     let key = JobKey {

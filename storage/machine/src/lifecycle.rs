@@ -7,7 +7,7 @@
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::dead_letter::DeadLetter;
-use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState, Filtering, NEVER};
+use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, FilteringState, NEVER, PayloadState};
 use pushrail_model::ids::Run;
 use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::time::{Span, Timestamp};
@@ -30,14 +30,14 @@ pub(crate) fn begin(
     place: u16,
     due: Timestamp,
     order_group: Option<u64>,
-    content: Content,
+    content: PayloadState,
 ) -> Result<(), StoreError> {
     let waits = match order_group {
         Some(group) => ordering::join(context, key, group)?,
         None => false,
     };
     let delivery = Delivery {
-        place,
+        destination_index: place,
         state: DeliveryState::Scheduled {
             due: if waits { NEVER } else { due },
         },
@@ -52,8 +52,8 @@ pub(crate) fn begin(
         content,
         transformed_by: None,
         cancelled_by_transform: false,
-        filtering: Filtering::AsPublished,
-        followed_by: None,
+        filtering: FilteringState::AsPublished,
+        tracked_by: None,
     };
     working_keys::count(context, key, &delivery, false)?;
     enter(context, target, key, &delivery);
@@ -100,7 +100,7 @@ pub(crate) fn dead_letter(
     tables::put(context.txn, key, &delivery);
     let letter = DeadLetter {
         delivery: *key,
-        place: delivery.place,
+        destination_index: delivery.destination_index,
         event_type: last.event_type.clone(),
         died,
         run: delivery.run,

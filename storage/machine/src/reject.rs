@@ -26,14 +26,14 @@ pub(crate) fn not_found(kind: &str, id: impl Display) -> Response {
 /// Rejects a command because it would exceed `limit`.
 pub(crate) fn limit_reached(what: &str, limit: u64) -> Response {
     Response::Rejected(Rejection::LimitReached {
-        what: what.to_owned(),
+        resource: what.to_owned(),
         limit,
     })
 }
 
 /// Rejects a command because the object no longer has the expected version.
 pub(crate) fn version_moved(present: u64) -> Response {
-    Response::Rejected(Rejection::VersionMoved { present })
+    Response::Rejected(Rejection::VersionMoved { current: present })
 }
 
 /// Rejects a removal because the object is not empty.
@@ -41,7 +41,7 @@ pub(crate) fn not_empty(kind: &str, id: impl Display, holds: String) -> Response
     Response::Rejected(Rejection::NotEmpty {
         kind: kind.to_owned(),
         id: id.to_string(),
-        holds,
+        contents: holds,
     })
 }
 

@@ -143,7 +143,7 @@ pub(crate) fn exists(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bo
     let Some(tenant) = tenant.filter(|tenant| tenant.number == led.tenant) else {
         return Ok(false);
     };
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     Ok(match asked.object {
         Object::EventType(_) => false,
         Object::Portal | Object::Issuer | Object::Tenant => true,
@@ -172,7 +172,7 @@ fn response(asked: &Asked<'_>, led: &Led) -> Response {
         Object::Destination(id) => Response::Destination {
             number: DestinationNo(led.object),
             version,
-            shard: ShardId::of(Partition::of(asked.tenant), id),
+            shard: ShardId::for_destination(Partition::for_tenant(asked.tenant), id),
         },
         Object::Route(_) => Response::Route {
             number: RouteNo(led.object),
@@ -191,7 +191,7 @@ fn key_of(asked: &Asked<'_>) -> RequestKey {
         Object::Route(id) => (3, id.to_string()),
     };
     RequestKey {
-        partition: Partition::of(asked.tenant),
+        partition: Partition::for_tenant(asked.tenant),
         tenant: Ended(asked.tenant.clone()),
         sort,
         object: Ended(object),

@@ -3,7 +3,7 @@
 //! Invariant: until the new cluster is resumed, no node owns a shard, so no attempt starts, and all retry windows are
 //! paused.
 
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::{Epoch, LogIndex, NodeId};
 use pushrail_model::shard::Ownership;
 
@@ -58,7 +58,7 @@ pub fn restore(
     context.tick();
     // Raise the data format to 2. In format 1, the new cluster would reuse the event ids that the source cluster issued
     // after the backup.
-    format::raise(&mut context, SECOND)?;
+    format::raise(&mut context, FORMAT_V2)?;
     for (shard, ownership) in query::assignment::all(context.txn)? {
         let unowned = Ownership {
             owner: NOBODY,

@@ -50,7 +50,7 @@ pub(crate) fn kept(rows: Bucketed, retention: &Retention) -> Span {
         // Tenants cannot configure how long request results are kept, so the period in which a request can be repeated
         // is the same for all callers.
         Bucketed::Requests => limits::REQUEST_WINDOW,
-        Bucketed::Minutes => limits::MINUTES_KEPT,
+        Bucketed::Minutes => limits::MINUTE_COUNTS_RETENTION,
     }
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn attempt_may_be_gone(start: Timestamp, now: Timestamp) -> bool {
 
 /// Whether a replay result or finished job with the timestamp `at` has expired.
 pub(crate) fn request_over(at: Timestamp, now: Timestamp) -> bool {
-    at.plus(limits::REQUESTS_KEPT) <= now
+    at.plus(limits::REQUEST_RETENTION) <= now
 }
 
 /// How much of an event is still needed by its deliveries after the event's retention has ended.

@@ -35,7 +35,7 @@ use pushrail_model::dead_letter::DeadLetter;
 use pushrail_model::delivery::{Delivery, DeliveryKey};
 use pushrail_model::destination::Destination;
 use pushrail_model::job::Job;
-use pushrail_model::replay::Replay;
+use pushrail_model::replay::ReplayRecord;
 use pushrail_model::route::Route;
 use pushrail_model::shard::Ownership;
 use pushrail_model::tenant::Tenant;
@@ -69,7 +69,7 @@ rows! {
     DestinationKey => Destination,
     RouteKey => Route,
     AssignmentKey => Ownership,
-    ReplayKey => Replay,
+    ReplayKey => ReplayRecord,
     DeliveryKey => Delivery,
     DeadLetterKey => DeadLetter,
     AttemptKey => AttemptRecord,

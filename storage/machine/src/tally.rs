@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
-use pushrail_model::health::{Counted, LastFailure, Latest};
+use pushrail_model::health::{AttemptCounters, LastFailure, LatestAttempts};
 use pushrail_model::hint::DestinationRef;
 use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::shard::ShardId;
@@ -31,7 +31,7 @@ pub(crate) struct Tally {
     destinations: BTreeMap<DestinationCountsKey, Deltas>,
     shards: BTreeMap<ShardId, i64>,
     causes: BTreeMap<CauseCountKey, i64>,
-    minutes: BTreeMap<MinuteCountsKey, Counted>,
+    minutes: BTreeMap<MinuteCountsKey, AttemptCounters>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -44,7 +44,7 @@ struct Deltas {
     expired_dropped: i64,
     discarded: i64,
     discarded_dropped: i64,
-    latest: Latest,
+    latest: LatestAttempts,
 }
 
 impl Tally {
@@ -72,21 +72,21 @@ impl Tally {
     /// Counts an attempt. `ended` is the delivery's final state, if the attempt ended it.
     pub(crate) fn attempted(&mut self, attempt: &Attempt, ended: Option<FinalState>, now: Timestamp) {
         let latest = &mut self.deltas(&attempt.delivery).latest;
-        let mut counted = Counted {
+        let mut counted = AttemptCounters {
             delivered: u64::from(ended == Some(FinalState::Delivered)),
             dead: u64::from(ended == Some(FinalState::Dead)),
-            took: attempt.took,
-            slowest: attempt.took,
-            ..Counted::default()
+            total_duration: attempt.duration,
+            slowest: attempt.duration,
+            ..AttemptCounters::default()
         };
         match &attempt.outcome {
-            Outcome::Delivered => latest.succeed(now),
+            Outcome::Delivered => latest.record_success(now),
             // If the attempt failed because the event had expired, nothing was sent. Such an attempt therefore does not
             // affect the destination's health.
             Outcome::Failed(failure) if failure.cause == Cause::Expired => {}
             Outcome::Failed(failure) => {
                 counted.failed = 1;
-                latest.fail(LastFailure {
+                latest.record_failure(LastFailure {
                     cause: failure.cause,
                     status: attempt.observed.status,
                     at: now,
@@ -95,7 +95,7 @@ impl Tally {
         }
         let minute = self.minutes.entry(MinuteCountsKey::of(&attempt.delivery, now));
         let minute = minute.or_default();
-        *minute = minute.plus(counted);
+        *minute = minute.merge(counted);
     }
 
     /// Returns the number of a destination's dead letters, including the pending changes of this log entry. If `cause`
@@ -188,7 +188,7 @@ impl Tally {
                 expired_dropped: moved(&key, counts.expired_dropped, deltas.expired_dropped)?,
                 discarded: moved(&key, counts.discarded, deltas.discarded)?,
                 discarded_dropped: moved(&key, counts.discarded_dropped, deltas.discarded_dropped)?,
-                latest: counts.latest.followed_by(deltas.latest),
+                latest: counts.latest.merge_later(deltas.latest),
             };
             tables::put(txn, &key, &counts);
             if health(&counts) != before {
@@ -202,7 +202,7 @@ impl Tally {
                 changed.push((key.partition, key.tenant, key.destination));
             }
             let counted = tables::get(txn, &key)?.unwrap_or_default();
-            tables::put(txn, &key, &counted.plus(added));
+            tables::put(txn, &key, &counted.merge(added));
         }
         for (shard, delta) in self.shards {
             if delta == 0 {

@@ -1,7 +1,7 @@
 //! Stores and reference-counts the keys with which the cluster decrypts private events.
 //! Invariant: a key is stored exactly as long as a delivery of its event is scheduled or dead.
 
-use pushrail_model::delivery::{Content, Delivery, DeliveryKey};
+use pushrail_model::delivery::{Delivery, DeliveryKey, PayloadState};
 use pushrail_model::payload::WorkingKey;
 
 use crate::codec::wire::message;
@@ -50,7 +50,7 @@ pub(crate) fn count(
     delivery: &Delivery,
     was_open: bool,
 ) -> Result<(), StoreError> {
-    if delivery.content != Content::Sealed || delivery.state.is_open() == was_open {
+    if delivery.content != PayloadState::Sealed || delivery.state.is_open() == was_open {
         return Ok(());
     }
     let place = place(of);

@@ -1,6 +1,6 @@
 //! API keys, which authenticate callers, and the roles that authorize them.
 
-use crate::format::{SECOND, THIRD};
+use crate::format::{FORMAT_V2, FORMAT_V3};
 use crate::ids::{ApiKeyId, TenantId};
 use crate::time::Timestamp;
 
@@ -47,11 +47,11 @@ pub struct ApiKey {
 
 impl ApiKey {
     /// Returns the oldest data format that allows the key's role and scope.
-    pub fn format(&self) -> u32 {
+    pub fn required_format(&self) -> u32 {
         match self.role {
-            Role::Backend | Role::Metrics | Role::Backup => THIRD,
-            Role::Publisher | Role::Reader if self.tenant.is_none() => THIRD,
-            Role::Admin | Role::Operator | Role::Tenant | Role::Publisher | Role::Reader => SECOND,
+            Role::Backend | Role::Metrics | Role::Backup => FORMAT_V3,
+            Role::Publisher | Role::Reader if self.tenant.is_none() => FORMAT_V3,
+            Role::Admin | Role::Operator | Role::Tenant | Role::Publisher | Role::Reader => FORMAT_V2,
         }
     }
 
@@ -63,7 +63,7 @@ impl ApiKey {
 
 /// A summary of the requests that a node denied in one minute.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Denied {
+pub struct DenialSummary {
     /// The API key that the requests used, or `None` if they had no valid key.
     pub key: Option<ApiKeyId>,
     /// The number of denied requests.
@@ -73,5 +73,5 @@ pub struct Denied {
     /// The client address of the last request.
     pub address: String,
     /// Why the last request was denied.
-    pub why: String,
+    pub reason: String,
 }

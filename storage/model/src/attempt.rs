@@ -4,18 +4,18 @@ use crate::delivery::{AttemptMark, DeliveryKey};
 use crate::event::EventType;
 use crate::ids::{AttemptNumber, Epoch, EventSeq, NodeId, Run};
 use crate::outcome::{Failure, Observed, Outcome};
-use crate::payload::Transformed;
+use crate::payload::TransformResult;
 use crate::time::{Span, Timestamp};
 use crate::verdict::Verdict;
 
 /// Describes a request that sent a batch of events. The response is stored only in the attempt record of the batch's
 /// first event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Exchange {
+pub struct BatchExchange {
     /// The first event of the batch.
     pub first: EventSeq,
     /// The index of this destination in the first event's list of destinations. It is part of that event's delivery id.
-    pub place: u16,
+    pub destination_index: u16,
     /// The run (series of attempts) of the first event's delivery at the time when the batch was sent.
     pub run: Run,
     /// The attempt number of the batch's first event, within its delivery's run.
@@ -28,16 +28,16 @@ pub struct Exchange {
 
 /// A batch that the destination rejected because of one of its events. The other events are sent again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Refusal {
+pub struct BatchRejection {
     /// The first event of the batch. The destination's response is stored only once, in the attempt record of that
     /// first event.
     pub first: EventSeq,
     /// The index of this destination in the first event's list of destinations. It is part of that event's delivery id.
-    pub place: u16,
+    pub destination_index: u16,
     /// When the request started, according to the sending node's estimate of the cluster time.
     pub start: Timestamp,
     /// The duration of the request.
-    pub took: Span,
+    pub duration: Span,
     /// The number of events in the batch.
     pub events: u32,
     /// Why the batch was rejected.
@@ -50,7 +50,7 @@ pub struct Refusal {
 /// come from the settings are looked up by the destination's version. Those that a transform set are stored with the
 /// transform's result, where they are encrypted and erased like the payload.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Sent {
+pub struct RequestProvenance {
     /// The version of the destination whose settings the request used.
     pub destination_version: u64,
     /// Whether a transform changed the URL.
@@ -68,7 +68,7 @@ pub struct Attempt {
     pub delivery: DeliveryKey,
     /// The index of the delivery's destination in the event's list of destinations. `None` in records that were written
     /// before this field existed.
-    pub place: Option<u16>,
+    pub destination_index: Option<u16>,
     /// The event's type, stored here because attempts can outlive their event. `None` in records that predate this
     /// field.
     pub event_type: Option<EventType>,
@@ -83,7 +83,7 @@ pub struct Attempt {
     /// When the attempt started, according to the sending node's estimate of the cluster time.
     pub start: Timestamp,
     /// The duration of the attempt.
-    pub took: Span,
+    pub duration: Span,
     /// Whether the attempt succeeded or failed.
     pub outcome: Outcome,
     /// The destination's response, or the connection error.
@@ -91,24 +91,24 @@ pub struct Attempt {
     /// What the shard's owner decided to do next with the delivery.
     pub verdict: Verdict,
     /// The batch request that the attempt was part of, or `None` if the event was sent alone.
-    pub exchange: Option<Exchange>,
+    pub exchange: Option<BatchExchange>,
     /// Earlier batches that contained this event and that the destination rejected, oldest first. These requests do not
     /// count as attempts of the delivery.
-    pub refusals: Vec<Refusal>,
+    pub rejections: Vec<BatchRejection>,
     /// The attempt in which the destination's transform ran and produced the content that this attempt sent. `None` if
     /// the event was sent as it was published, without a transform.
     pub transformed_by: Option<AttemptMark>,
     /// The transform's result, if this attempt ran the transform. It is stored once, separately from the attempt
     /// record.
-    pub transformed: Option<Transformed>,
+    pub transformed: Option<TransformResult>,
     /// The configuration that the request was built from. `None` if nothing was sent, or if the attempt predates data
     /// format 3.
-    pub sent: Option<Sent>,
+    pub sent: Option<RequestProvenance>,
 }
 
 impl Attempt {
     /// Returns a compact reference to this attempt. The delivery stores the reference to find the attempt's record.
-    pub fn mark(&self) -> AttemptMark {
+    pub fn to_mark(&self) -> AttemptMark {
         AttemptMark {
             start: self.start,
             run: self.run,
@@ -118,9 +118,12 @@ impl Attempt {
     }
 
     /// Returns the responses to the earlier rejected batches, followed by the response to this attempt.
-    pub fn observations(&mut self) -> impl Iterator<Item = &mut Observed> {
-        let refused = self.refusals.iter_mut().map(|refusal| &mut refusal.observed);
-        refused.chain([&mut self.observed])
+    pub fn responses_mut(&mut self) -> impl Iterator<Item = &mut Observed> {
+        let rejected = self
+            .rejections
+            .iter_mut()
+            .map(|rejection| &mut rejection.observed);
+        rejected.chain([&mut self.observed])
     }
 }
 

@@ -33,8 +33,8 @@ pub(crate) fn decode<const N: usize>(text: &str) -> Option<[u8; N]> {
     let mut at = 0;
     let mut buffer: u32 = 0;
     let mut bits = 0;
-    for letter in text.bytes() {
-        let value = ALPHABET.iter().position(|&known| known == letter)?;
+    for character in text.bytes() {
+        let value = ALPHABET.iter().position(|&known| known == character)?;
         buffer = (buffer << 5) | u32::try_from(value).ok()?;
         bits += 5;
         if bits >= 8 {
@@ -52,7 +52,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_sorts_as_bytes_sort_and_comes_back() {
+    fn encoding_preserves_order_and_round_trips() {
         let mut pairs: Vec<([u8; 14], String)> = (0u64..2000)
             .map(|n| {
                 let mut bytes = [0u8; 14];
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_text_is_refused() {
+    fn rejects_invalid_text() {
         let text = encode(&[1u8; 14]);
         assert_eq!(decode::<14>(&text.to_uppercase()), None);
         assert_eq!(decode::<14>(&format!("{text}0")), None);

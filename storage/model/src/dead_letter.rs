@@ -13,7 +13,7 @@ pub struct DeadLetter {
     /// The failed delivery.
     pub delivery: DeliveryKey,
     /// The index of the delivery's destination in the event's list of destinations.
-    pub place: u16,
+    pub destination_index: u16,
     /// The event's type, as reported by the last attempt.
     pub event_type: Option<EventType>,
     /// When the delivery became a dead letter, in cluster time.

@@ -2,7 +2,7 @@
 //! replayed.
 
 use crate::ids::{AttemptNumber, DestinationNo, Epoch, EventSeq, Run, TenantNo};
-use crate::job::FollowedBy;
+use crate::job::TrackingJob;
 use crate::shard::Partition;
 use crate::time::{Span, Timestamp};
 use crate::verdict::DeathReason;
@@ -75,7 +75,7 @@ impl DeliveryState {
 
 /// How the payload of a delivery's event is stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Content {
+pub enum PayloadState {
     /// The payload is not encrypted.
     Plain,
     /// The payload is encrypted. The cluster keeps its key while any delivery of the event is scheduled or dead.
@@ -86,7 +86,7 @@ pub enum Content {
 
 /// How filters apply to a delivery whose filter failed when its event was published.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Filtering {
+pub enum FilteringState {
     /// The filters are not run again. The delivery's first run ends as a dead letter, and a replay sends the event.
     AsPublished,
     /// The destination's current routes and filters must select the event before it is sent.
@@ -112,7 +112,7 @@ pub struct AttemptMark {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delivery {
     /// The index of the delivery's destination in the event's list of destinations.
-    pub place: u16,
+    pub destination_index: u16,
     /// The current state.
     pub state: DeliveryState,
     /// The current run (series of attempts). The first run is 1, and each replay starts the next.
@@ -136,14 +136,14 @@ pub struct Delivery {
     /// key.
     pub order_group: Option<u64>,
     /// How the event's payload is stored.
-    pub content: Content,
+    pub content: PayloadState,
     /// The attempt that ran the destination's transform, or `None` if no transform has run. Retries and replays reuse
     /// the transform's output.
     pub transformed_by: Option<AttemptMark>,
     /// Whether the transform cancelled the delivery.
     pub cancelled_by_transform: bool,
     /// Whether a replay asked to run the filters again, and whether they excluded the event.
-    pub filtering: Filtering,
+    pub filtering: FilteringState,
     /// The job that is waiting for the delivery's result. Only a scheduled delivery can have one.
-    pub followed_by: Option<FollowedBy>,
+    pub tracked_by: Option<TrackingJob>,
 }

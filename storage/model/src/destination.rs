@@ -36,7 +36,7 @@ pub enum DestinationState {
 
 impl DestinationState {
     /// Whether deliveries are on hold, which they are in every state except `Active`.
-    pub fn holds(&self) -> bool {
+    pub fn is_on_hold(&self) -> bool {
         !matches!(self, Self::Active)
     }
 }
@@ -96,24 +96,24 @@ impl Default for DestinationSpec {
 impl DestinationSpec {
     /// Returns the oldest data format that can store this configuration. The first format supports only webhooks
     /// without labels, a rate limit, a transform, `hold_behind_dead` or `disable_after`.
-    pub fn format(&self) -> u32 {
+    pub fn required_format(&self) -> u32 {
         let is_plain = self.labels.is_empty()
             && self.rate_limit == 0
             && !self.hold_behind_dead
             && self.disable_after.is_none()
             && self.transform.is_empty();
         if self.certificate_expires.is_some() {
-            format::THIRD
+            format::FORMAT_V3
         } else if self.kind == "webhook" && is_plain {
-            format::FIRST
+            format::FORMAT_V1
         } else {
-            format::SECOND
+            format::FORMAT_V2
         }
     }
 
     /// Returns how long the destination may fail before it is disabled, or `None` if prolonged failure never disables
     /// it.
-    pub fn disabled_after(&self) -> Option<Span> {
+    pub fn effective_disable_after(&self) -> Option<Span> {
         let after = self.disable_after.unwrap_or(limits::DISABLE_AFTER);
         (after > Span::ZERO).then_some(after)
     }
@@ -169,7 +169,7 @@ impl Destination {
 
     /// Returns the total time that the destination has spent paused or disabled up to `now`, including a pause that is
     /// still in progress.
-    pub fn held_until(&self, now: Timestamp) -> Span {
+    pub fn total_held_time(&self, now: Timestamp) -> Span {
         match self.held_since {
             Some(since) => self.held.plus(now.since(since)),
             None => self.held,

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use crate::ids::{DestinationNo, EventId, InvalidId, LogIndex, NodeId, TenantNo};
 use crate::limits;
 use crate::payload::{Payload, WorkingKey};
-use crate::route::{DecisionReason, NOTICES, RoutingDecision};
+use crate::route::{DecisionReason, NOTICE_PREFIX, RoutingDecision};
 use crate::time::Timestamp;
 use crate::trace::TraceContext;
 
@@ -28,10 +28,10 @@ impl FromStr for EventType {
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
         let segments = || text.split('.');
-        let known = |b: u8| b.is_ascii_alphanumeric() || b == b'_' || b == b'-';
+        let is_allowed = |b: u8| b.is_ascii_alphanumeric() || b == b'_' || b == b'-';
         if text.len() > limits::EVENT_TYPE_BYTES_MAX
             || segments().count() > limits::EVENT_TYPE_SEGMENTS_MAX
-            || !segments().all(|segment| !segment.is_empty() && segment.bytes().all(known))
+            || !segments().all(|segment| !segment.is_empty() && segment.bytes().all(is_allowed))
         {
             return Err(InvalidId {
                 kind: "event type",
@@ -63,7 +63,7 @@ pub struct IdempotencyKey {
 
 /// The optional fields of an event.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Details {
+pub struct EventDetails {
     /// Key-value attributes. They are sent to receivers, and can be used to search for the event.
     pub attributes: BTreeMap<String, String>,
     /// The ordering key, or empty if the event has none. Destinations that preserve order receive events with the same
@@ -104,7 +104,7 @@ pub struct NewEvent {
     /// The node that received the event.
     pub received_by: NodeId,
     /// The optional fields.
-    pub details: Details,
+    pub details: EventDetails,
     /// The error messages of failed filters: one for each `FilterFailed` decision, in the same order.
     pub filter_errors: Vec<String>,
     /// The key that decrypts the payload, if the payload is encrypted. The key is stored separately from the event.
@@ -114,8 +114,11 @@ pub struct NewEvent {
 impl NewEvent {
     /// Whether this is a notice, which is an event that Pushrail published itself.
     pub fn is_notice(&self) -> bool {
-        let key = self.idempotency.as_ref().map_or("", |one| one.key.as_str());
-        self.event_type.as_str().starts_with(NOTICES) && key.starts_with("pushrail/")
+        let key = self
+            .idempotency
+            .as_ref()
+            .map_or("", |idempotency| idempotency.key.as_str());
+        self.event_type.as_str().starts_with(NOTICE_PREFIX) && key.starts_with("pushrail/")
     }
 
     /// Returns each decision together with its filter's error message, if the filter failed.

@@ -8,25 +8,25 @@
 use crate::ids::{DestinationId, RouteId, TenantId};
 
 /// The format of the first release.
-pub const FIRST: u32 = 1;
+pub const FORMAT_V1: u32 = 1;
 /// The second format. It adds event ids that are never reused, longer ids of tenants, destinations and routes,
 /// membership changes, API keys, indexes of events and failed attempts, and destination types other than webhooks.
-pub const SECOND: u32 = 2;
+pub const FORMAT_V2: u32 = 2;
 /// The third format, released in 0.2.0. Its additions include event types, portal settings, tenant profiles,
 /// recoveries, backfills, the issuer, trace contexts, and more destination settings.
-pub const THIRD: u32 = 3;
+pub const FORMAT_V3: u32 = 3;
 /// The newest format that this version reads. It also reads all older ones.
-pub const NEWEST: u32 = THIRD;
+pub const NEWEST: u32 = FORMAT_V3;
 
 /// The length limit of an id in the first format.
-const FIRST_NAME_BYTES_MAX: usize = 64;
+const V1_NAME_BYTES_MAX: usize = 64;
 
 macro_rules! name_format {
     ($($type:ty),+) => {
         $(impl $type {
             /// Returns the oldest data format that allows this id.
             pub fn format(&self) -> u32 {
-                format_of_name(self.as_str())
+                required_for_name(self.as_str())
             }
         })+
     };
@@ -35,11 +35,11 @@ macro_rules! name_format {
 name_format!(TenantId, DestinationId, RouteId);
 
 /// Returns the oldest data format that allows `name` as the id of a tenant, destination or route.
-pub fn format_of_name(name: &str) -> u32 {
+pub fn required_for_name(name: &str) -> u32 {
     let first = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
-    if name.len() <= FIRST_NAME_BYTES_MAX && name.bytes().all(first) {
-        FIRST
+    if name.len() <= V1_NAME_BYTES_MAX && name.bytes().all(first) {
+        FORMAT_V1
     } else {
-        SECOND
+        FORMAT_V2
     }
 }

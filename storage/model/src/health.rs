@@ -5,7 +5,7 @@ use crate::time::{Span, Timestamp};
 
 /// Counters for the attempts in a period of time.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counted {
+pub struct AttemptCounters {
     /// The number of successful deliveries.
     pub delivered: u64,
     /// The number of deliveries that became dead letters.
@@ -13,26 +13,26 @@ pub struct Counted {
     /// The number of failed attempts.
     pub failed: u64,
     /// The total duration of all attempts.
-    pub took: Span,
+    pub total_duration: Span,
     /// The duration of the slowest attempt.
     pub slowest: Span,
 }
 
-impl Counted {
+impl AttemptCounters {
     /// Combines the counters of two periods.
     #[must_use]
-    pub fn plus(self, other: Self) -> Self {
+    pub fn merge(self, other: Self) -> Self {
         Self {
             delivered: self.delivered.saturating_add(other.delivered),
             dead: self.dead.saturating_add(other.dead),
             failed: self.failed.saturating_add(other.failed),
-            took: self.took.plus(other.took),
+            total_duration: self.total_duration.plus(other.total_duration),
             slowest: self.slowest.max(other.slowest),
         }
     }
 
     /// Returns the successes per thousand attempts, or `None` if there were no attempts.
-    fn per_mille(self) -> Option<u64> {
+    fn success_per_mille(self) -> Option<u64> {
         let attempts = self.delivered.saturating_add(self.failed);
         self.delivered.saturating_mul(1000).checked_div(attempts)
     }
@@ -51,7 +51,7 @@ pub struct LastFailure {
 
 /// A summary of a destination's latest attempts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Latest {
+pub struct LatestAttempts {
     /// When a delivery last succeeded.
     pub delivered: Option<Timestamp>,
     /// The number of consecutive failures since the last success.
@@ -70,33 +70,33 @@ pub struct Latest {
     pub failed_earlier: Option<Timestamp>,
 }
 
-impl Latest {
+impl LatestAttempts {
     /// Records a successful delivery.
-    pub fn succeed(&mut self, now: Timestamp) {
+    pub fn record_success(&mut self, now: Timestamp) {
         *self = Self {
             delivered: Some(now),
             recovered: self.failing.map(|_| now).or(self.recovered),
-            failed_earlier: self.last_failed(),
+            failed_earlier: self.last_failed_at(),
             ..Self::default()
         };
     }
 
     /// Records a failed attempt.
-    pub fn fail(&mut self, failure: LastFailure) {
+    pub fn record_failure(&mut self, failure: LastFailure) {
         self.failures = self.failures.saturating_add(1);
         self.failing_since.get_or_insert(failure.at);
         self.last_failure = Some(failure);
-        self.look();
+        self.update_failing();
     }
 
     /// Merges this summary with the summary of later attempts.
     #[must_use]
-    pub fn followed_by(self, later: Self) -> Self {
+    pub fn merge_later(self, later: Self) -> Self {
         if let Some(delivered) = later.delivered {
             let recovered = self.failing.map(|_| delivered).or(self.recovered);
             return Self {
                 recovered: later.recovered.or(recovered),
-                failed_earlier: later.failed_earlier.or(self.last_failed()),
+                failed_earlier: later.failed_earlier.or(self.last_failed_at()),
                 ..later
             };
         }
@@ -107,30 +107,30 @@ impl Latest {
             failing: self.failing.or(later.failing),
             ..self
         };
-        both.look();
+        both.update_failing();
         both
     }
 
     /// Returns when an attempt last failed, even if a delivery has succeeded since.
-    pub fn last_failed(&self) -> Option<Timestamp> {
+    pub fn last_failed_at(&self) -> Option<Timestamp> {
         self.last_failure.map(|last| last.at).or(self.failed_earlier)
     }
 
     /// Whether the last failure affects all events: the credential was rejected, or the target does not exist.
-    fn is_refused(&self) -> bool {
+    fn is_auth_or_missing_failure(&self) -> bool {
         self.last_failure
             .is_some_and(|last| matches!(last.cause, Cause::Auth | Cause::Missing))
     }
 
-    fn look(&mut self) {
-        if self.failures >= FAILING_FAILURES || self.is_refused() {
+    fn update_failing(&mut self) {
+        if self.failures >= FAILING_FAILURES || self.is_auth_or_missing_failure() {
             self.failing = self.failing.or(self.last_failure.map(|last| last.at));
         }
     }
 }
 
 /// The period of recent attempts from which health is computed.
-pub const LOOKS_BACK: Span = Span::from_secs(15 * 60);
+pub const HEALTH_WINDOW: Span = Span::from_secs(15 * 60);
 /// The number of consecutive failures at which a destination is degraded.
 const DEGRADED_FAILURES: u64 = 3;
 /// The number of consecutive failures at which a destination is failing.
@@ -165,7 +165,7 @@ pub enum Reason {
     /// The most recent attempts all failed.
     Failures,
     /// The credential was rejected or the target does not exist, so no event can be delivered.
-    Refused,
+    AuthOrMissing,
     /// Too many attempts failed in the last 15 minutes.
     Rate,
     /// Events are blocked by a dead letter that has the same ordering key.
@@ -176,11 +176,11 @@ pub enum Reason {
 
 /// The inputs from which a destination's health is computed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Signs {
+pub struct HealthInputs {
     /// The summary of the latest attempts.
-    pub latest: Latest,
+    pub latest: LatestAttempts,
     /// The counters of the last 15 minutes.
-    pub recent: Counted,
+    pub recent: AttemptCounters,
     /// How long the oldest due delivery has been waiting. Zero while the destination is paused or disabled.
     pub overdue: Span,
     /// Whether the destination is disabled.
@@ -189,14 +189,14 @@ pub struct Signs {
     pub blocked: bool,
 }
 
-impl Signs {
+impl HealthInputs {
     /// Returns the health status and its reason.
-    pub fn judge(&self) -> (Health, Reason) {
+    pub fn evaluate(&self) -> (Health, Reason) {
         let failures = self.latest.failures;
         let attempts = self.recent.delivered.saturating_add(self.recent.failed);
         let rate = self
             .recent
-            .per_mille()
+            .success_per_mille()
             .filter(|_| attempts >= RATE_ATTEMPTS_MIN)
             .unwrap_or(1000);
         // If a destination has recovered and has not failed since, a low success rate makes it only degraded, not
@@ -204,8 +204,8 @@ impl Signs {
         let recovering = self.latest.recovered.is_some() && failures == 0;
         if self.disabled {
             (Health::Failing, Reason::Disabled)
-        } else if self.latest.is_refused() {
-            (Health::Failing, Reason::Refused)
+        } else if self.latest.is_auth_or_missing_failure() {
+            (Health::Failing, Reason::AuthOrMissing)
         } else if self.latest.failing.is_some() {
             (Health::Failing, Reason::Failures)
         } else if rate < FAILING_PER_MILLE && !recovering {
@@ -228,10 +228,10 @@ impl Signs {
 mod tests {
     use super::*;
 
-    fn failed(cause: Cause, times: u64) -> Latest {
-        let mut latest = Latest::default();
+    fn after_failures(cause: Cause, times: u64) -> LatestAttempts {
+        let mut latest = LatestAttempts::default();
         for at in 1..=times {
-            latest.fail(LastFailure {
+            latest.record_failure(LastFailure {
                 cause,
                 status: None,
                 at: Timestamp(at),
@@ -240,93 +240,99 @@ mod tests {
         latest
     }
 
-    fn signs(latest: Latest, delivered: u64, failed: u64) -> Signs {
-        let recent = Counted {
+    fn inputs(latest: LatestAttempts, delivered: u64, failed: u64) -> HealthInputs {
+        let recent = AttemptCounters {
             delivered,
             failed,
-            ..Counted::default()
+            ..AttemptCounters::default()
         };
-        Signs {
+        HealthInputs {
             latest,
             recent,
-            ..Signs::default()
+            ..HealthInputs::default()
         }
     }
 
     #[test]
-    fn health_falls_with_failures_in_a_row() {
-        let judge = |times| signs(failed(Cause::Server, times), 0, times).judge().0;
-
-        assert_eq!(judge(2), Health::Healthy);
-        assert_eq!(judge(3), Health::Degraded);
-        assert_eq!(judge(10), Health::Failing);
-    }
-
-    #[test]
-    fn one_refused_credential_is_enough() {
-        let judged = signs(failed(Cause::Auth, 1), 5000, 1).judge();
-
-        assert_eq!(judged, (Health::Failing, Reason::Refused));
-    }
-
-    #[test]
-    fn a_rate_counts_once_there_are_enough_attempts() {
-        let judge = |delivered, failed| signs(Latest::default(), delivered, failed).judge();
-
-        assert_eq!(judge(1, 2), (Health::Healthy, Reason::Fine));
-        assert_eq!(judge(96, 4), (Health::Healthy, Reason::Fine));
-        assert_eq!(judge(94, 6), (Health::Degraded, Reason::Rate));
-        assert_eq!(judge(49, 51), (Health::Failing, Reason::Rate));
-    }
-
-    #[test]
-    fn what_is_due_for_long_shows() {
-        let late = Signs {
-            overdue: OVERDUE,
-            ..Signs::default()
+    fn consecutive_failures_degrade_health() {
+        let evaluate = |times| {
+            inputs(after_failures(Cause::Server, times), 0, times)
+                .evaluate()
+                .0
         };
 
-        assert_eq!(late.judge(), (Health::Degraded, Reason::Overdue(OVERDUE)));
+        assert_eq!(evaluate(2), Health::Healthy);
+        assert_eq!(evaluate(3), Health::Degraded);
+        assert_eq!(evaluate(10), Health::Failing);
     }
 
     #[test]
-    fn a_success_ends_a_row_of_failures_in_whatever_parts_they_are_told() {
-        let mut second = failed(Cause::Timeout, 2);
-        let both = failed(Cause::Server, 3).followed_by(second);
+    fn single_auth_failure_marks_failing() {
+        let evaluated = inputs(after_failures(Cause::Auth, 1), 5000, 1).evaluate();
+
+        assert_eq!(evaluated, (Health::Failing, Reason::AuthOrMissing));
+    }
+
+    #[test]
+    fn success_rate_needs_minimum_attempts() {
+        let evaluate = |delivered, failed| inputs(LatestAttempts::default(), delivered, failed).evaluate();
+
+        assert_eq!(evaluate(1, 2), (Health::Healthy, Reason::Fine));
+        assert_eq!(evaluate(96, 4), (Health::Healthy, Reason::Fine));
+        assert_eq!(evaluate(94, 6), (Health::Degraded, Reason::Rate));
+        assert_eq!(evaluate(49, 51), (Health::Failing, Reason::Rate));
+    }
+
+    #[test]
+    fn overdue_delivery_degrades_health() {
+        let late = HealthInputs {
+            overdue: OVERDUE,
+            ..HealthInputs::default()
+        };
+
+        assert_eq!(late.evaluate(), (Health::Degraded, Reason::Overdue(OVERDUE)));
+    }
+
+    #[test]
+    fn success_resets_failures_across_merges() {
+        let mut second = after_failures(Cause::Timeout, 2);
+        let both = after_failures(Cause::Server, 3).merge_later(second);
         assert_eq!((both.failures, both.failing_since), (5, Some(Timestamp(1))));
         assert_eq!(both.last_failure.unwrap().cause, Cause::Timeout);
 
-        second.succeed(Timestamp(9));
-        let after = both.followed_by(second);
+        second.record_success(Timestamp(9));
+        let after = both.merge_later(second);
         assert_eq!((after.failures, after.delivered), (0, Some(Timestamp(9))));
         assert_eq!(after.failing_since, None);
     }
 
     #[test]
-    fn the_last_failure_is_remembered_past_any_successes() {
-        let mut arrived = Latest::default();
-        arrived.succeed(Timestamp(20));
-        let mut both = failed(Cause::Server, 7);
-        both.succeed(Timestamp(20));
+    fn last_failure_time_survives_successes() {
+        let mut arrived = LatestAttempts::default();
+        arrived.record_success(Timestamp(20));
+        let mut both = after_failures(Cause::Server, 7);
+        both.record_success(Timestamp(20));
 
-        let in_parts = failed(Cause::Server, 3).followed_by(arrived).followed_by(arrived);
-        assert_eq!(arrived.last_failed(), None);
-        assert_eq!(in_parts.last_failed(), Some(Timestamp(3)));
-        assert_eq!(in_parts.followed_by(both).last_failed(), Some(Timestamp(7)));
+        let in_parts = after_failures(Cause::Server, 3)
+            .merge_later(arrived)
+            .merge_later(arrived);
+        assert_eq!(arrived.last_failed_at(), None);
+        assert_eq!(in_parts.last_failed_at(), Some(Timestamp(3)));
+        assert_eq!(in_parts.merge_later(both).last_failed_at(), Some(Timestamp(7)));
     }
 
     #[test]
-    fn it_is_known_when_a_destination_began_to_fail_and_when_it_recovered() {
-        let mut latest = failed(Cause::Server, 6).followed_by(failed(Cause::Server, 4));
+    fn records_failing_and_recovery_times() {
+        let mut latest = after_failures(Cause::Server, 6).merge_later(after_failures(Cause::Server, 4));
         assert_eq!(latest.failing, Some(Timestamp(4)));
-        latest = latest.followed_by(failed(Cause::Server, 1));
+        latest = latest.merge_later(after_failures(Cause::Server, 1));
         assert_eq!(latest.failing, Some(Timestamp(4)));
 
-        let mut arrived = Latest::default();
-        arrived.succeed(Timestamp(20));
-        latest = latest.followed_by(arrived);
+        let mut arrived = LatestAttempts::default();
+        arrived.record_success(Timestamp(20));
+        latest = latest.merge_later(arrived);
         assert_eq!((latest.failing, latest.recovered), (None, Some(Timestamp(20))));
-        latest.succeed(Timestamp(30));
+        latest.record_success(Timestamp(30));
         assert_eq!(latest.recovered, Some(Timestamp(20)));
     }
 }

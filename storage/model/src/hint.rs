@@ -41,7 +41,7 @@ pub enum Hint {
     /// A destination started failing or recovered, or gained or lost dead letters.
     Health {
         /// The destination.
-        of: DestinationRef,
+        destination: DestinationRef,
         /// The cluster time of the log entry that caused this hint. The timestamp of the change in health is no earlier
         /// than this time.
         at: Timestamp,

@@ -21,7 +21,7 @@ pub struct InvalidId {
     pub value: String,
 }
 
-fn invalid(kind: &'static str, rule: &'static str, value: &str) -> InvalidId {
+fn invalid_id_error(kind: &'static str, rule: &'static str, value: &str) -> InvalidId {
     InvalidId {
         kind,
         rule,
@@ -52,7 +52,7 @@ macro_rules! name {
                 let known = |b: u8| b.is_ascii_alphanumeric() || matches!(b, b'-' | b'_' | b'.');
                 let fits = (1..=limits::NAME_BYTES_MAX).contains(&text.len()) && text.bytes().all(known);
                 if !fits || matches!(text, "." | "..") {
-                    return Err(invalid($kind, rule, text));
+                    return Err(invalid_id_error($kind, rule, text));
                 }
                 Ok(Self(text.into()))
             }
@@ -172,7 +172,7 @@ impl FromStr for JobId {
         let number = number.filter(|number| format!("job_{number}") == text);
         number
             .map(|number| Self(JobNo(number)))
-            .ok_or_else(|| invalid("job id", "`job_` followed by a number", text))
+            .ok_or_else(|| invalid_id_error("job id", "`job_` followed by a number", text))
     }
 }
 
@@ -251,7 +251,7 @@ impl FromStr for EventId {
         text.strip_prefix("evt_")
             .and_then(base32::decode::<14>)
             .and_then(|bytes| Self::from_slice(&bytes))
-            .ok_or_else(|| invalid("event id", "`evt_` followed by 23 base32 characters", text))
+            .ok_or_else(|| invalid_id_error("event id", "`evt_` followed by 23 base32 characters", text))
     }
 }
 
@@ -261,22 +261,22 @@ pub struct DeliveryId {
     /// The event to deliver.
     pub event: EventId,
     /// The index of the delivery's destination in the event's list of destinations, starting at 0.
-    pub place: u16,
+    pub destination_index: u16,
 }
 
 impl DeliveryId {
     fn to_bytes(self) -> [u8; 16] {
         let mut out = [0; 16];
         out[..14].copy_from_slice(&self.event.to_bytes());
-        out[14..].copy_from_slice(&self.place.to_be_bytes());
+        out[14..].copy_from_slice(&self.destination_index.to_be_bytes());
         out
     }
 
     fn from_slice(bytes: &[u8]) -> Option<Self> {
-        let (event, place) = bytes.split_at_checked(14)?;
+        let (event, destination_index) = bytes.split_at_checked(14)?;
         Some(Self {
             event: EventId::from_slice(event)?,
-            place: u16::from_be_bytes(place.try_into().ok()?),
+            destination_index: u16::from_be_bytes(destination_index.try_into().ok()?),
         })
     }
 }
@@ -294,7 +294,7 @@ impl FromStr for DeliveryId {
         text.strip_prefix("dlv_")
             .and_then(base32::decode::<16>)
             .and_then(|bytes| Self::from_slice(&bytes))
-            .ok_or_else(|| invalid("delivery id", "`dlv_` followed by 26 base32 characters", text))
+            .ok_or_else(|| invalid_id_error("delivery id", "`dlv_` followed by 26 base32 characters", text))
     }
 }
 
@@ -313,7 +313,7 @@ pub struct AttemptId {
 
 impl AttemptId {
     /// Parses `text` as an attempt id, and returns the id of the attempt's event.
-    pub(crate) fn event_of(text: &str) -> Option<EventId> {
+    pub(crate) fn parse_event_id(text: &str) -> Option<EventId> {
         let bytes = base32::decode::<32>(text.strip_prefix("att_")?)?;
         EventId::from_slice(&bytes[..14])
     }
@@ -345,33 +345,36 @@ mod tests {
     use super::*;
 
     #[test]
-    fn public_ids_come_back_from_their_text() {
+    fn public_ids_round_trip_through_strings() {
         let event = EventId {
-            partition: Partition::of(&"acme".parse().unwrap()),
+            partition: Partition::for_tenant(&"acme".parse().unwrap()),
             seq: EventSeq {
                 index: 77_000,
                 position: 12,
             },
         };
-        let delivery = DeliveryId { event, place: 3 };
+        let delivery = DeliveryId {
+            event,
+            destination_index: 3,
+        };
 
         assert_eq!(event.to_string().parse::<EventId>(), Ok(event));
         assert_eq!(delivery.to_string().parse::<DeliveryId>(), Ok(delivery));
         assert_eq!(event.to_string().len(), 27);
         assert_eq!("job_17".parse::<JobId>(), Ok(JobId(JobNo(17))));
-        for wrong in ["job_", "job_017", "job_+1", "17", "evt_17"] {
-            assert!(wrong.parse::<JobId>().is_err(), "{wrong}");
+        for invalid in ["job_", "job_017", "job_+1", "17", "evt_17"] {
+            assert!(invalid.parse::<JobId>().is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn names_are_what_products_use_as_ids() {
+    fn names_accept_common_id_formats() {
         let longest = "x".repeat(128);
-        for right in ["acme-1", "cus_9s6XKzk", "Acme.eu", "...", "-", "7", &longest] {
-            assert_eq!(right.parse::<TenantId>().unwrap().as_str(), right);
+        for valid in ["acme-1", "cus_9s6XKzk", "Acme.eu", "...", "-", "7", &longest] {
+            assert_eq!(valid.parse::<TenantId>().unwrap().as_str(), valid);
         }
-        for wrong in ["", ".", "..", "a b", "a/b", "a:b", "ä", "a\0", &"x".repeat(129)] {
-            assert!(wrong.parse::<TenantId>().is_err(), "{wrong}");
+        for invalid in ["", ".", "..", "a b", "a/b", "a:b", "ä", "a\0", &"x".repeat(129)] {
+            assert!(invalid.parse::<TenantId>().is_err(), "{invalid}");
         }
     }
 }

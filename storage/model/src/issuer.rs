@@ -46,19 +46,19 @@ pub struct SigningKey {
 
 impl Issuer {
     /// Whether the issuer has a URL.
-    pub fn is_on(&self) -> bool {
+    pub fn is_enabled(&self) -> bool {
         !self.url.is_empty()
     }
 
     /// Returns the key that signs at `now`, or `None` if the issuer is off.
-    pub fn signing(&self, now: Timestamp) -> Option<&SigningKey> {
+    pub fn signing_key(&self, now: Timestamp) -> Option<&SigningKey> {
         let started = self.keys.iter().rfind(|key| key.signs_from <= now);
         started.or(self.keys.first())
     }
 
     /// Returns the keys that are published at `now`. Each comes with the time at which it is withdrawn, unless it is
     /// the newest key.
-    pub fn published(&self, now: Timestamp) -> impl Iterator<Item = (&SigningKey, Option<Timestamp>)> {
+    pub fn published_keys(&self, now: Timestamp) -> impl Iterator<Item = (&SigningKey, Option<Timestamp>)> {
         let successors = self.keys.iter().skip(1);
         let ends = successors.map(|next| Some(next.signs_from.plus(RETIRED_FOR)));
         let keys = self.keys.iter().zip(ends.chain([None]));
@@ -66,8 +66,8 @@ impl Issuer {
     }
 
     /// Deletes the keys that are no longer published at `now`.
-    pub fn drop_withdrawn(&mut self, now: Timestamp) {
-        let kept: Vec<SigningKey> = self.published(now).map(|(key, _)| key.clone()).collect();
+    pub fn drop_unpublished_keys(&mut self, now: Timestamp) {
+        let kept: Vec<SigningKey> = self.published_keys(now).map(|(key, _)| key.clone()).collect();
         self.keys = kept;
     }
 }
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_key_is_published_before_it_signs_and_until_its_tokens_have_expired() {
+    fn key_is_published_before_and_after_signing() {
         let key = |id: &str, signs_from| SigningKey {
             id: id.to_owned(),
             signs_from,
@@ -91,8 +91,11 @@ mod tests {
         };
 
         let at = |now| {
-            let published: Vec<&str> = issuer.published(now).map(|(key, _)| key.id.as_str()).collect();
-            (issuer.signing(now).unwrap().id.as_str(), published)
+            let published: Vec<&str> = issuer
+                .published_keys(now)
+                .map(|(key, _)| key.id.as_str())
+                .collect();
+            (issuer.signing_key(now).unwrap().id.as_str(), published)
         };
 
         assert_eq!(at(Timestamp::ZERO), ("old", vec!["old", "new"]));

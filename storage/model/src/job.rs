@@ -35,7 +35,7 @@ pub enum JobState {
 
 impl JobState {
     /// Whether the job is done or cancelled.
-    pub fn is_over(self) -> bool {
+    pub fn is_finished(self) -> bool {
         match self {
             Self::Running | Self::Paused => false,
             Self::Done | Self::Cancelled => true,
@@ -57,9 +57,9 @@ pub struct JobWindow {
     /// The log position of the first event after the time range.
     pub end: EventSeq,
     /// Whether to include deliveries that a transform cancelled.
-    pub cancelled_too: bool,
+    pub include_cancelled: bool,
     /// Whether to include deliveries that the filters of an earlier replay excluded.
-    pub excluded_too: bool,
+    pub include_excluded: bool,
 }
 
 /// A job's position in the rows that it scans. The order of the scan depends on what the job covers:
@@ -106,7 +106,7 @@ impl JobOutcome {
 
 /// A scheduled delivery's reference to the job whose outcome includes it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FollowedBy {
+pub struct TrackingJob {
     /// The job.
     pub job: JobNo,
     /// Whether an attempt has failed since the job sent the delivery.
@@ -115,7 +115,7 @@ pub struct FollowedBy {
 
 /// Why a backfill skips an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Skip {
+pub enum SkipReason {
     /// The event already has a delivery to the destination.
     AlreadyRouted,
     /// No route to the destination matches the event's type.
@@ -132,10 +132,10 @@ pub enum Skip {
     TooManyDestinations,
 }
 
-/// The number of events that a backfill has skipped, for each [`Skip`].
+/// The number of events that a backfill has skipped, for each [`SkipReason`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each field counts the `Skip` of the same name")]
-pub struct Skipped {
+pub struct SkipCounts {
     pub already_routed: u64,
     pub no_route: u64,
     pub filtered: u64,
@@ -145,22 +145,22 @@ pub struct Skipped {
     pub too_many_destinations: u64,
 }
 
-impl Skipped {
+impl SkipCounts {
     /// Counts one event.
-    pub fn count(&mut self, why: Skip) {
-        *match why {
-            Skip::AlreadyRouted => &mut self.already_routed,
-            Skip::NoRoute => &mut self.no_route,
-            Skip::Filtered => &mut self.filtered,
-            Skip::Private => &mut self.private,
-            Skip::Erased => &mut self.erased,
-            Skip::Expired => &mut self.expired,
-            Skip::TooManyDestinations => &mut self.too_many_destinations,
+    pub fn increment(&mut self, reason: SkipReason) {
+        *match reason {
+            SkipReason::AlreadyRouted => &mut self.already_routed,
+            SkipReason::NoRoute => &mut self.no_route,
+            SkipReason::Filtered => &mut self.filtered,
+            SkipReason::Private => &mut self.private,
+            SkipReason::Erased => &mut self.erased,
+            SkipReason::Expired => &mut self.expired,
+            SkipReason::TooManyDestinations => &mut self.too_many_destinations,
         } += 1;
     }
 
     /// Returns the sum of two counts.
-    pub fn plus(self, other: Self) -> Self {
+    pub fn merge(self, other: Self) -> Self {
         Self {
             already_routed: self.already_routed + other.already_routed,
             no_route: self.no_route + other.no_route,
@@ -213,7 +213,7 @@ pub struct Job {
     pub ended_by: String,
     /// The caller who started the job, if the change log recorded the start. When this is set, the change log also
     /// records the end of the job.
-    pub on_record: Option<Actor>,
+    pub audit_actor: Option<Actor>,
     /// The time range whose events the job replays or backfills, or `None` for any other kind of job.
     pub window: Option<JobWindow>,
     /// The maximum number of events per second, or 0 for as many as the destination can handle.
@@ -226,5 +226,5 @@ pub struct Job {
     /// The outcomes of the deliveries that the job sent, or `None` if the job does not track them.
     pub outcome: Option<JobOutcome>,
     /// The counts of the events that a backfill has skipped, or `None` for any other kind of job.
-    pub skipped: Option<Skipped>,
+    pub skipped: Option<SkipCounts>,
 }

@@ -37,7 +37,7 @@ pub fn deserialize_up_to<'de, D: Deserializer<'de>>(
     deserializer: D,
     values_max: usize,
 ) -> Result<Value, D::Error> {
-    let builder = Builder {
+    let builder = BoundedValueBuilder {
         values: &Cell::new(0),
         values_max,
     };
@@ -46,21 +46,21 @@ pub fn deserialize_up_to<'de, D: Deserializer<'de>>(
 
 /// Counts the elements of an array or the members of an object, without storing them. Counting stops at the first
 /// syntax error.
-pub fn length(json: &[u8]) -> usize {
+pub fn count_top_level_items(json: &[u8]) -> usize {
     let mut length = 0;
     // A syntax error is ignored here. The caller reports it later, when it parses the document.
-    drop(serde_json::Deserializer::from_slice(json).deserialize_any(Counter(&mut length)));
+    drop(serde_json::Deserializer::from_slice(json).deserialize_any(ItemCounter(&mut length)));
     length
 }
 
 /// Builds a `Value`, and counts the document's values.
 #[derive(Clone, Copy)]
-struct Builder<'a> {
+struct BoundedValueBuilder<'a> {
     values: &'a Cell<usize>,
     values_max: usize,
 }
 
-impl<'de> DeserializeSeed<'de> for Builder<'_> {
+impl<'de> DeserializeSeed<'de> for BoundedValueBuilder<'_> {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
@@ -72,7 +72,7 @@ impl<'de> DeserializeSeed<'de> for Builder<'_> {
     }
 }
 
-impl<'de> Visitor<'de> for Builder<'_> {
+impl<'de> Visitor<'de> for BoundedValueBuilder<'_> {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -129,9 +129,9 @@ impl<'de> Visitor<'de> for Builder<'_> {
     }
 }
 
-struct Counter<'a>(&'a mut usize);
+struct ItemCounter<'a>(&'a mut usize);
 
-impl<'de> Visitor<'de> for Counter<'_> {
+impl<'de> Visitor<'de> for ItemCounter<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -158,14 +158,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_reserved_key_of_serde_json_is_an_ordinary_key() {
+    fn serde_reserved_key_parses_as_ordinary_key() {
         let json = r#"{"$serde_json::private::RawValue":"[1]"}"#;
 
         assert_eq!(parse(json).unwrap().to_string(), json);
     }
 
     #[test]
-    fn the_number_of_values_is_limited() {
+    fn rejects_too_many_values() {
         let array = |values: usize| format!("[0{}]", ",0".repeat(values - 2));
 
         assert!(parse(array(JSON_VALUES_MAX)).is_ok());
@@ -174,14 +174,14 @@ mod tests {
     }
 
     #[test]
-    fn the_length_counts_one_level_up_to_a_syntax_error() {
+    fn counts_top_level_items_until_syntax_error() {
         for (json, expected) in [
             ("[1,[2,3],{}]", 3),
             (r#"{"a":[1,2]}"#, 1),
             ("[1,2,x,4]", 2),
             ("7", 0),
         ] {
-            assert_eq!(length(json.as_bytes()), expected, "{json}");
+            assert_eq!(count_top_level_items(json.as_bytes()), expected, "{json}");
         }
     }
 }

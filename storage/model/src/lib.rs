@@ -34,7 +34,7 @@ pub mod retry;
 pub mod route;
 pub mod search;
 pub mod shard;
-pub mod stray;
+pub mod shell_syntax;
 pub mod tenant;
 pub mod text;
 pub mod time;

@@ -110,15 +110,15 @@ pub const CREDENTIAL_OVERLAP_DEFAULT: Span = Span::DAY;
 pub const CREDENTIAL_OVERLAP_MAX: Span = Span(7 * Span::DAY.0);
 /// Maximum change log rows that are examined for one page of results. If a filter matches few rows, the call returns a
 /// short page instead of taking a long time.
-pub const CHANGES_LOOKED_AT_MAX: usize = 10_000;
+pub const CHANGES_SCANNED_MAX: usize = 10_000;
 /// The target size of a log entry in bytes, when several batches of commands are combined into one entry.
-pub const ENTRY_BYTES_WANTED: usize = 1024 * 1024;
+pub const ENTRY_BYTES_TARGET: usize = 1024 * 1024;
 /// Maximum bytes in a log entry.
 pub const ENTRY_BYTES_MAX: usize = 2 * 1024 * 1024;
 /// The target amount of work in a log entry that combines several commands or batches, measured in deliveries. The
 /// target equals two commands of the maximum size. If entries were limited only in bytes, small events with many routes
 /// could create 100,000 deliveries in one entry.
-pub const ENTRY_WEIGHT_WANTED: usize = 2 * COMMAND_DELIVERIES_MAX;
+pub const ENTRY_WEIGHT_TARGET: usize = 2 * COMMAND_DELIVERIES_MAX;
 /// Maximum bytes in a message between peers. It is far above the size of an entry, so every entry can be replicated.
 pub const PEER_MESSAGE_BYTES_MAX: usize = 16 * 1024 * 1024;
 /// Maximum batches of commands that one node may have proposed without yet acknowledging their responses. The state
@@ -140,7 +140,7 @@ pub const DELIVER_AHEAD_MAX: Span = Span(30 * Span::DAY.0);
 /// Maximum API keys in a cluster. The number is limited because removing a tenant scans all keys.
 pub const API_KEYS_MAX: usize = 10_000;
 /// How long records of denied requests are kept.
-pub const DENIED_KEPT: Span = Span(90 * Span::DAY.0);
+pub const DENIAL_RETENTION: Span = Span(90 * Span::DAY.0);
 /// Maximum API keys whose denied requests one command records.
 pub const COMMAND_DENIED_MAX: usize = 256;
 /// Maximum routes per tenant. The number is limited because every event stores the decision of every route.
@@ -211,7 +211,7 @@ pub const ATTEMPT_RETENTION: Span = Span(90 * Span::DAY.0);
 /// The maximum retention of attempts.
 pub const ATTEMPT_RETENTION_MAX: Span = Span(365 * Span::DAY.0);
 /// The retention of per-minute attempt counters, which is the same for all tenants.
-pub const MINUTES_KEPT: Span = Span(30 * Span::DAY.0);
+pub const MINUTE_COUNTS_RETENTION: Span = Span(30 * Span::DAY.0);
 /// The default retention of events and their payloads. An event is kept longer while a delivery needs it.
 pub const EVENT_RETENTION: Span = Span(30 * Span::DAY.0);
 /// The maximum retention of events.
@@ -226,7 +226,7 @@ pub const DEAD_LETTER_RETENTION: Span = Span(14 * Span::DAY.0);
 pub const DEAD_LETTER_RETENTION_MAX: Span = Span(90 * Span::DAY.0);
 /// How long replay results and finished jobs are kept, so that a repeated request finds them. Callers retry within
 /// minutes, and a month also covers requests that were stuck in a queue or in a stopped script.
-pub const REQUESTS_KEPT: Span = Span(30 * Span::DAY.0);
+pub const REQUEST_RETENTION: Span = Span(30 * Span::DAY.0);
 /// Maximum replay results and finished jobs that one command may delete. Each costs a read and a deletion.
 pub const UPKEEP_REQUESTS_MAX: usize = 256;
 /// Maximum tenants whose expired rows one command may delete for one day or hour. Each tenant costs one or two seeks
@@ -236,7 +236,7 @@ pub const UPKEEP_TENANTS_MAX: usize = 128;
 /// milliseconds.
 pub const UPKEEP_ROWS_MAX: usize = 1024;
 /// Maximum dead letters that one command may expire. Expiring a dead letter changes about five rows.
-pub const UPKEEP_LETTERS_MAX: usize = 256;
+pub const UPKEEP_DEAD_LETTERS_MAX: usize = 256;
 /// Maximum events that one command may delete.
 pub const UPKEEP_EVENTS_MAX: usize = 512;
 /// Maximum distinct destinations across all events that one command deletes. Each destination costs a seek.

@@ -17,20 +17,20 @@ pub struct NodeAddresses {
 /// The most recently requested state of a member. A founding member of the cluster has no such row until someone
 /// requests a change to that member.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MemberWish {
+pub struct DesiredMember {
     /// The member's addresses. Empty if the member is one of the cluster's founding nodes and is leaving.
     pub addresses: NodeAddresses,
     /// Whether the node should be a member.
-    pub standing: Standing,
+    pub status: DesiredStatus,
     /// The index of the entry that last changed this row.
     pub changed: LogIndex,
 }
 
 /// Whether a node should be a member.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum DesiredStatus {
     /// The node should be a member.
-    Wanted,
+    Active,
     /// The node is leaving or has left permanently. Its id is never reused.
     Retired {
         /// The replacement node, if any, which must be ready before this node leaves.
@@ -38,12 +38,12 @@ pub enum Standing {
     },
 }
 
-impl MemberWish {
+impl DesiredMember {
     /// Whether the node is leaving or has left.
     pub fn is_retired(&self) -> bool {
-        match self.standing {
-            Standing::Wanted => false,
-            Standing::Retired { .. } => true,
+        match self.status {
+            DesiredStatus::Active => false,
+            DesiredStatus::Retired { .. } => true,
         }
     }
 }

@@ -46,7 +46,7 @@ pub struct WorkingKey {
 /// The output of a destination's transform for one delivery. The output is encrypted if the event's payload is
 /// encrypted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Transformed {
+pub struct TransformResult {
     /// The body that is sent instead of the event's payload.
     pub body: Payload,
     /// The request's content type, URL, method and headers, as JSON. The state machine does not interpret them.

@@ -27,13 +27,13 @@ pub struct QuotaUse {
 impl QuotaUse {
     /// Returns the usage after one more event with a payload of `bytes` bytes.
     #[must_use]
-    pub fn with(self, quota: &Quota, bytes: u64, now: Timestamp) -> Self {
-        let takes = |amount: u64, rate: u64| match rate {
+    pub fn with_event(self, quota: &Quota, bytes: u64, now: Timestamp) -> Self {
+        let time_cost = |amount: u64, rate: u64| match rate {
             0 => Span::ZERO,
             rate => Span(amount.saturating_mul(1_000_000) / rate),
         };
-        let events = takes(1, quota.events_per_second.into());
-        let bytes = takes(bytes, quota.bytes_per_second);
+        let events = time_cost(1, quota.events_per_second.into());
+        let bytes = time_cost(bytes, quota.bytes_per_second);
         Self {
             events_until: self.events_until.max(now).plus(events),
             bytes_until: self.bytes_until.max(now).plus(bytes),
@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_accepted_takes_its_time_and_idle_time_is_not_saved() {
+    fn usage_accrues_without_idle_credit() {
         let quota = Quota {
             events_per_second: 10,
             bytes_per_second: 1_000,
@@ -55,14 +55,14 @@ mod tests {
         let begin = Timestamp(1_000_000);
 
         let two = QuotaUse::default()
-            .with(&quota, 100, begin)
-            .with(&quota, 400, begin);
-        let later = two.with(&quota, 0, begin.plus(Span::from_secs(9)));
+            .with_event(&quota, 100, begin)
+            .with_event(&quota, 400, begin);
+        let later = two.with_event(&quota, 0, begin.plus(Span::from_secs(9)));
 
         assert_eq!(two.events_until, begin.plus(Span(200_000)));
         assert_eq!(two.bytes_until, begin.plus(Span(500_000)));
         assert_eq!(later.events_until, begin.plus(Span(9_100_000)));
-        let free = QuotaUse::default().with(&Quota::default(), 100, begin);
+        let free = QuotaUse::default().with_event(&Quota::default(), 100, begin);
         assert_eq!(free.events_until, begin);
     }
 }

@@ -4,7 +4,7 @@ use crate::time::Timestamp;
 
 /// Which of the selected deliveries a replay applies to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum ReplayOf {
+pub enum ReplayScope {
     /// Replays dead letters.
     #[default]
     DeadLetters,
@@ -17,7 +17,7 @@ pub enum ReplayOf {
 /// The stored result of replaying a list of deliveries that the caller selected. Such a replay is a single command, not
 /// a job.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Replay {
+pub struct ReplayRecord {
     /// The id of the request. A repeated request gets the same results.
     pub request_id: String,
     /// When the replay was applied, in cluster time.
@@ -25,12 +25,12 @@ pub struct Replay {
     /// The hash of the list of deliveries. A request with the same id and a different list is rejected.
     pub content_hash: u128,
     /// One result for each selected delivery, in order.
-    pub answers: Vec<ReplayAnswer>,
+    pub results: Vec<ReplayOutcome>,
 }
 
 /// The result of discarding one delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DiscardAnswer {
+pub enum DiscardOutcome {
     /// The delivery was discarded, by this request or an earlier one.
     Discarded,
     /// The delivery is neither dead nor discarded, so it was left unchanged.
@@ -41,7 +41,7 @@ pub enum DiscardAnswer {
 
 /// The result of replaying one delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ReplayAnswer {
+pub enum ReplayOutcome {
     /// The delivery was restarted, or is now due.
     Started,
     /// The delivery is not a dead letter, so there is nothing to replay.

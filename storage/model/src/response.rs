@@ -2,7 +2,7 @@
 
 use crate::ids::{DestinationNo, EventId, JobNo, LogIndex, RouteNo, TenantNo};
 use crate::job::JobState;
-use crate::replay::{DiscardAnswer, ReplayAnswer};
+use crate::replay::{DiscardOutcome, ReplayOutcome};
 use crate::shard::ShardId;
 
 /// The response to one command.
@@ -11,9 +11,9 @@ pub enum Response {
     /// The command succeeded and has no result.
     Done,
     /// One result for each event, in order.
-    Events(Vec<EventAnswer>),
+    Events(Vec<AcceptResult>),
     /// One result for each attempt, in order.
-    Attempts(Vec<AttemptAnswer>),
+    Attempts(Vec<RecordResult>),
     /// The tenant that the command created, changed or removed.
     Tenant {
         /// The tenant's number in storage keys.
@@ -39,9 +39,9 @@ pub enum Response {
         version: u64,
     },
     /// One result for each delivery selected for a replay, in order.
-    Replay(Vec<ReplayAnswer>),
+    Replay(Vec<ReplayOutcome>),
     /// One result for each delivery selected for discarding, in order.
-    Discards(Vec<DiscardAnswer>),
+    Discards(Vec<DiscardOutcome>),
     /// The job that the command started or changed.
     Job {
         /// The job's number within its tenant.
@@ -74,7 +74,7 @@ pub enum Response {
 
 /// The result of publishing one event.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum EventAnswer {
+pub enum AcceptResult {
     /// The event is stored.
     Accepted {
         /// The event's id. For a duplicate, this is the original event's id.
@@ -91,14 +91,14 @@ pub enum EventAnswer {
     },
     /// The tenant's routes changed after the event was routed. The node must route the event again once it has applied
     /// the log up to this index.
-    RoutingMoved(LogIndex),
+    RoutingChanged(LogIndex),
     /// There is no such tenant.
     UnknownTenant,
 }
 
 /// The result of recording one attempt.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AttemptAnswer {
+pub enum RecordResult {
     /// The attempt was recorded, and its verdict was applied.
     Effective,
     /// The attempt was recorded, but its verdict came too late to change the delivery.
@@ -150,27 +150,27 @@ pub enum Rejection {
         id: String,
     },
     /// A limit has been reached.
-    #[error("the limit of {limit} {what} is reached")]
+    #[error("the limit of {limit} {resource} is reached")]
     LimitReached {
         /// The name of the limited resource, for the error message.
-        what: String,
+        resource: String,
         /// The maximum allowed.
         limit: u64,
     },
     /// The object has changed since the caller read it.
-    #[error("the object is at version {present}")]
+    #[error("the object is at version {current}")]
     VersionMoved {
         /// The current version.
-        present: u64,
+        current: u64,
     },
     /// The object cannot be removed because it is not empty.
-    #[error("{kind} `{id}` still has {holds}")]
+    #[error("{kind} `{id}` still has {contents}")]
     NotEmpty {
         /// The kind of object.
         kind: String,
         /// The object's id.
         id: String,
         /// A description of the object's remaining contents, for the error message.
-        holds: String,
+        contents: String,
     },
 }

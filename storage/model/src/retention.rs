@@ -21,16 +21,16 @@ pub struct Retention {
 
 /// A retention setting is outside the allowed range.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("must be between {} and {}, got {}", InWords(*least), InWords(*most), InWords(*found))]
+#[error("must be between {} and {}, got {}", DisplayDuration(*min), DisplayDuration(*max), DisplayDuration(*found))]
 pub struct RetentionOutOfBounds {
     /// The name of the setting.
     pub field: &'static str,
     /// The requested value.
     pub found: Span,
     /// The minimum.
-    pub least: Span,
+    pub min: Span,
     /// The maximum.
-    pub most: Span,
+    pub max: Span,
 }
 
 impl Retention {
@@ -54,19 +54,19 @@ impl Retention {
         self.idempotency_keys.unwrap_or(limits::IDEMPOTENCY_WINDOW)
     }
 
-    /// Returns these settings, and fills in each unset field from the tenant's current settings (`stands`).
+    /// Returns these settings, and fills in each unset field from the tenant's current settings (`current`).
     #[must_use]
-    pub fn over(self, stands: Self) -> Self {
+    pub fn with_fallback(self, current: Self) -> Self {
         Self {
-            attempts: self.attempts.or(stands.attempts),
-            events: self.events.or(stands.events),
-            dead_letters: self.dead_letters.or(stands.dead_letters),
-            idempotency_keys: self.idempotency_keys.or(stands.idempotency_keys),
+            attempts: self.attempts.or(current.attempts),
+            events: self.events.or(current.events),
+            dead_letters: self.dead_letters.or(current.dead_letters),
+            idempotency_keys: self.idempotency_keys.or(current.idempotency_keys),
         }
     }
 
     /// Returns an error for each setting that is outside its allowed range.
-    pub fn out_of_bounds(&self) -> Vec<RetentionOutOfBounds> {
+    pub fn bounds_violations(&self) -> Vec<RetentionOutOfBounds> {
         let day = limits::RETENTION_MIN;
         let letters_max = limits::DEAD_LETTER_RETENTION_MAX;
         let (keys_min, keys_max) = (limits::IDEMPOTENCY_WINDOW_MIN, limits::IDEMPOTENCY_WINDOW_MAX);
@@ -76,34 +76,34 @@ impl Retention {
             ("dead_letters", self.dead_letters, day, letters_max),
             ("idempotency_keys", self.idempotency_keys, keys_min, keys_max),
         ];
-        let wrong = rows.into_iter().filter_map(|(field, asked, least, most)| {
-            let found = asked.filter(|asked| !(least..=most).contains(asked))?;
+        let violations = rows.into_iter().filter_map(|(field, requested, min, max)| {
+            let found = requested.filter(|requested| !(min..=max).contains(requested))?;
             Some(RetentionOutOfBounds {
                 field,
                 found,
-                least,
-                most,
+                min,
+                max,
             })
         });
-        wrong.collect()
+        violations.collect()
     }
 }
 
 /// Displays a duration in whole days or hours where possible.
-struct InWords(Span);
+struct DisplayDuration(Span);
 
-impl fmt::Display for InWords {
+impl fmt::Display for DisplayDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self(span) = self;
         match (span.0 % Span::DAY.0, span.0 % Span::HOUR.0) {
-            (0, _) => counted(f, span.0 / Span::DAY.0, "day"),
-            (_, 0) => counted(f, span.0 / Span::HOUR.0, "hour"),
+            (0, _) => write_plural(f, span.0 / Span::DAY.0, "day"),
+            (_, 0) => write_plural(f, span.0 / Span::HOUR.0, "hour"),
             _ => write!(f, "{span}"),
         }
     }
 }
 
-fn counted(f: &mut fmt::Formatter<'_>, count: u64, unit: &str) -> fmt::Result {
+fn write_plural(f: &mut fmt::Formatter<'_>, count: u64, unit: &str) -> fmt::Result {
     let plural = if count == 1 { "" } else { "s" };
     write!(f, "{count} {unit}{plural}")
 }
@@ -113,21 +113,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_said_is_the_default() {
-        let said = Retention {
+    fn unset_periods_use_defaults() {
+        let explicit = Retention {
             events: Some(Span(2 * Span::DAY.0)),
             ..Retention::default()
         };
 
-        assert_eq!(said.events(), Span(2 * Span::DAY.0));
-        assert_eq!(said.attempts(), limits::ATTEMPT_RETENTION);
-        assert_eq!(said.out_of_bounds(), []);
+        assert_eq!(explicit.events(), Span(2 * Span::DAY.0));
+        assert_eq!(explicit.attempts(), limits::ATTEMPT_RETENTION);
+        assert_eq!(explicit.bounds_violations(), []);
     }
 
     #[test]
-    fn what_a_change_does_not_say_stays_as_it_stands() {
+    fn update_keeps_omitted_periods() {
         let days = |days| Some(Span(days * Span::DAY.0));
-        let stands = Retention {
+        let current = Retention {
             events: days(2),
             attempts: days(5),
             ..Retention::default()
@@ -138,14 +138,14 @@ mod tests {
             ..Retention::default()
         };
 
-        let changed = change.over(stands);
+        let changed = change.with_fallback(current);
 
         assert_eq!((changed.events, changed.attempts), (days(3), days(5)));
         assert_eq!((changed.dead_letters, changed.idempotency_keys), (days(4), None));
     }
 
     #[test]
-    fn the_bounds_themselves_are_allowed_and_nothing_beyond() {
+    fn retention_bounds_are_inclusive() {
         let keys = |span| Retention {
             idempotency_keys: Some(span),
             ..Retention::default()
@@ -157,25 +157,29 @@ mod tests {
         assert!(
             inside
                 .into_iter()
-                .all(|span| keys(span).out_of_bounds().is_empty())
+                .all(|span| keys(span).bounds_violations().is_empty())
         );
-        assert_eq!(keys(below).out_of_bounds()[0].field, "idempotency_keys");
+        assert_eq!(keys(below).bounds_violations()[0].field, "idempotency_keys");
         assert_eq!(
-            keys(above).out_of_bounds()[0].to_string(),
+            keys(above).bounds_violations()[0].to_string(),
             "must be between 1 hour and 7 days, got 169 hours"
         );
     }
 
     #[test]
-    fn all_that_is_wrong_is_said() {
-        let wrong = Retention {
+    fn reports_all_out_of_bounds_fields() {
+        let invalid = Retention {
             attempts: Some(Span::HOUR),
             events: Some(Span(366 * Span::DAY.0)),
             dead_letters: Some(Span(91 * Span::DAY.0)),
             idempotency_keys: None,
         };
 
-        let fields: Vec<_> = wrong.out_of_bounds().iter().map(|wrong| wrong.field).collect();
+        let fields: Vec<_> = invalid
+            .bounds_violations()
+            .iter()
+            .map(|invalid| invalid.field)
+            .collect();
 
         assert_eq!(fields, ["attempts", "events", "dead_letters"]);
     }

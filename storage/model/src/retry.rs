@@ -17,7 +17,7 @@ impl Jitter {
         Self(500_000 + random % 500_001)
     }
 
-    fn of(self, span: Span) -> Span {
+    fn apply(self, span: Span) -> Span {
         let micros = u128::from(span.0) * u128::from(self.0) / 1_000_000;
         Span(u64::try_from(micros).unwrap_or(u64::MAX))
     }
@@ -25,7 +25,7 @@ impl Jitter {
 
 /// The delays before retries.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Waits {
+pub enum RetryDelays {
     /// Exponential backoff. The delay before retry n (from 0) is `first × factorⁿ`, capped and then reduced by jitter.
     Exponential {
         /// The delay before the first retry.
@@ -45,7 +45,7 @@ pub enum Waits {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetryPolicy {
     /// The delays before retries.
-    pub waits: Waits,
+    pub waits: RetryDelays,
     /// The retry window: the period in which retries may be scheduled. It starts when the first attempt is due. Time
     /// during which the destination is paused or disabled does not count.
     pub window: Span,
@@ -59,7 +59,7 @@ impl Default for RetryPolicy {
     /// most 10 retries within 24 h. After a sign of overload, the minimum delay is 60 s.
     fn default() -> Self {
         Self {
-            waits: Waits::Exponential {
+            waits: RetryDelays::Exponential {
                 first: Span::from_secs(5),
                 factor: 4,
                 cap: Span(6 * Span::HOUR.0),
@@ -75,16 +75,16 @@ impl RetryPolicy {
     /// Returns the maximum number of retries after the first attempt.
     pub fn retries_max(&self) -> u32 {
         match &self.waits {
-            Waits::Exponential { retries, .. } => *retries,
-            Waits::Explicit(waits) => u32::try_from(waits.len()).unwrap_or(u32::MAX),
+            RetryDelays::Exponential { retries, .. } => *retries,
+            RetryDelays::Explicit(waits) => u32::try_from(waits.len()).unwrap_or(u32::MAX),
         }
     }
 
     /// Returns the longest delay before a retry, without jitter.
     pub fn longest_delay(&self) -> Span {
         match &self.waits {
-            Waits::Exponential { cap, .. } => *cap,
-            Waits::Explicit(waits) => waits.iter().copied().max().unwrap_or(Span::ZERO),
+            RetryDelays::Exponential { cap, .. } => *cap,
+            RetryDelays::Explicit(waits) => waits.iter().copied().max().unwrap_or(Span::ZERO),
         }
     }
 
@@ -92,7 +92,7 @@ impl RetryPolicy {
     pub fn delay(&self, number: AttemptNumber, jitter: Jitter) -> Option<Span> {
         let retry = number.0.checked_sub(1)?;
         match &self.waits {
-            Waits::Exponential {
+            RetryDelays::Exponential {
                 first,
                 factor,
                 cap,
@@ -105,9 +105,9 @@ impl RetryPolicy {
                     .saturating_pow(retry)
                     .saturating_mul(first.0)
                     .min(cap.0);
-                Some(jitter.of(Span(wait)))
+                Some(jitter.apply(Span(wait)))
             }
-            Waits::Explicit(waits) => waits.get(usize::try_from(retry).ok()?).copied(),
+            RetryDelays::Explicit(waits) => waits.get(usize::try_from(retry).ok()?).copied(),
         }
     }
 }
@@ -117,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn waits_grow_fourfold_from_five_seconds_to_six_hours_and_end_after_ten() {
+    fn default_backoff_quadruples_up_to_cap() {
         let policy = RetryPolicy::default();
         let waits: Vec<u64> = (1..=11)
             .map_while(|number| policy.delay(AttemptNumber(number), Jitter::FULL))
@@ -142,10 +142,10 @@ mod tests {
     }
 
     #[test]
-    fn an_explicit_list_is_followed_to_the_letter() {
+    fn explicit_delays_have_no_jitter() {
         let waits = vec![Span::from_secs(1), Span::from_secs(7)];
         let policy = RetryPolicy {
-            waits: Waits::Explicit(waits),
+            waits: RetryDelays::Explicit(waits),
             ..RetryPolicy::default()
         };
         let jitter = Jitter::from_random(0);

@@ -9,7 +9,7 @@ use crate::limits;
 use crate::time::Timestamp;
 
 /// The prefix of the event types of notices, which are the events that Pushrail publishes itself.
-pub const NOTICES: &str = "pushrail.";
+pub const NOTICE_PREFIX: &str = "pushrail.";
 
 /// A pattern of event types. `*` matches one segment, `**` matches zero or more, and any other segment matches itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,8 +54,9 @@ impl FromStr for Pattern {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {
-        let known = |b: u8| b.is_ascii_alphanumeric() || b == b'_' || b == b'-';
-        let part = |part: &str| matches!(part, "*" | "**") || (!part.is_empty() && part.bytes().all(known));
+        let is_allowed = |b: u8| b.is_ascii_alphanumeric() || b == b'_' || b == b'-';
+        let part =
+            |part: &str| matches!(part, "*" | "**") || (!part.is_empty() && part.bytes().all(is_allowed));
         if text.len() > limits::EVENT_TYPE_BYTES_MAX
             || text.split('.').count() > limits::EVENT_TYPE_SEGMENTS_MAX
             || !text.split('.').all(part)
@@ -191,7 +192,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stars_stand_for_one_segment_and_for_any() {
+    fn wildcards_match_one_or_many_segments() {
         let table = [
             ("order.paid", "order.paid", true),
             ("order.paid", "order.paid.late", false),
@@ -216,9 +217,9 @@ mod tests {
     }
 
     #[test]
-    fn a_half_star_is_refused() {
-        for wrong in ["", "order.", "or*er", "***", "a..b", "a b"] {
-            assert!(wrong.parse::<Pattern>().is_err(), "{wrong}");
+    fn rejects_malformed_patterns() {
+        for invalid in ["", "order.", "or*er", "***", "a..b", "a b"] {
+            assert!(invalid.parse::<Pattern>().is_err(), "{invalid}");
         }
     }
 }

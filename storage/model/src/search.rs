@@ -10,7 +10,7 @@ const ID_FORMS: [(&str, usize); 3] = [("evt_", 23), ("dlv_", 26), ("att_", 52)];
 
 /// What a search looks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Query {
+pub enum SearchQuery {
     /// The event with this id.
     Event(EventId),
     /// The events with all of these attributes, as names and values.
@@ -26,22 +26,22 @@ pub enum Query {
     },
 }
 
-impl Query {
+impl SearchQuery {
     /// Interprets a search. Returns `None` if it is blank.
-    pub fn parse(typed: &str) -> Option<Self> {
-        let text = unquoted(typed);
+    pub fn parse(input: &str) -> Option<Self> {
+        let text = strip_quotes(input);
         if text.is_empty() {
             return None;
         }
         if let Some(key) = text.strip_prefix("key:") {
-            return Some(Self::IdempotencyKey(unquoted(key).to_owned()));
+            return Some(Self::IdempotencyKey(strip_quotes(key).to_owned()));
         }
-        let several: Option<Vec<_>> = text.split_whitespace().map(attribute).collect();
+        let several: Option<Vec<_>> = text.split_whitespace().map(parse_attribute).collect();
         let several = several.filter(|pairs| pairs.len() <= limits::TEXTS_MAX);
-        if let Some(pairs) = several.or_else(|| attribute(text).map(|pair| vec![pair])) {
+        if let Some(pairs) = several.or_else(|| parse_attribute(text).map(|pair| vec![pair])) {
             return Some(Self::Attributes(pairs));
         }
-        if let Some(id) = event_in(text) {
+        if let Some(id) = extract_event_id(text) {
             return Some(Self::Event(id));
         }
         let words = text.split([' ', ',']).filter(|word| !word.is_empty());
@@ -64,11 +64,11 @@ impl Query {
                 .all(|(name, value)| attributes.get(name) == Some(value)),
             Self::IdempotencyKey(key) => idempotency_key == Some(key.as_str()),
             Self::Text { text, patterns } => {
-                let wanted = without_number_sign(text);
+                let needle = strip_number_sign(text);
                 let others = [new.details.ordering_key.as_str(), new.event_type.as_str()];
                 let values = attributes.values().map(String::as_str);
                 let mut values = values.chain(idempotency_key).chain(others);
-                values.any(|value| without_number_sign(value).eq_ignore_ascii_case(wanted))
+                values.any(|value| strip_number_sign(value).eq_ignore_ascii_case(needle))
                     || patterns.iter().any(|pattern| pattern.matches(&new.event_type))
             }
         }
@@ -77,41 +77,45 @@ impl Query {
 
 /// Finds an event, delivery or attempt id in `text`, and returns the event that it refers to. Pasted ids are often
 /// untidy, so the id may be uppercase, contain spaces, or be surrounded by other text.
-pub fn event_in(text: &str) -> Option<EventId> {
+pub fn extract_event_id(text: &str) -> Option<EventId> {
     if text.len() > limits::SEARCH_QUERY_BYTES_MAX {
         return None;
     }
     let text = text.to_ascii_lowercase();
     ID_FORMS.into_iter().find_map(|(prefix, length)| {
         let mut rest = text.split_once(prefix)?.1.chars();
-        let code: String = rest.by_ref().filter(|one| !is_blank(*one)).take(length).collect();
+        let code: String = rest
+            .by_ref()
+            .filter(|character| !is_blank(*character))
+            .take(length)
+            .collect();
         if rest.next().is_some_and(|next| next.is_ascii_alphanumeric()) {
             return None;
         }
         let id = format!("{prefix}{code}");
-        let of_delivery = || Some(id.parse::<DeliveryId>().ok()?.event);
-        let of_attempt = || AttemptId::event_of(&id);
-        id.parse().ok().or_else(of_delivery).or_else(of_attempt)
+        let from_delivery = || Some(id.parse::<DeliveryId>().ok()?.event);
+        let from_attempt = || AttemptId::parse_event_id(&id);
+        id.parse().ok().or_else(from_delivery).or_else(from_attempt)
     })
 }
 
 /// Removes the `#` that people write before a number, as in "order #17".
-pub fn without_number_sign(text: &str) -> &str {
+pub fn strip_number_sign(text: &str) -> &str {
     let number = text.strip_prefix('#').map(str::trim_start);
     number.filter(|number| !number.is_empty()).unwrap_or(text)
 }
 
 /// Parses `name=value`. A string that has `=` only at its end, such as padded base64, is not an attribute.
-fn attribute(text: &str) -> Option<(String, String)> {
+fn parse_attribute(text: &str) -> Option<(String, String)> {
     let (name, value) = text.split_once('=')?;
-    let (name, value) = (name.trim(), unquoted(value));
+    let (name, value) = (name.trim(), strip_quotes(value));
     let is_known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     let is_name = !name.is_empty() && name.bytes().all(is_known);
     (is_name && !value.trim_matches('=').is_empty()).then(|| (name.to_owned(), value.to_owned()))
 }
 
 /// Removes surrounding blanks, and then one pair of quotes.
-fn unquoted(text: &str) -> &str {
+fn strip_quotes(text: &str) -> &str {
     let text = text.trim_matches(is_blank);
     let quotes = [('"', '"'), ('\'', '\''), ('`', '`'), ('“', '”'), ('<', '>')];
     let mut inner = quotes
@@ -137,9 +141,12 @@ mod tests {
     const ID: &str = "evt_00r001k3abf8knze0000000";
 
     #[test]
-    fn an_id_is_recognized_however_it_was_pasted() {
+    fn recognizes_id_in_pasted_text() {
         let event: EventId = ID.parse().unwrap();
-        let delivery = DeliveryId { event, place: 2 };
+        let delivery = DeliveryId {
+            event,
+            destination_index: 2,
+        };
         let attempt = AttemptId {
             delivery,
             run: Run(1),
@@ -157,35 +164,42 @@ mod tests {
             delivery.to_string(),
             attempt.to_string(),
         ] {
-            assert_eq!(Query::parse(&pasted), Some(Query::Event(event)), "{pasted}");
+            assert_eq!(
+                SearchQuery::parse(&pasted),
+                Some(SearchQuery::Event(event)),
+                "{pasted}"
+            );
         }
         for other in ["evt_17", "evt_", &format!("{ID}0"), "att_é"] {
-            assert_eq!(event_in(other), None, "{other}");
+            assert_eq!(extract_event_id(other), None, "{other}");
         }
     }
 
     #[test]
-    fn attributes_and_keys_are_told_apart_from_other_text() {
+    fn distinguishes_attributes_keys_and_text() {
         let attributes = |pairs: &[(&str, &str)]| {
             let owned = |(name, value): &(&str, &str)| ((*name).to_owned(), (*value).to_owned());
-            Some(Query::Attributes(pairs.iter().map(owned).collect()))
+            Some(SearchQuery::Attributes(pairs.iter().map(owned).collect()))
         };
 
-        assert_eq!(Query::parse("order = 17"), attributes(&[("order", "17")]));
-        assert_eq!(Query::parse("a=1 b=2"), attributes(&[("a", "1"), ("b", "2")]));
+        assert_eq!(SearchQuery::parse("order = 17"), attributes(&[("order", "17")]));
         assert_eq!(
-            Query::parse("name=\"Ann Lee\""),
+            SearchQuery::parse("a=1 b=2"),
+            attributes(&[("a", "1"), ("b", "2")])
+        );
+        assert_eq!(
+            SearchQuery::parse("name=\"Ann Lee\""),
             attributes(&[("name", "Ann Lee")])
         );
         assert_eq!(
-            Query::parse(&format!("parent={ID}")),
+            SearchQuery::parse(&format!("parent={ID}")),
             attributes(&[("parent", ID)])
         );
         assert_eq!(
-            Query::parse("key: a=b"),
-            Some(Query::IdempotencyKey("a=b".to_owned()))
+            SearchQuery::parse("key: a=b"),
+            Some(SearchQuery::IdempotencyKey("a=b".to_owned()))
         );
-        assert_eq!(Query::parse(" \u{200b}"), None);
+        assert_eq!(SearchQuery::parse(" \u{200b}"), None);
         for text in [
             "17",
             "#",
@@ -195,7 +209,10 @@ mod tests {
             "https://a.example/?b=c",
             "\"",
         ] {
-            assert!(matches!(Query::parse(text), Some(Query::Text { .. })), "{text}");
+            assert!(
+                matches!(SearchQuery::parse(text), Some(SearchQuery::Text { .. })),
+                "{text}"
+            );
         }
     }
 }

@@ -20,7 +20,7 @@ pub struct Partition(u16);
 
 impl Partition {
     /// Returns a tenant's partition, computed from the XXH3 hash of its id.
-    pub fn of(tenant: &TenantId) -> Self {
+    pub fn for_tenant(tenant: &TenantId) -> Self {
         Self(u16::try_from(xxh3_64(tenant.as_str().as_bytes()) % u64::from(PARTITIONS)).unwrap_or(0))
     }
 
@@ -42,7 +42,7 @@ pub struct ShardId(u16);
 
 impl ShardId {
     /// Returns a destination's shard. The slot is computed from the XXH3 hash of the destination's id.
-    pub fn of(partition: Partition, destination: &DestinationId) -> Self {
+    pub fn for_destination(partition: Partition, destination: &DestinationId) -> Self {
         let slot = u16::try_from(xxh3_64(destination.as_str().as_bytes()) % u64::from(SLOTS)).unwrap_or(0);
         Self(partition.0 * u16::from(SLOTS) + slot)
     }
@@ -104,19 +104,22 @@ mod tests {
         let hooks: DestinationId = "orders-hook".parse().unwrap();
 
         assert_eq!(
-            Partition::of(&acme).number(),
+            Partition::for_tenant(&acme).number(),
             u16::try_from(xxh3_64(b"acme") % 64).unwrap()
         );
         assert_eq!(
-            ShardId::of(Partition::of(&acme), &hooks).partition(),
-            Partition::of(&acme)
+            ShardId::for_destination(Partition::for_tenant(&acme), &hooks).partition(),
+            Partition::for_tenant(&acme)
         );
         assert_eq!(
-            [Partition::of(&acme).number(), Partition::of(&globex).number()],
+            [
+                Partition::for_tenant(&acme).number(),
+                Partition::for_tenant(&globex).number()
+            ],
             GOLDEN_PARTITIONS
         );
         assert_eq!(
-            ShardId::of(Partition::of(&acme), &hooks).number() % 16,
+            ShardId::for_destination(Partition::for_tenant(&acme), &hooks).number() % 16,
             GOLDEN_SLOT
         );
     }

@@ -69,7 +69,7 @@ impl Tenant {
     }
 
     /// Records that an object was removed at `version`.
-    pub fn spend(&mut self, version: u64) {
+    pub fn retire_version(&mut self, version: u64) {
         self.spent_version = self.spent_version.max(version);
     }
 }

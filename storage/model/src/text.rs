@@ -6,27 +6,27 @@ const BYTE_ORDER_MARK: char = '\u{feff}';
 /// The bytes are not valid UTF-8, and are not valid UTF-16 with a byte-order mark either.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("line {line} is not UTF-8 text: save the file as UTF-8")]
-pub struct NotText {
+pub struct InvalidEncoding {
     /// The number of the first invalid line, counted from 1. The error does not quote the line, because it may contain
     /// a secret.
     pub line: usize,
 }
 
 /// Decodes text and removes byte-order marks.
-pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
+pub fn decode(bytes: Vec<u8>) -> Result<String, InvalidEncoding> {
     let text = match bytes.as_slice() {
-        [0xff, 0xfe, units @ ..] => utf_16(units, u16::from_le_bytes)?,
-        [0xfe, 0xff, units @ ..] => utf_16(units, u16::from_be_bytes)?,
+        [0xff, 0xfe, units @ ..] => decode_utf16(units, u16::from_le_bytes)?,
+        [0xfe, 0xff, units @ ..] => decode_utf16(units, u16::from_be_bytes)?,
         _ => String::from_utf8(bytes).map_err(|error| {
             let valid = error.as_bytes().iter().take(error.utf8_error().valid_up_to());
-            NotText {
+            InvalidEncoding {
                 line: 1 + valid.filter(|byte| **byte == b'\n').count(),
             }
         })?,
     };
     // UTF-16 without a byte-order mark decodes as UTF-8 that contains zero bytes, so reject zero bytes.
     if let Some((before, _)) = text.split_once('\0') {
-        return Err(not_text_after(before));
+        return Err(encoding_error_after(before));
     }
     if !text.contains(BYTE_ORDER_MARK) {
         return Ok(text);
@@ -36,20 +36,20 @@ pub fn decode(bytes: Vec<u8>) -> Result<String, NotText> {
     Ok(text.replace(&format!("\n{BYTE_ORDER_MARK}"), "\n"))
 }
 
-fn utf_16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, NotText> {
+fn decode_utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, InvalidEncoding> {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let mut text = String::with_capacity(pairs.len());
-    for letter in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
-        text.push(letter.map_err(|_| not_text_after(&text))?);
+    for character in char::decode_utf16(pairs.iter().map(|pair| unit(*pair))) {
+        text.push(character.map_err(|_| encoding_error_after(&text))?);
     }
     match rest {
         [] => Ok(text),
-        _ => Err(not_text_after(&text)),
+        _ => Err(encoding_error_after(&text)),
     }
 }
 
-fn not_text_after(valid: &str) -> NotText {
-    NotText {
+fn encoding_error_after(valid: &str) -> InvalidEncoding {
+    InvalidEncoding {
         line: 1 + valid.matches('\n').count(),
     }
 }
@@ -58,12 +58,12 @@ fn not_text_after(valid: &str) -> NotText {
 mod tests {
     use super::*;
 
-    fn utf_16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+    fn encode_utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
         text.encode_utf16().flat_map(bytes).collect()
     }
 
     #[test]
-    fn a_text_is_the_same_however_it_was_saved() {
+    fn decodes_utf8_and_utf16_identically() {
         let text = "größe = 1\nb = \"→ 😀\"\n";
         let marked = format!("\u{feff}{text}");
 
@@ -71,8 +71,8 @@ mod tests {
             text.as_bytes().to_vec(),
             marked.as_bytes().to_vec(),
             text.replace('\n', "\n\u{feff}").into_bytes(),
-            utf_16(&marked, u16::to_le_bytes),
-            utf_16(&marked, u16::to_be_bytes),
+            encode_utf16(&marked, u16::to_le_bytes),
+            encode_utf16(&marked, u16::to_be_bytes),
         ] {
             assert_eq!(decode(saved).as_deref(), Ok(text));
         }
@@ -80,17 +80,17 @@ mod tests {
     }
 
     #[test]
-    fn other_bytes_are_refused_with_their_line() {
-        let mut odd = utf_16("\u{feff}a\nb", u16::to_le_bytes);
+    fn invalid_bytes_report_line_number() {
+        let mut odd = encode_utf16("\u{feff}a\nb", u16::to_le_bytes);
         odd.pop();
         for (bytes, line) in [
             (b"a\n\xe9t\xe9".to_vec(), 2),
-            (utf_16("a\nb", u16::to_le_bytes), 1),
+            (encode_utf16("a\nb", u16::to_le_bytes), 1),
             (odd, 2),
             (vec![0xff, 0xfe, 0x00, 0xd8], 1),
             (b"a\n\nb\0".to_vec(), 3),
         ] {
-            assert_eq!(decode(bytes), Err(NotText { line }));
+            assert_eq!(decode(bytes), Err(InvalidEncoding { line }));
         }
     }
 }

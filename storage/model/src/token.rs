@@ -9,7 +9,7 @@ use crate::ids::{InvalidId, LogIndex};
 
 /// Identifies a state by Raft group, term and log index.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Token {
+pub struct ConsistencyToken {
     /// The Raft group. A cluster has only one.
     pub group: u16,
     /// The term in which the token was issued, for debugging.
@@ -18,7 +18,7 @@ pub struct Token {
     pub index: LogIndex,
 }
 
-impl fmt::Display for Token {
+impl fmt::Display for ConsistencyToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let mut bytes = [0; 18];
         bytes[..2].copy_from_slice(&self.group.to_be_bytes());
@@ -28,7 +28,7 @@ impl fmt::Display for Token {
     }
 }
 
-impl FromStr for Token {
+impl FromStr for ConsistencyToken {
     type Err = InvalidId;
 
     fn from_str(text: &str) -> Result<Self, InvalidId> {

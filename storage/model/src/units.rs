@@ -4,7 +4,7 @@ use std::time::Duration;
 
 /// Parses a duration such as `250ms`, `5s` or `2h`. Returns `None` unless it is a whole number with a unit.
 pub fn parse_duration(text: &str) -> Option<Duration> {
-    let (number, unit) = split(text)?;
+    let (number, unit) = split_number_and_unit(text)?;
     let micros: u64 = match unit {
         "us" => 1,
         "ms" => 1000,
@@ -19,7 +19,7 @@ pub fn parse_duration(text: &str) -> Option<Duration> {
 
 /// Parses a size such as `512B`, `64KiB` or `4MiB`. Returns `None` unless it is a whole number with a unit.
 pub fn parse_size(text: &str) -> Option<usize> {
-    let (number, unit) = split(text)?;
+    let (number, unit) = split_number_and_unit(text)?;
     let bytes: u64 = match unit {
         "B" => 1,
         "KiB" => 1 << 10,
@@ -31,7 +31,7 @@ pub fn parse_size(text: &str) -> Option<usize> {
 }
 
 /// Formats a size in the largest unit that divides it evenly.
-pub fn show_size(bytes: usize) -> String {
+pub fn format_size(bytes: usize) -> String {
     match bytes {
         _ if bytes >= 1 << 20 && bytes.is_multiple_of(1 << 20) => format!("{}MiB", bytes >> 20),
         _ if bytes >= 1 << 10 && bytes.is_multiple_of(1 << 10) => format!("{}KiB", bytes >> 10),
@@ -41,7 +41,7 @@ pub fn show_size(bytes: usize) -> String {
 
 /// Formats a duration in the largest unit that divides it evenly.
 /// Invariant: the output never changes, because the change log hashes it.
-pub fn show_duration(length: Duration) -> String {
+pub fn format_duration(duration: Duration) -> String {
     let units = [
         (86_400_000_000, "d"),
         (3_600_000_000, "h"),
@@ -50,7 +50,7 @@ pub fn show_duration(length: Duration) -> String {
         (1000, "ms"),
         (1, "us"),
     ];
-    let micros = length.as_micros();
+    let micros = duration.as_micros();
     let fits = units
         .iter()
         .find(|(unit, _)| micros > 0 && micros.is_multiple_of(*unit));
@@ -60,18 +60,18 @@ pub fn show_duration(length: Duration) -> String {
     }
 }
 
-fn split(text: &str) -> Option<(u64, &str)> {
+fn split_number_and_unit(text: &str) -> Option<(u64, &str)> {
     let at = text.find(|c: char| !c.is_ascii_digit())?;
     let (number, unit) = text.split_at_checked(at)?;
     Some((number.parse().ok()?, unit.trim_start()))
 }
 
 /// Describes a range of sizes for an error message.
-pub fn allowed_sizes(min: usize, max: usize) -> String {
+pub fn describe_size_range(min: usize, max: usize) -> String {
     format!(
         "a number with its unit (B, KiB, MiB, GiB), from {} to {}",
-        show_size(min),
-        show_size(max)
+        format_size(min),
+        format_size(max)
     )
 }
 
@@ -80,7 +80,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_and_sizes_need_a_unit() {
+    fn durations_and_sizes_require_unit() {
         let lengths = [
             ("30s", Some(Duration::from_secs(30))),
             ("100ms", Some(Duration::from_millis(100))),
@@ -109,13 +109,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_shown_is_read_again() {
+    fn formatted_values_round_trip() {
         for text in ["1us", "250ms", "90s", "5m", "2h", "7d"] {
-            assert_eq!(show_duration(parse_duration(text).unwrap()), text);
+            assert_eq!(format_duration(parse_duration(text).unwrap()), text);
         }
-        assert_eq!(show_duration(Duration::ZERO), "0s");
+        assert_eq!(format_duration(Duration::ZERO), "0s");
         for text in ["1B", "1023B", "3KiB", "2049KiB", "4MiB"] {
-            assert_eq!(show_size(parse_size(text).unwrap()), text);
+            assert_eq!(format_size(parse_size(text).unwrap()), text);
         }
     }
 }

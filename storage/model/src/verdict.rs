@@ -38,7 +38,7 @@ pub enum Verdict {
 
 impl Verdict {
     /// Whether the verdict cancels the delivery without a recorded attempt.
-    pub fn cancels(self) -> bool {
+    pub fn is_cancellation(self) -> bool {
         matches!(self, Self::Cancel | Self::Exclude)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Mutex;
 
-use pushrail_model::event::Details;
+use pushrail_model::event::EventDetails;
 use pushrail_model::ids::{EventId, EventSeq};
 use pushrail_model::shard::Partition;
 
@@ -83,9 +83,9 @@ async fn an_event_without_a_key_fails_alone_and_names_the_column() {
 
 #[tokio::test]
 async fn no_event_overtakes_one_without_a_key_that_has_the_same_ordering_key() {
-    let details = Details {
+    let details = EventDetails {
         ordering_key: "order-1".to_owned(),
-        ..Details::default()
+        ..EventDetails::default()
     };
     let batch = [dispatch("evt_1", b"{}"), dispatch("evt_2", br#"{"id":1}"#)].map(|event| Dispatch {
         details: &details,

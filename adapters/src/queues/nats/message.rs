@@ -128,7 +128,7 @@ mod tests {
         assert!(first.starts_with("evt_1."));
         assert_eq!(first, id("a", |retry| (retry.number.0, retry.now.0) = (2, 0)));
         assert_ne!(first, id("b", |_| {}));
-        assert_ne!(first, id("a", |other| other.delivery.place = 1));
+        assert_ne!(first, id("a", |other| other.delivery.destination_index = 1));
         assert_ne!(first, id("a", |other| other.body = "[]".into()));
         assert_ne!(first, id("a", |other| other.content_type = "text/plain"));
     }

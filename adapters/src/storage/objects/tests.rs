@@ -5,7 +5,7 @@ use parquet::file::reader::{FileReader as _, SerializedFileReader};
 use parquet::record::RowAccessor as _;
 use pushrail_fuzzer::Fuzzer;
 use pushrail_model::destination::DestinationSpec;
-use pushrail_model::event::Details;
+use pushrail_model::event::EventDetails;
 use pushrail_model::time::Timestamp;
 use serde_json::{Value, json};
 
@@ -30,12 +30,12 @@ fn written(format: &str, batch: &[Dispatch<'_>]) -> (String, Bytes) {
 
 fn event(body: &'static [u8], key: &str, attributes: &[(&str, &str)]) -> Dispatch<'static> {
     let attributes = attributes.iter();
-    let details = Details {
+    let details = EventDetails {
         attributes: attributes
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
             .collect(),
         ordering_key: key.to_owned(),
-        ..Details::default()
+        ..EventDetails::default()
     };
     Dispatch {
         details: Box::leak(Box::new(details)),
@@ -192,9 +192,9 @@ fn any_difference_in_content_or_format_changes_the_name() {
 
 #[test]
 fn a_time_that_no_format_can_hold_is_unsendable() {
-    let details = Details {
+    let details = EventDetails {
         time: Some(Timestamp(u64::MAX)),
-        ..Details::default()
+        ..EventDetails::default()
     };
     let batch = [
         dispatch("evt_1", b"{}"),

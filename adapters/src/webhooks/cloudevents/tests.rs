@@ -1,6 +1,6 @@
 //! Tests the three content modes and the mapping of attributes.
 
-use pushrail_model::event::Details;
+use pushrail_model::event::EventDetails;
 
 use super::*;
 use crate::http::endpoint;
@@ -50,11 +50,11 @@ fn attributes_have_the_names_that_the_specification_allows() {
         ("dataschema", "https://example.com/order"),
         ("a_name_of_more_than_20_letters", "x"),
     ];
-    let details = Details {
+    let details = EventDetails {
         attributes: attributes
             .map(|(name, value)| (name.to_owned(), value.to_owned()))
             .into(),
-        ..Details::default()
+        ..EventDetails::default()
     };
     let event = Dispatch {
         details: &details,
@@ -88,9 +88,9 @@ fn only_an_absolute_uri_is_sent_as_the_dataschema() {
         ),
         ("my order", "dataschemaref", "my order"),
     ] {
-        let details = Details {
+        let details = EventDetails {
             attributes: [("dataschema".to_owned(), given.to_owned())].into(),
-            ..Details::default()
+            ..EventDetails::default()
         };
         let event = Dispatch {
             details: &details,

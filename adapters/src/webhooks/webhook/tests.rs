@@ -74,7 +74,10 @@ fn request_of(given: &str) -> String {
     let dispatch = Dispatch {
         is_transformed: false,
         event_id: event.to_string(),
-        delivery: DeliveryId { event, place: 0 },
+        delivery: DeliveryId {
+            event,
+            destination_index: 0,
+        },
         number: AttemptNumber(1),
         tenant: "acme",
         event_type: line("type"),

@@ -11,7 +11,7 @@ use pushrail_api::v1::{
     UpdateDestinationRequest,
 };
 use pushrail_model::limits;
-use pushrail_model::units::show_duration;
+use pushrail_model::units::format_duration;
 
 use crate::connection_args::{Fresh, Pages, bare, number, text};
 use crate::destinations::health::HealthList;
@@ -192,7 +192,7 @@ fn disabled(destination: &Destination) -> String {
         .disable_after
         .and_then(|after| Duration::try_from(after).ok());
     let condition = match after.filter(|after| !after.is_zero()) {
-        Some(after) => format!("if every attempt fails for {}", show_duration(after)),
+        Some(after) => format!("if every attempt fails for {}", format_duration(after)),
         None => "only if the receiver requests it, as a webhook does with 410 Gone".to_owned(),
     };
     match destination.state() {

@@ -13,7 +13,7 @@ use pushrail_adapters::{registry, rules};
 use pushrail_api::convert;
 use pushrail_api::v1::{Cause, Event, TestDestinationResponse};
 use pushrail_model::destination::DestinationSpec;
-use pushrail_model::event::Details;
+use pushrail_model::event::EventDetails;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, EventId, EventSeq};
 use pushrail_model::outcome::Outcome;
 use pushrail_model::shard::Partition;
@@ -132,7 +132,7 @@ impl Forwarder {
     }
 
     async fn exchange(&self, event: &Event) -> Reply {
-        let (details, now) = (Details::default(), now());
+        let (details, now) = (EventDetails::default(), now());
         let id = event.event.parse().unwrap_or(EventId {
             partition: Partition::default(),
             seq: EventSeq::ZERO,
@@ -141,7 +141,10 @@ impl Forwarder {
             event_id: event.event.clone(),
             // A forwarded event has no real delivery. A placeholder is fine, because the delivery ID is never sent to
             // the receiver.
-            delivery: DeliveryId { event: id, place: 0 },
+            delivery: DeliveryId {
+                event: id,
+                destination_index: 0,
+            },
             number: AttemptNumber(1),
             tenant: &event.tenant,
             event_type: &event.event_type,

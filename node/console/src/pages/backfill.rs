@@ -6,7 +6,7 @@ use pushrail_api::v1::{
     BackfillDeliveriesRequest, BackfillSkipped, CountBackfillRequest, CountBackfillResponse,
 };
 use pushrail_api::{convert, random_id};
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::time::Timestamp;
 
 use crate::frame::{self, Outcome};
@@ -43,7 +43,7 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     let now = jiff::Timestamp::now().as_microsecond();
     let micros = |micros: i64| u64::try_from(micros).unwrap_or_default();
     let since_micros = micros(now - chart::range_minutes(params) * 60_000_000);
-    let is_available = visit.console.backend.data_format() >= THIRD;
+    let is_available = visit.console.backend.data_format() >= FORMAT_V3;
     let mut counted = CountBackfillResponse::default();
     for _ in (0..COUNT_PAGES_MAX).filter(|_| is_available && !id.is_empty()) {
         let request = CountBackfillRequest {

@@ -4,7 +4,7 @@ use pushrail_api::v1::{
     DeleteDestinationRequest, Destination, Kind, KindField, PreviewTransformRequest, RetryPolicy,
     UpdateDestinationRequest,
 };
-use pushrail_model::units::show_duration;
+use pushrail_model::units::format_duration;
 use serde_json::Value;
 use tonic::Status;
 
@@ -106,7 +106,7 @@ fn stored(present: &Destination, kind: &Kind) -> Params {
     values.set("concurrency", present.concurrency);
     values.set(
         "retry.window",
-        show_duration(words::duration(
+        format_duration(words::duration(
             present.retry.as_ref().and_then(|retry| retry.window),
         )),
     );

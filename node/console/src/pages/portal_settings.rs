@@ -8,7 +8,7 @@ use pushrail_api::failure;
 use pushrail_api::v1::{
     GetPortalSettingsRequest, ListKindsRequest, PortalSettings, Theme, UpdatePortalSettingsRequest,
 };
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::portal::{LOGO_BYTES_MAX, NAME_CHARS_MAX};
 use tonic::{Code, Status};
 
@@ -64,7 +64,7 @@ pub(super) async fn edit(visit: &Visit) -> Outcome {
     let settings = found.settings.unwrap_or_default();
     let stored = stored(&settings, &kinds);
     let values = if visit.is_post() { &visit.params } else { &stored };
-    let is_supported = visit.console.backend.data_format() >= THIRD;
+    let is_supported = visit.console.backend.data_format() >= FORMAT_V3;
     let themes = THEMES.iter().map(|(_, value, label)| Choice {
         value: (*value).to_owned(),
         label: (*label).to_owned(),

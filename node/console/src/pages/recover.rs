@@ -7,7 +7,7 @@ use pushrail_api::v1::{
     DeadLetterJobKind, Destination, DestinationState, RecoverDeliveriesRequest, ResumeDestinationRequest,
     RetryAllDeliveriesRequest, StartDeadLetterJobRequest,
 };
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 
 use crate::frame::{self, Outcome};
 use crate::pages::replay_choices::ReplayChoices;
@@ -119,7 +119,7 @@ async fn page(visit: &Visit, destination: &Destination) -> Outcome {
 }
 
 pub(super) async fn start(visit: &Visit) -> Outcome {
-    if visit.console.backend.data_format() < THIRD {
+    if visit.console.backend.data_format() < FORMAT_V3 {
         return start_separately(visit).await;
     }
     let form = &visit.params;

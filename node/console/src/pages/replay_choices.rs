@@ -7,7 +7,7 @@ use askama::Template;
 use askama::filters::HtmlSafe;
 use prost_types::Timestamp;
 use pushrail_api::v1::{Cause, ChangeFact, ListChangesRequest, ListRoutesRequest};
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use tonic::Status;
 
 use crate::pages::dead_letters;
@@ -49,7 +49,7 @@ impl ReplayChoices {
 
 /// Whether the cluster's data format supports running the filters again.
 pub(super) fn can_refilter(visit: &Visit) -> bool {
-    visit.console.backend.data_format() >= THIRD
+    visit.console.backend.data_format() >= FORMAT_V3
 }
 
 /// Whether a filter may have failed: either a route has a filter, or a script caused dead letters. The second condition

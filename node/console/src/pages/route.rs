@@ -4,7 +4,7 @@ use pushrail_api::v1::{
     CreateRouteRequest, DeleteRouteRequest, GetRouteRequest, ListEventTypesRequest, ListRoutesRequest,
     RecentEvents, Route, TestRouteRequest, UpdateRouteRequest,
 };
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use tonic::Status;
 
 use crate::frame::{self, Outcome};
@@ -146,7 +146,7 @@ pub(super) async fn known_types(visit: &Visit) -> Result<Vec<pushrail_api::v1::E
 
 /// Whether a route can have several patterns and can be switched off.
 fn has_lists(visit: &Visit) -> bool {
-    visit.console.backend.data_format() >= THIRD
+    visit.console.backend.data_format() >= FORMAT_V3
 }
 
 async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {

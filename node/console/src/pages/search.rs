@@ -9,7 +9,7 @@ use jiff::tz::TimeZone;
 use pushrail_api::v1::{Event, EventOutcome, GetEventRequest, ListEventsRequest, ListEventsResponse};
 use pushrail_api::{convert, failure, reasons};
 use pushrail_model::event::EventType;
-use pushrail_model::search::Query;
+use pushrail_model::search::SearchQuery;
 use tonic::{Code, Status};
 
 use crate::frame::{self, Outcome};
@@ -81,8 +81,8 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     let (found, problem) = explained(search(visit, &mut params).await)?;
     let filters = ["q", "outcome", "range", "since", "until"];
     let table = Table::new(COLUMNS, found.events.iter().map(|event| row(visit, event)));
-    let table = match Query::parse(params.get("q")) {
-        Some(Query::Event(_)) => table.empty(
+    let table = match SearchQuery::parse(params.get("q")) {
+        Some(SearchQuery::Event(_)) => table.empty(
             "No event has this ID. If the event is old, it may have been deleted after its retention period.",
         ),
         Some(_) | None if filters.iter().any(|name| params.has(name)) => table.empty(
@@ -113,7 +113,7 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
 
 /// If the search box contains the ID of an event that the visitor may see, in any tenant, returns the event's page.
 pub(super) async fn event_page(visit: &Visit) -> Result<Option<String>, Status> {
-    let Some(Query::Event(id)) = Query::parse(visit.params.get("q")) else {
+    let Some(SearchQuery::Event(id)) = SearchQuery::parse(visit.params.get("q")) else {
         return Ok(None);
     };
     let request = GetEventRequest {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use pushrail_machine::command::{Command, RecordDenied};
 use pushrail_machine::query::api_keys;
-use pushrail_model::api_key::Denied;
+use pushrail_model::api_key::DenialSummary;
 use pushrail_model::ids::ApiKeyId;
 use pushrail_model::limits;
 use pushrail_raft::replica::Replica;
@@ -18,7 +18,7 @@ const INTERVAL: Duration = Duration::from_secs(10);
 
 /// The denied requests that are not recorded yet.
 #[derive(Debug, Default)]
-pub(super) struct DeniedRequests(Mutex<BTreeMap<Option<ApiKeyId>, Denied>>);
+pub(super) struct DeniedRequests(Mutex<BTreeMap<Option<ApiKeyId>, DenialSummary>>);
 
 impl DeniedRequests {
     /// Counts one denied request. `key` is `None` if the request had no valid key.
@@ -28,12 +28,12 @@ impl DeniedRequests {
             return;
         }
         let before = denied.get(&key).map_or(0, |before| before.count);
-        let last = Denied {
+        let last = DenialSummary {
             key: key.clone(),
             count: before + 1,
             method: method.to_owned(),
             address: address.to_owned(),
-            why: why.to_owned(),
+            reason: why.to_owned(),
         };
         denied.insert(key, last);
     }

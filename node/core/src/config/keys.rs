@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
 
-use pushrail_model::stray;
+use pushrail_model::shell_syntax;
 
 use crate::config::mask;
 use crate::config::problem::{ConfigError, Problem};
@@ -128,7 +128,7 @@ impl Keys {
             return;
         }
         let (value, source) = self.present(key);
-        let allowed = match stray::reason(&value) {
+        let allowed = match shell_syntax::find_problem(&value) {
             Some(reason) => format!("{allowed}; {reason}"),
             None => allowed.to_owned(),
         };

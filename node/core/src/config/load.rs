@@ -4,7 +4,7 @@
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
 
-use pushrail_model::stray;
+use pushrail_model::shell_syntax;
 
 use crate::config::Config;
 use crate::config::file;
@@ -94,7 +94,7 @@ fn give_file(keys: &mut Keys, path: &Path) {
     let text = match text_file::read(path) {
         Ok(text) => text,
         Err(error) => {
-            let why = match stray::reason(&path.to_string_lossy()) {
+            let why = match shell_syntax::find_problem(&path.to_string_lossy()) {
                 Some(reason) => format!("{error}; {reason}"),
                 None => error.to_string(),
             };

@@ -8,8 +8,8 @@ use ipnet::IpNet;
 use pushrail_adapters::net::guard::Guard;
 use pushrail_adapters::net::proxy::{PROXY_FORM, Proxy};
 use pushrail_model::ids::TenantId;
-use pushrail_model::stray;
-use pushrail_model::units::{allowed_sizes, parse_duration, parse_size};
+use pushrail_model::shell_syntax;
+use pushrail_model::units::{describe_size_range, parse_duration, parse_size};
 use rustls::pki_types::ServerName;
 use tracing_subscriber::EnvFilter;
 use tracing_subscriber::filter::LevelFilter;
@@ -56,7 +56,7 @@ pub fn count(min: usize, max: usize) -> Rule<usize> {
 /// The path of a directory.
 pub fn directory() -> Rule<String> {
     rule("a directory path", |text| {
-        let path = !text.is_empty() && stray::reason(text).is_none();
+        let path = !text.is_empty() && shell_syntax::find_problem(text).is_none();
         path.then(|| text.to_owned())
     })
 }
@@ -64,7 +64,9 @@ pub fn directory() -> Rule<String> {
 /// Any string that is not in quotes. It may be empty.
 pub fn any_text() -> Rule<String> {
     rule("a string", |text| {
-        stray::enclosed(text).is_none().then(|| text.to_owned())
+        shell_syntax::check_enclosing_quotes(text)
+            .is_none()
+            .then(|| text.to_owned())
     })
 }
 
@@ -173,7 +175,7 @@ pub fn path_or_empty() -> Rule<Option<PathBuf>> {
     rule(allowed, |text| match text {
         "" => Some(None),
         text => {
-            let path = mask::is_path(text) && stray::reason(text).is_none();
+            let path = mask::is_path(text) && shell_syntax::find_problem(text).is_none();
             path.then(|| Some(PathBuf::from(text)))
         }
     })
@@ -190,7 +192,7 @@ pub fn duration(min: &'static str, max: &'static str) -> Rule<Duration> {
 
 /// A number of bytes.
 pub fn size(min: usize, max: usize) -> Rule<usize> {
-    rule(allowed_sizes(min, max), move |text| {
+    rule(describe_size_range(min, max), move |text| {
         parse_size(text).filter(|value| (min..=max).contains(value))
     })
 }

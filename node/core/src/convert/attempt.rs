@@ -1,7 +1,7 @@
 //! Converts attempts and their failures to API messages.
 
 use pushrail_api::v1;
-use pushrail_model::attempt::{AttemptRecord, Refusal as RefusedBatch};
+use pushrail_model::attempt::{AttemptRecord, BatchRejection as RefusedBatch};
 use pushrail_model::ids::{AttemptId, DeliveryId, EventId, EventSeq};
 use pushrail_model::outcome::Outcome;
 use pushrail_model::verdict::Verdict;
@@ -44,7 +44,7 @@ pub(crate) fn attempt(
         epoch: attempt.epoch.0,
         node: attempt.node.0,
         started: moment(attempt.start),
-        took: span(attempt.took),
+        took: span(attempt.duration),
         failure: failure(&attempt.outcome),
         status: observed.status.map(u32::from),
         detail: observed.detail.clone(),
@@ -58,7 +58,7 @@ pub(crate) fn attempt(
         next_due: record.next_due.and_then(moment),
         exchange: attempt.exchange.map(|exchange| v1::Exchange {
             first_attempt: AttemptId {
-                delivery: sibling(id, exchange.first, exchange.place),
+                delivery: sibling(id, exchange.first, exchange.destination_index),
                 run: exchange.run,
                 number: exchange.number,
                 epoch: attempt.epoch,
@@ -67,7 +67,7 @@ pub(crate) fn attempt(
             events: exchange.events,
             bytes: exchange.bytes,
         }),
-        refusals: attempt.refusals.iter().map(|one| refused(one, id)).collect(),
+        refusals: attempt.rejections.iter().map(|one| refused(one, id)).collect(),
         excerpt_sealed: observed.excerpt_sealed,
         destination_version: attempt.sent.map(|sent| sent.destination_version),
         request: None,
@@ -89,9 +89,9 @@ pub(crate) fn attempt(
 fn refused(refusal: &RefusedBatch, id: DeliveryId) -> v1::Refusal {
     let observed = &refusal.observed;
     v1::Refusal {
-        first_delivery: sibling(id, refusal.first, refusal.place).to_string(),
+        first_delivery: sibling(id, refusal.first, refusal.destination_index).to_string(),
         started: moment(refusal.start),
-        took: span(refusal.took),
+        took: span(refusal.duration),
         events: refusal.events,
         failure: failure(&Outcome::Failed(refusal.failure.clone())),
         status: observed.status.map(u32::from),
@@ -106,7 +106,7 @@ fn refused(refusal: &RefusedBatch, id: DeliveryId) -> v1::Refusal {
 fn sibling(id: DeliveryId, seq: EventSeq, place: u16) -> DeliveryId {
     DeliveryId {
         event: EventId { seq, ..id.event },
-        place,
+        destination_index: place,
     }
 }
 

@@ -8,9 +8,9 @@ use pushrail_machine::query::counts::DestinationCounts;
 use pushrail_model::destination::{Destination, DestinationSpec, DestinationState};
 use pushrail_model::ids::{NodeId, TenantId};
 use pushrail_model::limits;
-use pushrail_model::retry::{RetryPolicy, Waits};
+use pushrail_model::retry::{RetryDelays, RetryPolicy};
 use pushrail_model::time::Span;
-use pushrail_model::units::show_duration;
+use pushrail_model::units::format_duration;
 
 use crate::convert::{moment, span};
 use crate::keyring;
@@ -84,7 +84,7 @@ fn disable_in_words(after: Option<Span>) -> String {
     match after {
         None => String::new(),
         Some(Span::ZERO) => "never".to_owned(),
-        Some(after) => show_duration(after.as_duration()),
+        Some(after) => format_duration(after.as_duration()),
     }
 }
 
@@ -113,7 +113,7 @@ pub(crate) fn message(
         labels: destination.spec.labels.clone(),
         rate_limit: rate_limit(&destination.spec),
         hold_behind_dead: destination.spec.hold_behind_dead,
-        disable_after: span(destination.spec.disabled_after().unwrap_or(Span::ZERO)),
+        disable_after: span(destination.spec.effective_disable_after().unwrap_or(Span::ZERO)),
         transform: destination.spec.transform.clone(),
         probing: false,
         health,
@@ -152,7 +152,7 @@ pub(crate) fn message(
 
 fn retry_message(policy: &RetryPolicy) -> v1::RetryPolicy {
     let waits = match &policy.waits {
-        Waits::Exponential {
+        RetryDelays::Exponential {
             first,
             factor,
             cap,
@@ -163,7 +163,7 @@ fn retry_message(policy: &RetryPolicy) -> v1::RetryPolicy {
             cap: span(*cap),
             retries: Some(*retries),
         }),
-        Waits::Explicit(waits) => v1::retry_policy::Waits::Explicit(v1::ExplicitWaits {
+        RetryDelays::Explicit(waits) => v1::retry_policy::Waits::Explicit(v1::ExplicitWaits {
             waits: waits.iter().filter_map(|wait| span(*wait)).collect(),
         }),
     };
@@ -177,7 +177,7 @@ fn retry_message(policy: &RetryPolicy) -> v1::RetryPolicy {
 /// Prints a retry policy on one line.
 fn retry_in_a_line(policy: &RetryPolicy) -> String {
     let waits = match &policy.waits {
-        Waits::Exponential {
+        RetryDelays::Exponential {
             first,
             factor,
             cap,
@@ -187,7 +187,7 @@ fn retry_in_a_line(policy: &RetryPolicy) -> String {
             in_words(*first),
             in_words(*cap)
         ),
-        Waits::Explicit(waits) => {
+        RetryDelays::Explicit(waits) => {
             let waits: Vec<String> = waits.iter().map(|wait| in_words(*wait)).collect();
             format!("waits {}", waits.join(","))
         }
@@ -206,7 +206,7 @@ pub(crate) fn in_a_line(labels: &BTreeMap<String, String>) -> String {
 }
 
 fn in_words(length: Span) -> String {
-    show_duration(length.as_duration())
+    format_duration(length.as_duration())
 }
 
 #[cfg(test)]

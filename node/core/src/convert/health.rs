@@ -2,14 +2,14 @@
 
 use pushrail_api::v1::{self, HealthStatus};
 use pushrail_model::destination::DestinationState;
-use pushrail_model::health::{Health, LastFailure, Reason, Signs};
+use pushrail_model::health::{Health, HealthInputs, LastFailure, Reason};
 use pushrail_model::outcome::Cause;
 
 use crate::convert::{moment, span};
 
 /// Converts a destination's health signals, and the status that they imply, to an API message.
-pub(crate) fn message(signs: &Signs, state: &DestinationState) -> v1::Health {
-    let (health, reason) = signs.judge();
+pub(crate) fn message(signs: &HealthInputs, state: &DestinationState) -> v1::Health {
+    let (health, reason) = signs.evaluate();
     v1::Health {
         status: status(health).into(),
         why: why(signs, reason, state),
@@ -31,7 +31,7 @@ pub(crate) fn status(health: Health) -> HealthStatus {
     }
 }
 
-fn why(signs: &Signs, reason: Reason, state: &DestinationState) -> String {
+fn why(signs: &HealthInputs, reason: Reason, state: &DestinationState) -> String {
     let last = signs.latest.last_failure.map(failure).unwrap_or_default();
     match reason {
         Reason::Fine => String::new(),
@@ -41,7 +41,7 @@ fn why(signs: &Signs, reason: Reason, state: &DestinationState) -> String {
                 "disabled".to_owned()
             }
         },
-        Reason::Refused => last,
+        Reason::AuthOrMissing => last,
         Reason::Failures => format!("{} consecutive failures: {last}", signs.latest.failures),
         Reason::Rate => {
             let attempts = signs.recent.delivered + signs.recent.failed;
@@ -88,7 +88,7 @@ mod tests {
 
     #[test]
     fn each_reason_is_told_in_words() {
-        let mut signs = Signs::default();
+        let mut signs = HealthInputs::default();
         assert_eq!(message(&signs, &DestinationState::Active).why, "");
 
         signs.overdue = Span::from_secs(750);
@@ -98,7 +98,7 @@ mod tests {
         );
 
         for at in 1..=54 {
-            signs.latest.fail(LastFailure {
+            signs.latest.record_failure(LastFailure {
                 cause: Cause::Server,
                 status: Some(500),
                 at: Timestamp(at),

@@ -13,7 +13,7 @@ use pushrail_adapters::webhooks::overrides::Overrides;
 use pushrail_adapters::{registry, retry_statuses, rules};
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
-use pushrail_model::attempt::{Attempt, Refusal, Sent};
+use pushrail_model::attempt::{Attempt, BatchRejection, RequestProvenance};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::QueueKey;
@@ -59,7 +59,7 @@ pub(crate) struct Job {
     /// destination's settings.
     pub(crate) link: Result<OpenLink, Vec<Invalid>>,
     /// For each delivery, the rejections of earlier batches that contained it.
-    pub(crate) refusals: HashMap<EventSeq, Vec<Refusal>>,
+    pub(crate) refusals: HashMap<EventSeq, Vec<BatchRejection>>,
     pub(crate) epoch: Epoch,
     /// The time on the replicated state's clock at which the delivery loop decided to start these deliveries.
     pub(crate) decided: Timestamp,
@@ -163,7 +163,7 @@ pub(crate) async fn make(
     returned.extend(behind);
     // The attempts are in the same order as the job's deliveries.
     let mut rest = job.due.iter();
-    for attempt in attempts.iter().filter(|one| !one.verdict.cancels()) {
+    for attempt in attempts.iter().filter(|one| !one.verdict.is_cancellation()) {
         if let Some(due) = rest.find(|due| due.event.id.seq == attempt.delivery.seq) {
             count(&job, due, attempt);
             if let Some(tracer) = traces::tracer() {
@@ -236,7 +236,7 @@ async fn exchange(
     for attempt in &mut attempts {
         if let Some((due, outgoing)) = rest.find(|(due, _)| due.event.id.seq == attempt.delivery.seq) {
             let overrides = outgoing.overrides.as_ref();
-            attempt.sent = job.records_version.then(|| Sent {
+            attempt.sent = job.records_version.then(|| RequestProvenance {
                 destination_version: due.destination.version,
                 url_changed: overrides.is_some_and(Overrides::has_url),
                 method_changed: overrides.is_some_and(Overrides::has_method),
@@ -246,7 +246,7 @@ async fn exchange(
             attempt.transformed_by = outgoing
                 .transformed
                 .as_ref()
-                .map(|_| attempt.mark())
+                .map(|_| attempt.to_mark())
                 .or(due.delivery.transformed_by);
         }
         if let (true, Outcome::Failed(failure)) = (elsewhere, &mut attempt.outcome) {
@@ -378,7 +378,7 @@ fn dispatch<'a>(
         event_id: event.id.to_string(),
         delivery: DeliveryId {
             event: event.id,
-            place: delivery.place,
+            destination_index: delivery.destination_index,
         },
         number: number(due),
         tenant: ready.tenant.as_str(),
@@ -413,19 +413,19 @@ fn conclude(
 ) -> Attempt {
     let mut attempt = Attempt {
         delivery: job.key(due),
-        place: Some(due.delivery.place),
+        destination_index: Some(due.delivery.destination_index),
         event_type: Some(due.event.new.event_type.clone()),
         run: due.delivery.run,
         number: number(due),
         epoch: job.epoch,
         node: context.node,
         start,
-        took,
+        duration: took,
         outcome,
         observed,
         verdict: Verdict::Settle,
         exchange: None,
-        refusals: job.refusals.get(&due.event.id.seq).cloned().unwrap_or_default(),
+        rejections: job.refusals.get(&due.event.id.seq).cloned().unwrap_or_default(),
         transformed_by: None,
         sent: None,
         transformed: None,
@@ -436,7 +436,7 @@ fn conclude(
 
 /// Decides an attempt's verdict with the retry policy of `destination`, which may be newer than `due.destination`.
 fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Verdict {
-    let ended = attempt.start.plus(attempt.took);
+    let ended = attempt.start.plus(attempt.duration);
     let mut verdict = verdict::decide(
         &attempt.outcome,
         &VerdictInput {
@@ -468,12 +468,15 @@ async fn current_destination(context: &AttemptContext, job: &Job, due: &DueDeliv
 
 fn count(job: &Job, due: &DueDelivery, attempt: &Attempt) {
     let Attempt {
-        outcome, start, took, ..
+        outcome,
+        start,
+        duration: took,
+        ..
     } = attempt;
     let kind = job.kind().map_or("unknown", |adapter| adapter.spec().kind);
     // Replays and backfills are excluded, because they happen long after the event and would distort the latency.
     let is_first = attempt.run == Run(1) && attempt.number == AttemptNumber(1);
-    if *outcome == Outcome::Delivered && is_first && due.delivery.followed_by.is_none() {
+    if *outcome == Outcome::Delivered && is_first && due.delivery.tracked_by.is_none() {
         let since = start.plus(*took).since(due.event.accepted);
         histogram!(PUBLISH_TO_RECEIVER_SECONDS, "kind" => kind).record(since.as_duration().as_secs_f64());
     }

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use pushrail_adapters::adapter::{Fault, Reply};
 use pushrail_machine::query::due::DueDelivery;
-use pushrail_model::attempt::{Attempt, Exchange, Refusal};
+use pushrail_model::attempt::{Attempt, BatchExchange, BatchRejection};
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::time::{Span, Timestamp};
 
@@ -75,11 +75,11 @@ impl<'a> SentBatch<'a> {
         let first = own_first.or(others.first().map(|(due, ..)| *due));
         let returned = others.into_iter().map(|(due, own_reply, failure)| {
             let tells = own_first.is_none() && first.is_some_and(|first| first.event.id == due.event.id);
-            let refusal = Refusal {
+            let refusal = BatchRejection {
                 first: first.unwrap_or(due).event.id.seq,
-                place: first.unwrap_or(due).delivery.place,
+                destination_index: first.unwrap_or(due).delivery.destination_index,
                 start: self.start,
-                took: self.took,
+                duration: self.took,
                 events: self.events(),
                 failure,
                 observed: if tells {
@@ -108,9 +108,9 @@ impl<'a> SentBatch<'a> {
             return;
         };
         let sizes = self.sent.iter().map(|due| due.event.new.payload.plain_bytes);
-        let exchange = Exchange {
+        let exchange = BatchExchange {
             first: first.delivery.seq,
-            place: first.place.unwrap_or_default(),
+            destination_index: first.destination_index.unwrap_or_default(),
             run: first.run,
             number: first.number,
             events: self.events(),
@@ -142,10 +142,10 @@ fn may_be_caused_by_another(failure: &Failure, reported_by_event: bool) -> bool 
 #[cfg(test)]
 mod tests {
     use pushrail_adapters::adapter::EventReply;
-    use pushrail_model::delivery::{Content, Filtering};
     use pushrail_model::delivery::{Delivery, DeliveryState};
+    use pushrail_model::delivery::{FilteringState, PayloadState};
     use pushrail_model::destination::{Destination, DestinationSpec, DestinationState};
-    use pushrail_model::event::{Details, Event, NewEvent};
+    use pushrail_model::event::{Event, EventDetails, NewEvent};
     use pushrail_model::ids::{DestinationNo, EventId, EventSeq, LogIndex, NodeId, Run, TenantNo};
     use pushrail_model::payload::Payload;
     use pushrail_model::retry::RetryPolicy;
@@ -156,7 +156,7 @@ mod tests {
     fn due(index: u64) -> DueDelivery {
         DueDelivery {
             delivery: Delivery {
-                place: 0,
+                destination_index: 0,
                 state: DeliveryState::Scheduled { due: Timestamp(1) },
                 run: Run(1),
                 attempts_made: 0,
@@ -167,10 +167,10 @@ mod tests {
                 discarded_by: String::new(),
                 order_group: None,
                 cancelled_by_transform: false,
-                filtering: Filtering::AsPublished,
-                content: Content::Plain,
+                filtering: FilteringState::AsPublished,
+                content: PayloadState::Plain,
                 transformed_by: None,
-                followed_by: None,
+                tracked_by: None,
             },
             event: Event {
                 id: EventId {
@@ -187,7 +187,7 @@ mod tests {
                     decisions: Vec::new(),
                     destinations: vec![DestinationNo(1)],
                     received_by: NodeId(1),
-                    details: Details::default(),
+                    details: EventDetails::default(),
                     filter_errors: Vec::new(),
                     working_key: None,
                 },

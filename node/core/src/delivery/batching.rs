@@ -142,7 +142,7 @@ impl Collector<'_> {
             // This delivery is sent before it is due, so its retry window has not started. Set the window's start here,
             // in the same way that the state machine does when a delivery becomes due.
             due.delivery.first_due = self.now;
-            due.delivery.held_before = due.destination.held_until(self.now);
+            due.delivery.held_before = due.destination.total_held_time(self.now);
             if !self.add(batch, due) {
                 break;
             }

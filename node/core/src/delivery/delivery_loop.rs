@@ -11,7 +11,7 @@ use pushrail_adapters::spec::Batch;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
 use pushrail_model::destination::DestinationSpec;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::hint::{Hint, QueueKey};
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
@@ -296,7 +296,7 @@ impl DeliveryLoop {
                         return Ok(());
                     }
                 };
-                self.records_version = self.records_version || query::format(view)? >= THIRD;
+                self.records_version = self.records_version || query::format(view)? >= FORMAT_V3;
                 let probes = self.queue.is_probing(queue);
                 let batch = link.as_ref().map_or(Batch::SINGLE, |ready| ready.link.batch());
                 let rate = usize::try_from(limits_of(&due.destination.spec).rate).unwrap_or(usize::MAX);

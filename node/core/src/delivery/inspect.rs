@@ -42,7 +42,7 @@ pub(crate) fn inspect(
     let Some(due) = query::due::dispatch(view, queue, row.1)? else {
         return Ok(Inspection::Gone);
     };
-    if due.destination.state.holds() && !faulty::has(Bug::IgnorePause) {
+    if due.destination.state.is_on_hold() && !faulty::has(Bug::IgnorePause) {
         return Ok(Inspection::Held);
     }
     // If the delivery was rescheduled, this row is outdated. The queue reads the delivery's new row when it becomes

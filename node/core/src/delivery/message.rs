@@ -2,7 +2,7 @@
 
 use std::time::Instant;
 
-use pushrail_model::attempt::Refusal;
+use pushrail_model::attempt::BatchRejection;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::EventSeq;
 
@@ -41,7 +41,7 @@ pub(crate) struct ReturnedDelivery {
     /// The maximum batch size for the delivery's next attempt. It is set if the delivery's batch was rejected.
     pub(crate) batch_max: Option<usize>,
     /// The rejection of the batch, which is recorded with the delivery's next attempt.
-    pub(crate) refusal: Option<Refusal>,
+    pub(crate) refusal: Option<BatchRejection>,
     /// Set if the delivery is requeued because an earlier event with the same ordering key failed. Holds that failed
     /// event and a smaller size for the next batch.
     ///

@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 
 use pushrail_machine::query::due::DueDelivery;
-use pushrail_model::attempt::{Attempt, Refusal};
+use pushrail_model::attempt::{Attempt, BatchRejection};
 use pushrail_model::ids::EventSeq;
 use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::verdict::Verdict;
@@ -99,11 +99,11 @@ fn alone(due: &DueDelivery, attempt: &Attempt, events: usize) -> Option<Returned
         return None;
     }
     let seq = due.event.id.seq;
-    let refusal = Refusal {
+    let refusal = BatchRejection {
         first: seq,
-        place: due.delivery.place,
+        destination_index: due.delivery.destination_index,
         start: attempt.start,
-        took: attempt.took,
+        duration: attempt.duration,
         events: u32::try_from(events).unwrap_or(u32::MAX),
         failure: failure.clone(),
         observed: attempt.observed.clone(),

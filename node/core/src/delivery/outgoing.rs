@@ -5,7 +5,7 @@ use bytes::Bytes;
 use pushrail_adapters::webhooks::overrides::Overrides;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::outcome::{Cause, Failure, FailureClass};
-use pushrail_model::payload::Transformed;
+use pushrail_model::payload::TransformResult;
 use pushrail_scripts::{Output, ScriptError, Scripts};
 
 use crate::delivery::sealing::Sealing;
@@ -18,7 +18,7 @@ pub(super) struct Outgoing<'a> {
     pub(super) content_type: String,
     pub(super) overrides: Option<Overrides>,
     /// The transform's output if it ran for this attempt. It is stored with the attempt.
-    pub(super) transformed: Option<Transformed>,
+    pub(super) transformed: Option<TransformResult>,
     pub(super) sealing: Sealing<'a>,
 }
 
@@ -144,7 +144,7 @@ fn stored<'a>(keyring: &Keyring, due: &'a DueDelivery) -> Result<Outgoing<'a>, W
 /// Builds a delivery's content from the output of a transform that has just run.
 fn fresh<'a>(output: Output, kind: &str, sealing: Sealing<'a>) -> Option<Outgoing<'a>> {
     let request = Request::of(&output);
-    let transformed = Transformed {
+    let transformed = TransformResult {
         body: sealing.keep(output.body.clone())?,
         request: sealing.keep(serde_json::to_vec(&request).ok()?.into())?,
     };

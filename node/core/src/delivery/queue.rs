@@ -7,7 +7,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use pushrail_model::attempt::Refusal;
+use pushrail_model::attempt::BatchRejection;
 use pushrail_model::delivery::NEVER;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, EventSeq, TenantNo};
@@ -78,7 +78,7 @@ struct RefusedDelivery {
     /// The maximum batch size for the delivery's next attempt. The size shrinks with each rejection, until the event
     /// that causes the rejections is sent alone.
     batch_max: Option<usize>,
-    refusals: Vec<Refusal>,
+    refusals: Vec<BatchRejection>,
     /// The event with the same ordering key whose failure last caused this delivery to be requeued.
     behind: Option<EventSeq>,
 }
@@ -281,7 +281,7 @@ impl Queue {
     }
 
     /// Returns the rejections of the batches that contained this delivery, to be recorded with its next attempt.
-    pub(crate) fn refusals(&self, queue: QueueKey, seq: EventSeq) -> Vec<Refusal> {
+    pub(crate) fn refusals(&self, queue: QueueKey, seq: EventSeq) -> Vec<BatchRejection> {
         let refused = self.refused.get(&(queue, seq));
         refused
             .map(|refused| refused.refusals.clone())

@@ -13,9 +13,9 @@ use pushrail_machine::command::{Command, RecordAttempts};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{EventSeq, LogIndex};
-use pushrail_model::limits::{COMMAND_ATTEMPTS_MAX, ENTRY_BYTES_WANTED};
+use pushrail_model::limits::{COMMAND_ATTEMPTS_MAX, ENTRY_BYTES_TARGET};
 use pushrail_model::outcome::{Observed, Outcome};
-use pushrail_model::response::{AttemptAnswer, Response};
+use pushrail_model::response::{RecordResult, Response};
 use pushrail_model::verdict::Verdict;
 use pushrail_raft::error::ReadError;
 use pushrail_raft::faulty::{self, Bug};
@@ -31,7 +31,7 @@ use crate::metrics::{DELIVERIES_TOTAL, RETRIES_SCHEDULED_TOTAL};
 /// The approximate size of an attempt's fixed fields in a command.
 const ATTEMPT_BYTES: usize = 256;
 /// The size and count limits of one proposal of attempts. They leave room for published events in the same log entry.
-const PROPOSAL_BYTES_WANTED: usize = ENTRY_BYTES_WANTED / 2;
+const PROPOSAL_BYTES_WANTED: usize = ENTRY_BYTES_TARGET / 2;
 const PROPOSAL_ATTEMPTS_MAX: usize = 1024;
 /// The maximum number of non-urgent proposals in flight. Their order does not matter.
 const PROPOSALS_MAX: usize = 4;
@@ -220,7 +220,7 @@ fn size(attempt: &Attempt) -> usize {
         Outcome::Failed(failure) => failure.why.len(),
         Outcome::Delivered => 0,
     };
-    let refusals = attempt.refusals.iter();
+    let refusals = attempt.rejections.iter();
     let refusals = refusals.map(|refusal| observed(&refusal.observed) + refusal.failure.why.len());
     let transformed = attempt.transformed.as_ref();
     observed(&attempt.observed)
@@ -297,11 +297,11 @@ async fn await_applied(replica: &Replica, index: LogIndex) -> bool {
     }
 }
 
-fn count(attempts: &[CompletedAttempt], results: &[AttemptAnswer]) {
+fn count(attempts: &[CompletedAttempt], results: &[RecordResult]) {
     for (completed, result) in attempts.iter().zip(results) {
         // `Repeated` means that an earlier proposal already recorded the attempt, but the response to that proposal was
         // lost.
-        if !matches!(result, AttemptAnswer::Effective | AttemptAnswer::Repeated) {
+        if !matches!(result, RecordResult::Effective | RecordResult::Repeated) {
             continue;
         }
         let kind = completed.kind;

@@ -10,10 +10,10 @@ use std::sync::Arc;
 use pushrail_machine::query::config;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_machine::store::{Read, StoreError};
-use pushrail_model::delivery::Filtering;
+use pushrail_model::delivery::FilteringState;
 use pushrail_model::event::NewEvent;
 use pushrail_model::hint::QueueKey;
-use pushrail_model::route::{NOTICES, Pattern, Route};
+use pushrail_model::route::{NOTICE_PREFIX, Pattern, Route};
 use pushrail_raft::replica::Replica;
 use pushrail_scripts::{ScriptError, ScriptEvent, Scripts};
 
@@ -24,7 +24,7 @@ use crate::transform;
 
 /// Whether an attempt of this delivery runs the filters.
 pub(super) fn applies(due: &DueDelivery) -> bool {
-    due.delivery.filtering == Filtering::Pending
+    due.delivery.filtering == FilteringState::Pending
         && due.event.new.filter_error(due.destination.number).is_some()
 }
 
@@ -105,7 +105,7 @@ fn destination_routes(view: &dyn Read, queue: QueueKey) -> Result<Vec<Route>, St
 fn has_type(route: &Route, event: &NewEvent) -> bool {
     let is_notice = event.is_notice();
     let matches = |pattern: &Pattern| {
-        (!is_notice || pattern.as_str().starts_with(NOTICES)) && pattern.matches(&event.event_type)
+        (!is_notice || pattern.as_str().starts_with(NOTICE_PREFIX)) && pattern.matches(&event.event_type)
     };
     route.patterns.as_slice().iter().any(matches)
 }

@@ -82,7 +82,7 @@ pub(crate) fn window_is_over(due: &DueDelivery, now: Timestamp) -> bool {
 /// paused or disabled.
 pub(crate) fn window_used(delivery: &Delivery, destination: &Destination, now: Timestamp) -> Span {
     let held = destination
-        .held_until(now)
+        .total_held_time(now)
         .0
         .saturating_sub(delivery.held_before.0);
     Span(now.since(delivery.first_due).0.saturating_sub(held))
@@ -99,11 +99,11 @@ pub(crate) fn expiry(due: &DueDelivery) -> Option<Timestamp> {
 mod tests {
     use bytes::Bytes;
     use pushrail_model::delivery::DeliveryState;
-    use pushrail_model::delivery::{Content, Filtering};
+    use pushrail_model::delivery::{FilteringState, PayloadState};
     use pushrail_model::destination::{DestinationSpec, DestinationState};
     use pushrail_model::ids::{DestinationNo, Run};
     use pushrail_model::outcome::Cause;
-    use pushrail_model::retry::Waits;
+    use pushrail_model::retry::RetryDelays;
     use pushrail_model::shard::ShardId;
 
     use super::*;
@@ -136,7 +136,7 @@ mod tests {
     fn every_outcome_has_its_verdict() {
         let standard = RetryPolicy::default();
         let explicit = RetryPolicy {
-            waits: Waits::Explicit(vec![secs(7), secs(90_000)]),
+            waits: RetryDelays::Explicit(vec![secs(7), secs(90_000)]),
             ..RetryPolicy::default()
         };
         let retry = |after, policy: &RetryPolicy| Verdict::Retry {
@@ -328,7 +328,7 @@ mod tests {
     fn a_wait_beyond_the_window_becomes_one_last_attempt_at_its_end() {
         let after = |asked, used, window| {
             let policy = RetryPolicy {
-                waits: Waits::Explicit(vec![secs(1)]),
+                waits: RetryDelays::Explicit(vec![secs(1)]),
                 window: secs(window),
                 ..RetryPolicy::default()
             };
@@ -404,7 +404,7 @@ mod tests {
     #[test]
     fn the_window_stands_still_while_the_destination_is_held() {
         let delivery = Delivery {
-            place: 0,
+            destination_index: 0,
             state: DeliveryState::Scheduled { due: Timestamp(0) },
             run: Run(1),
             attempts_made: 0,
@@ -415,10 +415,10 @@ mod tests {
             discarded_by: String::new(),
             order_group: None,
             cancelled_by_transform: false,
-            filtering: Filtering::AsPublished,
-            content: Content::Plain,
+            filtering: FilteringState::AsPublished,
+            content: PayloadState::Plain,
             transformed_by: None,
-            followed_by: None,
+            tracked_by: None,
         };
         let mut destination = Destination {
             id: "hooks".parse().unwrap(),

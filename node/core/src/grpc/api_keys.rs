@@ -165,7 +165,7 @@ impl ApiKeys {
             count: row.denied.count,
             method: row.denied.method.clone(),
             address: row.denied.address.clone(),
-            why: row.denied.why.clone(),
+            why: row.denied.reason.clone(),
         });
         Ok(ListDeniedResponse {
             denied: denied.collect(),

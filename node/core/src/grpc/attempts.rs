@@ -189,7 +189,7 @@ impl Filter {
         rows: usize,
         after: Option<&[u8]>,
     ) -> Result<Found, StoreError> {
-        if id.partition != Partition::of(&tenant.id) {
+        if id.partition != Partition::for_tenant(&tenant.id) {
             return Ok(Found::NoEvent);
         }
         let Some(event) = event::event(view, tenant.number, id)? else {
@@ -221,7 +221,7 @@ impl Filter {
         rows: usize,
         after: Option<&[u8]>,
     ) -> Result<Found, StoreError> {
-        let of = (Partition::of(&tenant.id), tenant.number);
+        let of = (Partition::for_tenant(&tenant.id), tenant.number);
         let page = read_page(rows, after, size, |from, budget| {
             attempts::list(view, of, filter, self.direction, from, budget)
         })?;
@@ -251,9 +251,9 @@ fn messages(view: &dyn Read, records: &[AttemptRecord]) -> Result<Vec<Attempt>, 
         if let std::collections::hash_map::Entry::Vacant(vacant) = places.entry(key) {
             // Take the destination's position in the event's list (`place`) from the attempt's record, because an
             // attempt can outlive its delivery. Old records lack the field, so for them it is read from the delivery.
-            let place = match record.attempt.place {
+            let place = match record.attempt.destination_index {
                 Some(place) => place,
-                None => delivery::delivery(view, &key)?.map_or(0, |delivery| delivery.place),
+                None => delivery::delivery(view, &key)?.map_or(0, |delivery| delivery.destination_index),
             };
             vacant.insert(place);
         }
@@ -270,7 +270,7 @@ fn messages(view: &dyn Read, records: &[AttemptRecord]) -> Result<Vec<Attempt>, 
                 partition: key.partition,
                 seq: key.seq,
             },
-            place: places.get(&key).copied().unwrap_or_default(),
+            destination_index: places.get(&key).copied().unwrap_or_default(),
         };
         let name = names
             .get(&key.destination)

@@ -13,7 +13,7 @@ use pushrail_machine::command::MemberChange;
 use pushrail_machine::query::{self, assignment};
 use pushrail_machine::restore::NOBODY;
 use pushrail_model::ids::NodeId;
-use pushrail_model::member::MemberWish;
+use pushrail_model::member::DesiredMember;
 use pushrail_model::shard::SHARDS;
 use pushrail_raft::config::LEASE;
 use pushrail_raft::error::InitError;
@@ -181,7 +181,7 @@ impl Cluster {
             disk_reserve_reached: replica.disk_reserve_reached(),
             locked_destinations: keyring.locked_destinations(),
             locked_signing_keys: locked_signing_keys.sum(),
-            keyless_destinations_without_issuer: match issuer.is_on() {
+            keyless_destinations_without_issuer: match issuer.is_enabled() {
                 true => 0,
                 false => self.operations.keyless_without_issuer().get(),
             },
@@ -210,7 +210,7 @@ impl Cluster {
         }
         for member in &mut response.members {
             let node = member.addresses.as_ref().map_or(0, |addresses| addresses.node);
-            member.removing = wishes.get(&NodeId(node)).is_some_and(MemberWish::is_retired);
+            member.removing = wishes.get(&NodeId(node)).is_some_and(DesiredMember::is_retired);
             if NodeId(node) == here.node {
                 show_build(member, replica.build());
                 show_certificates(member, replica.certificates());

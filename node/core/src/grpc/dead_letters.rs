@@ -23,7 +23,7 @@ use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DeliveryId, DestinationId, TenantId};
 use pushrail_model::limits;
-use pushrail_model::replay::{DiscardAnswer, ReplayAnswer, ReplayOf};
+use pushrail_model::replay::{DiscardOutcome, ReplayOutcome, ReplayScope};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use tokio::time::Instant;
@@ -156,7 +156,7 @@ impl DeadLetters {
                 };
                 filter.destination = Some(destination.number);
             }
-            let of = (Partition::of(&tenant.id), tenant.number);
+            let of = (Partition::for_tenant(&tenant.id), tenant.number);
             let page = read_page(
                 rows,
                 after.as_deref(),
@@ -212,7 +212,7 @@ impl DeadLetters {
             content_hash,
             actor: Some(actor),
             by_destination: true,
-            of: ReplayOf::DeadLetters,
+            of: ReplayScope::DeadLetters,
             retransform: request.retransform,
             refilter: request.refilter,
             working_key: None,
@@ -224,18 +224,18 @@ impl DeadLetters {
             .zip(answers)
             .map(|(delivery, answer)| {
                 let outcome = match answer {
-                    ReplayAnswer::Started => Outcome::Started,
-                    ReplayAnswer::Unknown => Outcome::Unknown,
+                    ReplayOutcome::Started => Outcome::Started,
+                    ReplayOutcome::Unknown => Outcome::Unknown,
                     // Except for `NotDead`, these results occur only in replays that are not limited to dead letters.
-                    ReplayAnswer::NotDead
-                    | ReplayAnswer::Underway
-                    | ReplayAnswer::NotWaiting
-                    | ReplayAnswer::Discarded
-                    | ReplayAnswer::DestinationRemoved
-                    | ReplayAnswer::PayloadGone
-                    | ReplayAnswer::KeyNeeded
-                    | ReplayAnswer::Cancelled
-                    | ReplayAnswer::Excluded => Outcome::NotDead,
+                    ReplayOutcome::NotDead
+                    | ReplayOutcome::Underway
+                    | ReplayOutcome::NotWaiting
+                    | ReplayOutcome::Discarded
+                    | ReplayOutcome::DestinationRemoved
+                    | ReplayOutcome::PayloadGone
+                    | ReplayOutcome::KeyNeeded
+                    | ReplayOutcome::Cancelled
+                    | ReplayOutcome::Excluded => Outcome::NotDead,
                 };
                 ReplayResult {
                     delivery,
@@ -271,9 +271,9 @@ impl DeadLetters {
         let results = request.deliveries.into_iter().zip(answers);
         let results = results.map(|(delivery, answer)| {
             let outcome = match answer {
-                DiscardAnswer::Discarded => discard_result::Outcome::Discarded,
-                DiscardAnswer::NotDead => discard_result::Outcome::NotDead,
-                DiscardAnswer::Unknown => discard_result::Outcome::Unknown,
+                DiscardOutcome::Discarded => discard_result::Outcome::Discarded,
+                DiscardOutcome::NotDead => discard_result::Outcome::NotDead,
+                DiscardOutcome::Unknown => discard_result::Outcome::Unknown,
             };
             DiscardResult {
                 delivery,

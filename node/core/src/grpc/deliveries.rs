@@ -170,7 +170,7 @@ fn page(
     rows: usize,
     after: Option<&[u8]>,
 ) -> Result<Page<Found>, StoreError> {
-    let of = (Partition::of(&tenant.id), tenant.number);
+    let of = (Partition::for_tenant(&tenant.id), tenant.number);
     let mut budget = Budget {
         rows,
         reads: limits::LIST_READS_MAX,
@@ -195,7 +195,7 @@ fn messages(view: &dyn Read, page: Page<Found>) -> Result<Messages, StoreError> 
                 partition: key.partition,
                 seq: key.seq,
             },
-            place: found.delivery.place,
+            destination_index: found.delivery.destination_index,
         };
         let name = names
             .get(&key.destination)

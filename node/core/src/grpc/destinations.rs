@@ -17,7 +17,7 @@ use pushrail_machine::store::Read;
 use pushrail_model::destination;
 use pushrail_model::ids::TenantId;
 use pushrail_model::tenant::Tenant;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 use tonic::Request;
@@ -204,7 +204,7 @@ impl Destinations {
         &self,
         tenant: &str,
         destination: destination::Destination,
-        token: Token,
+        token: ConsistencyToken,
         deadline: Instant,
     ) -> Result<Destination, ApiError> {
         let tenant: TenantId = parse::id("tenant", tenant).map_err(applied_but)?;

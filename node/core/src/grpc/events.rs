@@ -79,7 +79,7 @@ impl Events {
         freshness: Freshness,
     ) -> Result<(TenantId, EventId), ApiError> {
         let named: Option<TenantId> = filter::named("tenant", tenant)?;
-        let id: EventId = search::event_in(event).map_or_else(|| parse::id("event", event), Ok)?;
+        let id: EventId = search::extract_event_id(event).map_or_else(|| parse::id("event", event), Ok)?;
         if let Some(tenant) = named.or(own) {
             return Ok((tenant, id));
         }
@@ -144,7 +144,7 @@ impl Events {
 
 /// Whether an event id can belong to this tenant. That is possible only if the id encodes the tenant's partition.
 fn of_tenant(tenant: &Tenant, id: EventId) -> bool {
-    Partition::of(&tenant.id) == id.partition
+    Partition::for_tenant(&tenant.id) == id.partition
 }
 
 fn unreadable(id: EventId) -> ApiError {
@@ -213,7 +213,7 @@ pub(super) fn destination_context(
     destination: &Destination,
     requests: Vec<Option<pushrail_api::v1::RequestHead>>,
 ) -> Result<DestinationContext, StoreError> {
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     Ok(DestinationContext {
         counts: counts::destination(view, partition, tenant.number, destination.number)?,
         ownership: assignment::of(view, destination.shard)?,

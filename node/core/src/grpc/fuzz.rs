@@ -13,10 +13,10 @@ use pushrail_machine::store::Direction;
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{DeliveryId, DestinationNo, EventId, JobId, TenantId, TenantNo};
 use pushrail_model::route::Pattern;
-use pushrail_model::search::Query;
+use pushrail_model::search::SearchQuery;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_model::units::{parse_duration, parse_size};
 
 use crate::grpc::page::PageRequest;
@@ -130,7 +130,7 @@ fn no_forged_position_fails_a_list_or_shows_rows_of_another_tenant() {
         state.deliver(event, &"order.paid".parse().unwrap());
     }
     let tenant = state.tenant();
-    let own = (Partition::of(&tenant.id), tenant.number);
+    let own = (Partition::for_tenant(&tenant.id), tenant.number);
     let (_, positions) = list_all(&state, own, None);
 
     Fuzzer::new(positions)
@@ -152,7 +152,14 @@ fn any_id_that_is_accepted_is_the_same_after_printing() {
         }
     }
     let event: EventId = "evt_00gg0000000004k7000000g".parse().unwrap();
-    let ids = [event.to_string(), DeliveryId { event, place: 1 }.to_string()];
+    let ids = [
+        event.to_string(),
+        DeliveryId {
+            event,
+            destination_index: 1,
+        }
+        .to_string(),
+    ];
     let others = [
         "order.paid",
         "order.*",
@@ -173,7 +180,7 @@ fn any_id_that_is_accepted_is_the_same_after_printing() {
             check::<TenantId>(text);
             check::<EventType>(text);
             check::<Pattern>(text);
-            check::<Token>(text);
+            check::<ConsistencyToken>(text);
             assert!(parse_duration(text).is_none() || parse_size(text).is_none());
         });
 }
@@ -186,8 +193,8 @@ fn no_search_text_yields_an_empty_attribute_or_an_empty_text() {
     Fuzzer::new(seeds)
         .tokens(tokens)
         .cases(500)
-        .run_text(|text| match Query::parse(text) {
-            Some(Query::Attributes(pairs)) => {
+        .run_text(|text| match SearchQuery::parse(text) {
+            Some(SearchQuery::Attributes(pairs)) => {
                 assert!(!pairs.is_empty());
                 assert!(
                     pairs
@@ -195,7 +202,7 @@ fn no_search_text_yields_an_empty_attribute_or_an_empty_text() {
                         .all(|(name, value)| !name.is_empty() && !value.is_empty())
                 );
             }
-            Some(Query::Text { text, .. }) => assert!(!text.is_empty()),
-            Some(Query::Event(_) | Query::IdempotencyKey(_)) | None => {}
+            Some(SearchQuery::Text { text, .. }) => assert!(!text.is_empty()),
+            Some(SearchQuery::Event(_) | SearchQuery::IdempotencyKey(_)) | None => {}
         });
 }

@@ -68,7 +68,7 @@ impl kinds_server::Kinds for Kinds {
 
 impl Kinds {
     fn has_issuer(&self) -> Result<bool, ApiError> {
-        Ok(query::issuer(&self.operations.replica().view())?.is_on())
+        Ok(query::issuer(&self.operations.replica().view())?.is_enabled())
     }
 
     /// Returns the setup steps. If they need the tenant's subject, it is filled in for a caller that may read the tenant.
@@ -78,7 +78,7 @@ impl Kinds {
     ) -> Result<SetupKindResponse, ApiError> {
         let request = call.get_ref();
         let issuer = query::issuer(&self.operations.replica().view())?;
-        let example = issuer.is_on().then_some(Principal {
+        let example = issuer.is_enabled().then_some(Principal {
             issuer: &issuer.url,
             subject: SUBJECT,
         });

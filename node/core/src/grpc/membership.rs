@@ -7,7 +7,7 @@ use pushrail_machine::command::{ChangeMembers, Command, MemberChange};
 use pushrail_machine::query;
 use pushrail_model::change::Actor;
 use pushrail_model::ids::NodeId;
-use pushrail_model::member::{MemberWish, NodeAddresses, Standing};
+use pushrail_model::member::{DesiredMember, DesiredStatus, NodeAddresses};
 use pushrail_model::response::{Rejection, Response};
 use pushrail_raft::config::LEASE;
 use pushrail_raft::error::Unfit;
@@ -108,21 +108,21 @@ async fn check_addresses(
 /// The current members as the leader sees them, and the membership changes that have been requested.
 struct Members {
     present: Vec<MemberStatus>,
-    wishes: BTreeMap<NodeId, MemberWish>,
+    wishes: BTreeMap<NodeId, DesiredMember>,
 }
 
 impl Members {
     fn is_retired(&self, node: NodeId) -> bool {
-        self.wishes.get(&node).is_some_and(MemberWish::is_retired)
+        self.wishes.get(&node).is_some_and(DesiredMember::is_retired)
     }
 
     /// Returns the current member that `successor` is replacing, if there is one.
     fn replaced_by(&self, successor: NodeId) -> Option<NodeId> {
-        let replaced = Some(Standing::Retired {
+        let replaced = Some(DesiredStatus::Retired {
             successor: Some(successor),
         });
         let mut present = self.present.iter().map(|member| member.node);
-        present.find(|node| self.wishes.get(node).map(|wish| wish.standing) == replaced)
+        present.find(|node| self.wishes.get(node).map(|wish| wish.status) == replaced)
     }
 
     /// Returns all members that stay or join, with their addresses.
@@ -142,8 +142,8 @@ impl Members {
         let staying = self.staying();
         let stays = |node: &NodeId, addresses: &NodeAddresses| staying.get(node) == Some(addresses);
         let left = |node: &NodeId, waits_for| {
-            let standing = self.wishes.get(node).map(|wish| wish.standing);
-            standing == Some(Standing::Retired { successor: waits_for })
+            let standing = self.wishes.get(node).map(|wish| wish.status);
+            standing == Some(DesiredStatus::Retired { successor: waits_for })
         };
         match change {
             MemberChange::Add { node, addresses } | MemberChange::Move { node, addresses } => {

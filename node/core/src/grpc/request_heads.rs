@@ -10,7 +10,7 @@ use pushrail_api::v1::RequestHead;
 use pushrail_api::v1::request_head::Gap;
 use pushrail_machine::query::delivery;
 use pushrail_machine::store::{Read, StoreError};
-use pushrail_model::attempt::{Attempt, AttemptRecord, Sent};
+use pushrail_model::attempt::{Attempt, AttemptRecord, RequestProvenance};
 use pushrail_model::delivery::{AttemptMark, DeliveryKey};
 use pushrail_model::event::Event;
 use pushrail_model::ids::DestinationNo;
@@ -142,7 +142,7 @@ impl Target {
 /// Builds a webhook's request. `transformed` is the result of its transform, or why that result cannot be read.
 fn webhook(
     outline: &Outline,
-    sent: Sent,
+    sent: RequestProvenance,
     transformed: Option<&Result<Request, Gap>>,
     event: Option<&Event>,
 ) -> RequestHead {

@@ -8,7 +8,7 @@ use pushrail_api::v1::{GetStatsRequest, GetStatsResponse, StatsGroup, StatsRow, 
 use pushrail_machine::query::config;
 use pushrail_machine::query::stats::{self, Minute, Scope};
 use pushrail_machine::store::{Read, StoreError};
-use pushrail_model::health::Counted;
+use pushrail_model::health::AttemptCounters;
 use pushrail_model::ids::{DestinationId, DestinationNo, TenantId, TenantNo};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
@@ -49,7 +49,7 @@ struct Names {
 
 /// The result of a count.
 enum Counting {
-    Done(Vec<(Names, Timestamp, Counted)>, Counted),
+    Done(Vec<(Names, Timestamp, AttemptCounters)>, AttemptCounters),
     NoTenant,
     NoDestination,
     TooManyRows,
@@ -143,7 +143,7 @@ impl Wanted {
                 "must be earlier than `until`, which defaults to now",
             ));
         }
-        let kept = now.minus(limits::MINUTES_KEPT);
+        let kept = now.minus(limits::MINUTE_COUNTS_RETENTION);
         if until <= kept {
             return Err(ApiError::invalid(
                 "until",
@@ -177,7 +177,11 @@ impl Wanted {
             by: request.by(),
             // Do not let the time range reach further back than the counters' retention period, because no older
             // counters exist.
-            since: since.max(until.min(now).minus(limits::MINUTES_KEPT.plus(Span::HOUR))),
+            since: since.max(
+                until
+                    .min(now)
+                    .minus(limits::MINUTE_COUNTS_RETENTION.plus(Span::HOUR)),
+            ),
             until,
             every,
         })
@@ -189,7 +193,7 @@ impl Wanted {
             let Some(tenant) = config::tenant(view, id)? else {
                 return Ok(Counting::NoTenant);
             };
-            scope.tenant = Some((Partition::of(&tenant.id), tenant.number));
+            scope.tenant = Some((Partition::for_tenant(&tenant.id), tenant.number));
             if let Some(id) = &self.destination {
                 let Some(destination) = config::destination(view, &tenant, id)? else {
                     return Ok(Counting::NoDestination);
@@ -197,7 +201,8 @@ impl Wanted {
                 scope.destination = Some(destination.number);
             }
         }
-        let mut sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), Counted> = BTreeMap::new();
+        let mut sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), AttemptCounters> =
+            BTreeMap::new();
         let mut minutes = 0;
         stats::minutes(view, scope, self.since, self.until, |minute| {
             minutes += 1;
@@ -209,7 +214,7 @@ impl Wanted {
             } = minute;
             let sum = sums.entry((partition, tenant, destination, self.begins(minute.begins)));
             let sum = sum.or_default();
-            *sum = sum.plus(minute.counted);
+            *sum = sum.merge(minute.counted);
             match minutes >= MINUTES_MAX {
                 true => ControlFlow::Break(()),
                 false => ControlFlow::Continue(()),
@@ -233,10 +238,10 @@ impl Wanted {
     fn group(
         &self,
         view: &dyn Read,
-        sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), Counted>,
+        sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), AttemptCounters>,
     ) -> Result<Counting, StoreError> {
-        let mut total = Counted::default();
-        let mut rows: BTreeMap<(Names, Timestamp), Counted> = BTreeMap::new();
+        let mut total = AttemptCounters::default();
+        let mut rows: BTreeMap<(Names, Timestamp), AttemptCounters> = BTreeMap::new();
         let mut known: Option<((Partition, TenantNo, DestinationNo), Names)> = None;
         for ((partition, tenant, destination, begins), counted) in sums {
             let place = (partition, tenant, destination);
@@ -249,7 +254,7 @@ impl Wanted {
             if !self.kind.is_empty() && self.kind != names.kind {
                 continue;
             }
-            total = total.plus(counted);
+            total = total.merge(counted);
             let shown = match self.by {
                 StatsGroup::Unspecified if self.every.is_none() => continue,
                 StatsGroup::Unspecified => Names::default(),
@@ -264,7 +269,7 @@ impl Wanted {
                 },
             };
             let row = rows.entry((shown, begins)).or_default();
-            *row = row.plus(counted);
+            *row = row.merge(counted);
             if rows.len() > ROWS_MAX {
                 return Ok(Counting::TooManyRows);
             }
@@ -290,9 +295,9 @@ fn names(
     })
 }
 
-fn message(names: Names, begins: Timestamp, counted: Counted) -> StatsRow {
+fn message(names: Names, begins: Timestamp, counted: AttemptCounters) -> StatsRow {
     let attempts = counted.delivered + counted.failed;
-    let mean = counted.took.0.checked_div(attempts).map(Span);
+    let mean = counted.total_duration.0.checked_div(attempts).map(Span);
     StatsRow {
         tenant: names.tenant,
         destination: names.destination,

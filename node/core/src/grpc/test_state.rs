@@ -103,7 +103,7 @@ impl State {
     /// Publishes an event with this payload to `hook`.
     pub(super) fn publish_payload(&mut self, event_type: &str, payload: Bytes) -> EventId {
         let tenant = self.tenant();
-        let partition = Partition::of(&tenant.id);
+        let partition = Partition::for_tenant(&tenant.id);
         self.run(Command::AcceptEvents(AcceptEvents {
             partition,
             events: vec![NewEvent {
@@ -136,7 +136,7 @@ impl State {
     pub(super) fn deliver(&mut self, event: EventId, event_type: &EventType) {
         let attempt = Attempt {
             exchange: None,
-            refusals: Vec::new(),
+            rejections: Vec::new(),
             transformed_by: None,
             sent: None,
             transformed: None,
@@ -146,14 +146,14 @@ impl State {
                 destination: HOOK,
                 seq: event.seq,
             },
-            place: Some(0),
+            destination_index: Some(0),
             event_type: Some(event_type.clone()),
             run: Run(1),
             number: AttemptNumber(1),
             epoch: Epoch(0),
             node: NodeId(1),
             start: self.time,
-            took: Span::ZERO,
+            duration: Span::ZERO,
             outcome: Outcome::Delivered,
             observed: Observed::default(),
             verdict: Verdict::Settle,

@@ -26,7 +26,7 @@ pub(super) type CloudEvent = BTreeMap<String, Box<RawValue>>;
 
 /// Parses the fields of a CloudEvent.
 pub(super) fn object(body: &[u8]) -> Result<CloudEvent, Problem> {
-    let members = json::length(body);
+    let members = json::count_top_level_items(body);
     if members > limits::JSON_MEMBERS_MAX {
         let why = format!(
             "the CloudEvent has too many fields: it can have at most {} attributes, but has {members} top-level \
@@ -41,7 +41,7 @@ pub(super) fn object(body: &[u8]) -> Result<CloudEvent, Problem> {
 
 /// Converts an array of CloudEvents to events of this tenant.
 pub(super) fn of_batch(tenant: &str, body: &[u8]) -> Result<Vec<NewEvent>, Problem> {
-    batch::check_size(tenant, json::length(body))?;
+    batch::check_size(tenant, json::count_top_level_items(body))?;
     let events: Vec<&RawValue> = serde_json::from_slice(body).map_err(|error| {
         Problem::invalid("", &format!("the body is not an array of CloudEvents: {error}"))
     })?;

@@ -63,7 +63,7 @@ fn document(replica: &Replica, path: &str) -> Result<Option<Value>, ApiError> {
         prefix.is_some_and(|prefix| prefix.is_empty() || prefix == url.path().trim_end_matches('/'))
     };
     if is_at(KEYS) {
-        let published = issuer.published(key_time(replica, &view)?);
+        let published = issuer.published_keys(key_time(replica, &view)?);
         let keys: Vec<Value> = published
             .map(|(key, _)| signing::public_key(&key.id, &key.modulus))
             .collect();

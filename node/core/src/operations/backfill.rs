@@ -9,7 +9,7 @@ use pushrail_machine::query::backfill::{self, Candidates};
 use pushrail_machine::store::Read;
 use pushrail_model::event::Event;
 use pushrail_model::ids::{DestinationNo, EventSeq, LogIndex, TenantId};
-use pushrail_model::job::{Skip, Skipped};
+use pushrail_model::job::{SkipCounts, SkipReason};
 use pushrail_model::limits;
 use pushrail_model::route::DecisionReason;
 use pushrail_model::tenant::Tenant;
@@ -62,7 +62,7 @@ pub(crate) struct Selection {
     /// The routing revision with which all of the events were examined.
     pub(crate) revision: Option<LogIndex>,
     pub(crate) events: Vec<SelectedEvent>,
-    pub(crate) skipped: Skipped,
+    pub(crate) skipped: SkipCounts,
     /// The position after the last examined event.
     pub(crate) next: EventSeq,
     /// Whether the end of the range was reached.
@@ -106,7 +106,7 @@ impl Operations {
                         bytes += event.new.payload.bytes.len();
                         found.events.push(selected);
                     }
-                    Err(why) => found.skipped.count(why),
+                    Err(why) => found.skipped.increment(why),
                 }
                 found.next = EventSeq {
                     position: event.id.seq.position + 1,
@@ -183,12 +183,12 @@ impl Operations {
 fn select(
     routing: &Routing,
     event: &Event,
-    obstacle: Option<Skip>,
+    obstacle: Option<SkipReason>,
     filtered: Filtered,
-) -> Result<SelectedEvent, Skip> {
+) -> Result<SelectedEvent, SkipReason> {
     let (event_type, is_notice) = (&event.new.event_type, event.new.is_notice());
-    if obstacle != Some(Skip::AlreadyRouted) && !routing.has_type(event_type, is_notice) {
-        return Err(Skip::NoRoute);
+    if obstacle != Some(SkipReason::AlreadyRouted) && !routing.has_type(event_type, is_notice) {
+        return Err(SkipReason::NoRoute);
     }
     if let Some(why) = obstacle {
         return Err(why);
@@ -201,7 +201,7 @@ fn select(
     ) {
         (Some(matched), _) => (matched, None),
         (None, Some(failed)) => (failed, routed.filter_errors.first().cloned()),
-        (None, None) => return Err(Skip::Filtered),
+        (None, None) => return Err(SkipReason::Filtered),
     };
     Ok(SelectedEvent {
         seq: event.id.seq,

@@ -6,14 +6,14 @@ use pushrail_machine::query::{self, config, delivery, jobs};
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::DeliveryKey;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::ids::{DeliveryId, DestinationNo, TenantId};
 use pushrail_model::job::{Job, JobKind};
-use pushrail_model::replay::{DiscardAnswer, ReplayAnswer};
+use pushrail_model::replay::{DiscardOutcome, ReplayOutcome};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::replica::Proposed;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
@@ -36,12 +36,12 @@ pub(crate) struct NamedJob {
 impl NamedJob {
     /// Looks up the destination's id.
     pub(crate) fn of(view: &dyn Read, tenant: &Tenant, job: Job) -> Result<Self, StoreError> {
-        let partition = Partition::of(&tenant.id);
+        let partition = Partition::for_tenant(&tenant.id);
         let name = |number| {
             let found = config::destination_by_number(view, partition, tenant.number, number)?;
             Ok::<_, StoreError>(found.map(|found| found.id.to_string()).unwrap_or_default())
         };
-        let present = match job.state.is_over() {
+        let present = match job.state.is_finished() {
             true => DestinationNo(0),
             false => job.cursor.destination,
         };
@@ -59,7 +59,7 @@ impl Operations {
         &self,
         replay: StartReplay,
         deadline: Instant,
-    ) -> Result<(Vec<ReplayAnswer>, Token), ApiError> {
+    ) -> Result<(Vec<ReplayOutcome>, ConsistencyToken), ApiError> {
         let proposed = self.propose(Command::StartReplay(replay), deadline).await?;
         let Response::Replay(answers) = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));
@@ -75,7 +75,7 @@ impl Operations {
         request_id: String,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(Vec<DiscardAnswer>, Token), ApiError> {
+    ) -> Result<(Vec<DiscardOutcome>, ConsistencyToken), ApiError> {
         let command = Command::DiscardDeadLetters(DiscardDeadLetters {
             tenant,
             former_actor: String::new(),
@@ -100,7 +100,7 @@ impl Operations {
         deadline: Instant,
     ) -> Result<Vec<DeliveryKey>, ApiError> {
         let query = move |view: &dyn Read, tenant: &Tenant| {
-            let found = delivery::keys(view, (Partition::of(&tenant.id), tenant.number), &ids)?;
+            let found = delivery::keys(view, (Partition::for_tenant(&tenant.id), tenant.number), &ids)?;
             let keys = ids.iter().zip(found).map(|(id, found)| {
                 found.unwrap_or(DeliveryKey {
                     partition: id.event.partition,
@@ -126,9 +126,9 @@ impl Operations {
         &self,
         mut wish: StartJob,
         deadline: Instant,
-    ) -> Result<(NamedJob, Token), ApiError> {
+    ) -> Result<(NamedJob, ConsistencyToken), ApiError> {
         let tenant = wish.tenant.clone();
-        wish.follow |= wish.kind != JobKind::Discard && query::format(&self.replica().view())? >= THIRD;
+        wish.follow |= wish.kind != JobKind::Discard && query::format(&self.replica().view())? >= FORMAT_V3;
         let proposed = self.propose(Command::StartJob(wish), deadline).await?;
         self.job_at(deadline, &tenant, &proposed).await
     }
@@ -138,7 +138,7 @@ impl Operations {
         &self,
         wish: CancelJob,
         deadline: Instant,
-    ) -> Result<(NamedJob, Token), ApiError> {
+    ) -> Result<(NamedJob, ConsistencyToken), ApiError> {
         let tenant = wish.tenant.clone();
         let proposed = self.propose(Command::CancelJob(wish), deadline).await?;
         self.job_at(deadline, &tenant, &proposed).await
@@ -149,7 +149,7 @@ impl Operations {
         &self,
         wish: SetJobState,
         deadline: Instant,
-    ) -> Result<(NamedJob, Token), ApiError> {
+    ) -> Result<(NamedJob, ConsistencyToken), ApiError> {
         let tenant = wish.tenant.clone();
         let proposed = self.propose(Command::SetJobState(wish), deadline).await?;
         self.job_at(deadline, &tenant, &proposed).await
@@ -160,13 +160,13 @@ impl Operations {
         deadline: Instant,
         tenant: &TenantId,
         proposed: &Proposed,
-    ) -> Result<(NamedJob, Token), ApiError> {
+    ) -> Result<(NamedJob, ConsistencyToken), ApiError> {
         let Response::Job { number, .. } = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));
         };
         let token = proposed.token;
         let query = move |view: &dyn Read, tenant: &Tenant| {
-            let job = jobs::job(view, Partition::of(&tenant.id), tenant.number, number)?;
+            let job = jobs::job(view, Partition::for_tenant(&tenant.id), tenant.number, number)?;
             job.map(|job| NamedJob::of(view, tenant, job)).transpose()
         };
         let read = self.query_tenant_by(Freshness::AtLeast(token), deadline, tenant, query);

@@ -20,14 +20,14 @@ use pushrail_machine::command::{Command, Rewrap, RewrapCredentials};
 use pushrail_machine::query::{attempts, config};
 use pushrail_machine::store::Read;
 use pushrail_model::destination::{Destination, DestinationSpec};
-use pushrail_model::event::{Details, EventType};
+use pushrail_model::event::{EventDetails, EventType};
 use pushrail_model::ids::{AttemptNumber, DeliveryId, DestinationId, EventId, EventSeq, TenantId, TenantNo};
 use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::outcome::Outcome;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tracing::debug;
 
@@ -99,7 +99,7 @@ pub(crate) struct TestResult {
     /// How long the request took.
     pub(crate) took: Span,
     /// The consistency token of the state that the destination was read from.
-    pub(crate) token: Token,
+    pub(crate) token: ConsistencyToken,
 }
 
 impl Operations {
@@ -123,7 +123,7 @@ impl Operations {
             let Some(destination) = config::destination(view, tenant, &wanted)? else {
                 return Ok(None);
             };
-            let of = (Partition::of(&tenant.id), tenant.number);
+            let of = (Partition::for_tenant(&tenant.id), tenant.number);
             let only_fails = attempts::only_fails(view, of, destination.number, FAILURES_MAX, FAILING_FOR)?;
             Ok(Some((destination, of, only_fails)))
         };
@@ -197,13 +197,13 @@ impl Operations {
         // back to a previous credential, so the test could succeed even though the receiver rejects the current
         // credential.
         let previous = if signs { previous } else { Vec::new() };
-        let of = (Partition::of(tenant), number);
+        let of = (Partition::for_tenant(tenant), number);
         let net = issuer::net_for(self.net(), self.replica(), &self.inner.keyring, of);
         let link = match registry::open_with(&spec, &previous, &net) {
             Ok(link) => link,
             Err(invalid) => return (None, Reply::unopened(&invalid), Span::ZERO),
         };
-        let details = Details::default();
+        let details = EventDetails::default();
         let dispatch = Dispatch {
             event_id: event.id.to_owned(),
             // This delivery id is a placeholder. No destination type sends it to the receiver.
@@ -212,7 +212,7 @@ impl Operations {
                     partition: Partition::default(),
                     seq: EventSeq::ZERO,
                 },
-                place: 0,
+                destination_index: 0,
             },
             number: AttemptNumber(1),
             tenant: tenant.as_str(),

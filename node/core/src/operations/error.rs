@@ -285,17 +285,24 @@ impl From<&Rejection> for ApiError {
                 object_type: kind.clone(),
                 id: id.clone(),
             },
-            Rejection::LimitReached { what, limit } => Self::LimitReached {
+            Rejection::LimitReached {
+                resource: what,
+                limit,
+            } => Self::LimitReached {
                 what: what.clone(),
                 limit: *limit,
             },
-            Rejection::NotEmpty { kind, id, holds } => Self::NotEmpty {
+            Rejection::NotEmpty {
+                kind,
+                id,
+                contents: holds,
+            } => Self::NotEmpty {
                 object_type: kind.clone(),
                 id: id.clone(),
                 holds: with_singulars(holds),
             },
             Rejection::TenantDeleting { id } => Self::TenantDeleting { id: id.clone() },
-            Rejection::VersionMoved { present } => Self::VersionMoved { present: *present },
+            Rejection::VersionMoved { current: present } => Self::VersionMoved { present: *present },
             Rejection::AlreadyInitialised => Self::ClusterExists,
         }
     }

@@ -18,7 +18,7 @@ use pushrail_model::event::EventType;
 use pushrail_model::event_types::{RegisteredType, TypeDocuments};
 use pushrail_model::response::Response;
 use pushrail_model::tenant::Tenant;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
@@ -77,7 +77,7 @@ impl Operations {
         request: CreateEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(FullType, Token), ApiError> {
+    ) -> Result<(FullType, ConsistencyToken), ApiError> {
         let request = UpdateEventTypeRequest {
             event_type: request.event_type,
             version: 0,
@@ -97,7 +97,7 @@ impl Operations {
         request: UpdateEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(FullType, Token), ApiError> {
+    ) -> Result<(FullType, ConsistencyToken), ApiError> {
         let mut validator = Validator::default();
         validator.version(request.version);
         let has_text = request.description.is_some() || request.schema.is_some() || request.example.is_some();
@@ -113,7 +113,7 @@ impl Operations {
         request: DeleteEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<Token, ApiError> {
+    ) -> Result<ConsistencyToken, ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(request.request_id);
         let name: Option<EventType> = validator.id("event_type", &request.event_type);
@@ -133,7 +133,7 @@ impl Operations {
         request: UpdateEventTypeRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(FullType, Token), ApiError> {
+    ) -> Result<(FullType, ConsistencyToken), ApiError> {
         let request_id = validator.request_id(request.request_id);
         let name: Option<EventType> = validator.id("event_type", &request.event_type);
         let mut checked = |field: &str, result: Option<Result<String, String>>| {
@@ -167,7 +167,11 @@ impl Operations {
         Ok((current.ok_or(ApiError::Removed { what: "event type" })?, token))
     }
 
-    async fn change_catalogue(&self, command: Command, deadline: Instant) -> Result<Token, ApiError> {
+    async fn change_catalogue(
+        &self,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<ConsistencyToken, ApiError> {
         let proposed = self.propose(command, deadline).await?;
         let Response::Done = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));

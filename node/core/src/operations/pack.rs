@@ -75,7 +75,7 @@ impl Load {
 
 fn fits(packed: &Packed, load: Load) -> bool {
     packed.places.len() < limits::COMMAND_EVENTS_MAX
-        && load.bytes <= limits::ENTRY_BYTES_WANTED
+        && load.bytes <= limits::ENTRY_BYTES_TARGET
         && load.deliveries <= limits::COMMAND_DELIVERIES_MAX
 }
 

@@ -6,7 +6,7 @@ mod details;
 use bytes::Bytes;
 use pushrail_adapters::payload::compress;
 use pushrail_api::v1::NewEvent;
-use pushrail_model::event::{Details, EventType, IdempotencyKey};
+use pushrail_model::event::{EventDetails, EventType, IdempotencyKey};
 use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
 use pushrail_model::payload::Payload;
@@ -31,7 +31,7 @@ pub(crate) struct Prepared {
     pub(crate) plain: Bytes,
     pub(crate) payload: Payload,
     pub(crate) idempotency: Option<IdempotencyKey>,
-    pub(crate) details: Details,
+    pub(crate) details: EventDetails,
 }
 
 /// Checks all fields and returns all errors at once, with field names as in `NewEvent`.
@@ -123,7 +123,7 @@ fn content_hash(
     event_type: &EventType,
     content_type: &str,
     payload: &[u8],
-    details: &Details,
+    details: &EventDetails,
     hash_key: u64,
 ) -> u128 {
     let mut hasher = Xxh3Builder::new().with_seed(hash_key).build();
@@ -134,7 +134,7 @@ fn content_hash(
     for part in [event_type.as_str().as_bytes(), content_type.as_bytes(), payload] {
         add(part);
     }
-    if *details != Details::default() {
+    if *details != EventDetails::default() {
         for (name, value) in &details.attributes {
             add(name.as_bytes());
             add(value.as_bytes());

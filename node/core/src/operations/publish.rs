@@ -13,11 +13,11 @@ use pushrail_machine::command::Command;
 use pushrail_machine::query;
 use pushrail_machine::store::Read;
 use pushrail_model::event::NewEvent;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::ids::{EventId, LogIndex, NodeId, TenantId};
-use pushrail_model::response::{EventAnswer, Response};
+use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::shard::Partition;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_model::trace::TraceContext;
 use pushrail_scripts::Scripts;
 use tokio::time::{Instant, timeout_at};
@@ -44,7 +44,7 @@ pub(crate) struct Accepted {
     pub(crate) event: EventId,
     pub(crate) deliveries: u32,
     pub(crate) duplicate: bool,
-    pub(crate) token: Token,
+    pub(crate) token: ConsistencyToken,
 }
 
 /// The maximum total size of the events that one node is publishing at a time.
@@ -103,7 +103,7 @@ impl<L: Log> Publisher<'_, L> {
         };
         let now = self.log.now();
         // An older data format cannot store a trace context, which is no reason to reject the events.
-        let can_store = || query::format(&self.log.view()).is_ok_and(|format| format >= THIRD);
+        let can_store = || query::format(&self.log.view()).is_ok_and(|format| format >= FORMAT_V3);
         let trace = self.trace.clone().filter(|_| can_store());
         let mut results: Results = Vec::new();
         let mut waiting: Vec<(usize, Prepared)> = Vec::new();
@@ -166,7 +166,7 @@ impl<L: Log> Publisher<'_, L> {
         let mut events = Vec::with_capacity(known.len());
         for ((place, (prepared, routing)), filtered) in places.into_iter().zip(known).zip(filtered) {
             match filtered.and_then(|filtered| self.route(prepared, routing, filtered)) {
-                Ok(event) => events.push((place, Partition::of(&prepared.tenant), event)),
+                Ok(event) => events.push((place, Partition::for_tenant(&prepared.tenant), event)),
                 Err(error) => set(results, place, Err(error)),
             }
         }
@@ -250,7 +250,7 @@ impl<L: Log> Publisher<'_, L> {
         let (payload, working_key) = if routing.recipients.is_empty() {
             (prepared.payload.clone(), None)
         } else {
-            let tenant = (Partition::of(&prepared.tenant), routing.tenant);
+            let tenant = (Partition::for_tenant(&prepared.tenant), routing.tenant);
             let (payload, key) = private::seal(self.keyring, tenant, &routing.recipients, &prepared.plain)?;
             (payload, Some(key).filter(|_| !routed.destinations.is_empty()))
         };
@@ -274,7 +274,7 @@ impl<L: Log> Publisher<'_, L> {
         &self,
         packed: Packed,
         until: Instant,
-    ) -> (Vec<usize>, Result<(Response, Token), ApiError>) {
+    ) -> (Vec<usize>, Result<(Response, ConsistencyToken), ApiError>) {
         let command = Command::AcceptEvents(packed.command);
         if let Err(error) = check_format(&command, &self.log.view()) {
             return (packed.places, Err(error));
@@ -302,7 +302,7 @@ impl<L: Log> Publisher<'_, L> {
 /// pending. If there are such events, returns the log index of the latest route change.
 fn settle(
     places: &[usize],
-    outcome: Result<(Response, Token), ApiError>,
+    outcome: Result<(Response, ConsistencyToken), ApiError>,
     waiting: &[(usize, Prepared)],
     results: &mut Results,
 ) -> Option<LogIndex> {
@@ -325,7 +325,7 @@ fn settle(
     let mut moved = None;
     for (place, answer) in places.iter().zip(answers) {
         let result = match answer {
-            EventAnswer::Accepted {
+            AcceptResult::Accepted {
                 event,
                 deliveries,
                 duplicate,
@@ -335,12 +335,12 @@ fn settle(
                 duplicate,
                 token,
             }),
-            EventAnswer::KeyConflict { event } => Err(ApiError::KeyConflict { event }),
-            EventAnswer::RoutingMoved(index) => {
+            AcceptResult::KeyConflict { event } => Err(ApiError::KeyConflict { event }),
+            AcceptResult::RoutingChanged(index) => {
                 moved = moved.max(Some(index));
                 continue;
             }
-            EventAnswer::UnknownTenant => {
+            AcceptResult::UnknownTenant => {
                 let prepared = waiting.iter().find(|(at, _)| at == place);
                 Err(prepared.map_or(ApiError::RoutingUnsettled, |(_, prepared)| {
                     unknown_tenant(&prepared.tenant)

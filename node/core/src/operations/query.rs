@@ -6,7 +6,7 @@ use pushrail_machine::command::Command;
 use pushrail_machine::query;
 use pushrail_machine::query::{cluster, config};
 use pushrail_machine::store::{Read, StoreError};
-use pushrail_model::format::FIRST;
+use pushrail_model::format::FORMAT_V1;
 use pushrail_model::ids::TenantId;
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::error::ReadError;
@@ -193,7 +193,7 @@ impl Operations {
 pub(super) fn check_format(command: &Command, view: &dyn Read) -> Result<(), ApiError> {
     let needed = command.format();
     // Every cluster supports the first data format, so there is no need to read the state.
-    if needed == FIRST {
+    if needed == FORMAT_V1 {
         return Ok(());
     }
     let present = query::format(view)?;

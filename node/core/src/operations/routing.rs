@@ -9,7 +9,7 @@ use pushrail_machine::query::config;
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{DestinationNo, LogIndex, TenantId, TenantNo};
-use pushrail_model::route::{DecisionReason, NOTICES, Pattern, Route, RoutingDecision};
+use pushrail_model::route::{DecisionReason, NOTICE_PREFIX, Pattern, Route, RoutingDecision};
 use pushrail_model::tenant::Tenant;
 
 /// The maximum number of tenants whose routes are cached. A tenant with a few routes uses about half a kilobyte.
@@ -42,7 +42,7 @@ pub(crate) struct Routing {
 }
 
 impl Routing {
-    /// Routes an event of this type. A notice matches only patterns that start with [`NOTICES`].
+    /// Routes an event of this type. A notice matches only patterns that start with [`NOTICE_PREFIX`].
     pub(crate) fn decide(&self, event_type: &EventType, is_notice: bool, filtered: Filtered) -> Routed {
         decide(&self.routes, event_type, is_notice, filtered)
     }
@@ -95,7 +95,7 @@ impl Routing {
 /// Whether a pattern subscribes to notices, which are Pushrail's own events. A pattern that matches all events does not
 /// subscribe to them, because its route may have been created before notices existed.
 pub(crate) fn names_notices(pattern: &Pattern) -> bool {
-    pattern.as_str().starts_with(NOTICES)
+    pattern.as_str().starts_with(NOTICE_PREFIX)
 }
 
 fn type_matches(route: &Route, event_type: &EventType, is_notice: bool) -> bool {

@@ -23,8 +23,8 @@ use pushrail_model::destination::{Destination, DestinationSpec};
 use pushrail_model::event::NewEvent;
 use pushrail_model::ids::{DestinationId, EventId, LogIndex, NodeId, TenantId};
 use pushrail_model::payload::Payload;
-use pushrail_model::response::{EventAnswer, Response};
-use pushrail_model::retry::{RetryPolicy, Waits};
+use pushrail_model::response::{AcceptResult, Response};
+use pushrail_model::retry::{RetryDelays, RetryPolicy};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Span;
@@ -113,7 +113,7 @@ fn destination_id() -> DestinationId {
 
 fn policy(waits: &[u64]) -> RetryPolicy {
     RetryPolicy {
-        waits: Waits::Explicit(waits.iter().map(|millis| Span::from_millis(*millis)).collect()),
+        waits: RetryDelays::Explicit(waits.iter().map(|millis| Span::from_millis(*millis)).collect()),
         min_delay: Span::ZERO,
         ..RetryPolicy::default()
     }
@@ -190,7 +190,7 @@ impl World {
 
     async fn publish(&self, body: &'static [u8]) -> EventId {
         let command = Command::AcceptEvents(AcceptEvents {
-            partition: Partition::of(&tenant_id()),
+            partition: Partition::for_tenant(&tenant_id()),
             events: vec![NewEvent {
                 tenant: self.tenant.number,
                 event_type: "order.paid".parse().unwrap(),
@@ -214,7 +214,7 @@ impl World {
         let Response::Events(answers) = proposed.response else {
             panic!("{proposed:?}");
         };
-        let EventAnswer::Accepted { event, .. } = answers[0] else {
+        let AcceptResult::Accepted { event, .. } = answers[0] else {
             panic!("{answers:?}");
         };
         event

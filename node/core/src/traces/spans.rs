@@ -111,7 +111,7 @@ impl Tracer {
         }
         let delivery = DeliveryId {
             event: due.event.id,
-            place: due.delivery.place,
+            destination_index: due.delivery.destination_index,
         };
         let mut attributes = vec![
             KeyValue::new(TENANT, tenant.to_owned()),
@@ -141,7 +141,7 @@ impl Tracer {
             name: format!("deliver {}", due.destination.spec.kind).into(),
             span_kind: SpanKind::Client,
             start_time,
-            end_time: start_time + attempt.took.as_duration(),
+            end_time: start_time + attempt.duration.as_duration(),
             links,
             ..self.span(&own, parent, attributes, error)
         });

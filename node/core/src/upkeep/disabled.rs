@@ -4,8 +4,8 @@
 use pushrail_machine::command::{Command, DisableDestination};
 use pushrail_machine::query::upkeep::{failing, held};
 use pushrail_model::change::Actor;
-use pushrail_model::response::{AttemptAnswer, Response};
-use pushrail_model::units::show_duration;
+use pushrail_model::response::{RecordResult, Response};
+use pushrail_model::units::format_duration;
 use tracing::info;
 
 use crate::convert;
@@ -22,7 +22,7 @@ pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted>
         .await?;
     for failing in found {
         let last = failing.last.map(convert::health::failure).unwrap_or_default();
-        let after = show_duration(failing.after.as_duration());
+        let after = format_duration(failing.after.as_duration());
         let command = DisableDestination {
             partition: failing.partition,
             tenant: failing.tenant,
@@ -58,7 +58,7 @@ pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interru
             if let Response::Attempts(answers) = response {
                 given_up += answers
                     .iter()
-                    .filter(|answer| **answer == AttemptAnswer::Effective)
+                    .filter(|answer| **answer == RecordResult::Effective)
                     .count();
             }
         }

@@ -17,7 +17,7 @@ use pushrail_machine::query::upkeep::index::{self, Indexing};
 use pushrail_machine::query::{self, config, dead_letters, due, jobs, replays};
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::destination::DestinationSpec;
-use pushrail_model::health::Counted;
+use pushrail_model::health::AttemptCounters;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, EventSeq, JobId, TenantNo};
 use pushrail_model::job::{Job, JobKind, JobState};
@@ -262,10 +262,10 @@ fn room(
 
 /// Estimates how many events a destination handles per second, from its rate limit and its recent attempts. A request
 /// that takes longer than a second is treated as if it took one second.
-fn in_a_second(spec: &DestinationSpec, recent: Counted) -> usize {
+fn in_a_second(spec: &DestinationSpec, recent: AttemptCounters) -> usize {
     let together = registry::adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
     let at_once = u64::from(convert::destination::concurrency(spec)) * together as u64;
-    let mean = recent.took.0 / (recent.delivered + recent.failed).max(1);
+    let mean = recent.total_duration.0 / (recent.delivered + recent.failed).max(1);
     let by_speed = at_once * (Span::from_secs(1).0 / mean.max(1)).max(1);
     let events = match convert::destination::rate_limit(spec) {
         0 => by_speed,

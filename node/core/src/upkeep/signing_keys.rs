@@ -26,7 +26,7 @@ pub(super) async fn advance(replica: &Replica, term: u64, keyring: &Keyring) -> 
         .iter()
         .filter(|key| keyring.needs_resealing(&key.sealed));
     let keys: Vec<_> = retiring.filter_map(rewrap).collect();
-    if keys.is_empty() && issuer.published(replica.lease().state_now()).count() == issuer.keys.len() {
+    if keys.is_empty() && issuer.published_keys(replica.lease().state_now()).count() == issuer.keys.len() {
         return Ok(());
     }
     let command = Command::RewrapIssuerKeys(RewrapIssuerKeys { keys });

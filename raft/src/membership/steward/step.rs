@@ -5,7 +5,7 @@ use std::fmt;
 use std::time::Instant;
 
 use pushrail_model::ids::NodeId;
-use pushrail_model::member::{MemberWish, NodeAddresses, Standing};
+use pushrail_model::member::{DesiredMember, DesiredStatus, NodeAddresses};
 
 use crate::lease::table::Granted;
 
@@ -21,7 +21,7 @@ pub(super) struct Members {
     pub(super) ready: BTreeSet<NodeId>,
     /// The nodes that own shards.
     pub(super) owners: BTreeSet<NodeId>,
-    pub(super) wishes: BTreeMap<NodeId, MemberWish>,
+    pub(super) wishes: BTreeMap<NodeId, DesiredMember>,
 }
 
 /// A membership change.
@@ -79,7 +79,7 @@ pub(super) fn heard_since(
 /// Returns the nodes that are leaving permanently, and whose shards must therefore move. A node that is being replaced
 /// is included only once its replacement is ready.
 pub(crate) fn retiring(
-    wishes: &BTreeMap<NodeId, MemberWish>,
+    wishes: &BTreeMap<NodeId, DesiredMember>,
     known: &BTreeMap<NodeId, Granted>,
     now: Instant,
 ) -> BTreeSet<NodeId> {
@@ -92,16 +92,16 @@ pub(crate) fn retiring(
 
 /// Whether a member is leaving and does not have to wait for a node that replaces it.
 fn is_due(
-    wish: &MemberWish,
-    wishes: &BTreeMap<NodeId, MemberWish>,
+    wish: &DesiredMember,
+    wishes: &BTreeMap<NodeId, DesiredMember>,
     is_ready: impl Fn(NodeId) -> bool,
 ) -> bool {
-    match wish.standing {
-        Standing::Wanted => false,
-        Standing::Retired { successor: None } => true,
-        Standing::Retired {
+    match wish.status {
+        DesiredStatus::Active => false,
+        DesiredStatus::Retired { successor: None } => true,
+        DesiredStatus::Retired {
             successor: Some(successor),
-        } => is_ready(successor) || wishes.get(&successor).is_none_or(MemberWish::is_retired),
+        } => is_ready(successor) || wishes.get(&successor).is_none_or(DesiredMember::is_retired),
     }
 }
 
@@ -149,8 +149,8 @@ impl Members {
         // A replacement becomes a voter only when the voter that it replaces leaves.
         let waits = |node: &NodeId| {
             self.voters.iter().any(|voter| {
-                let wish = self.wishes.get(voter).map(|wish| wish.standing);
-                wish == Some(Standing::Retired {
+                let wish = self.wishes.get(voter).map(|wish| wish.status);
+                wish == Some(DesiredStatus::Retired {
                     successor: Some(*node),
                 }) && !leaving.contains(voter)
             })
@@ -208,17 +208,17 @@ mod tests {
         }
     }
 
-    fn wish(node: u64, standing: Standing) -> (NodeId, MemberWish) {
-        let wish = MemberWish {
+    fn wish(node: u64, standing: DesiredStatus) -> (NodeId, DesiredMember) {
+        let wish = DesiredMember {
             addresses: at(node),
-            standing,
+            status: standing,
             changed: LogIndex(1),
         };
         (NodeId(node), wish)
     }
 
     /// Returns a cluster with three ready voters, 1 to 3, and the given requested changes.
-    fn three(wishes: &[(u64, Standing)]) -> Members {
+    fn three(wishes: &[(u64, DesiredStatus)]) -> Members {
         Members {
             nodes: [1, 2, 3].map(|node| (NodeId(node), at(node))).into(),
             voters: set(&[1, 2, 3]),
@@ -232,11 +232,11 @@ mod tests {
         }
     }
 
-    const GONE: Standing = Standing::Retired { successor: None };
+    const GONE: DesiredStatus = DesiredStatus::Retired { successor: None };
 
     #[test]
     fn a_node_that_joins_follows_first_and_votes_once_it_has_caught_up() {
-        let mut members = three(&[(4, Standing::Wanted)]);
+        let mut members = three(&[(4, DesiredStatus::Active)]);
         assert_eq!(members.next(), Some(Step::Place([(NodeId(4), at(4))].into())));
 
         members.nodes.insert(NodeId(4), at(4));
@@ -262,10 +262,10 @@ mod tests {
 
     #[test]
     fn a_successor_takes_the_place_of_a_member_in_one_step() {
-        let replaced = Standing::Retired {
+        let replaced = DesiredStatus::Retired {
             successor: Some(NodeId(4)),
         };
-        let mut members = three(&[(2, replaced), (4, Standing::Wanted)]);
+        let mut members = three(&[(2, replaced), (4, DesiredStatus::Active)]);
         members.nodes.insert(NodeId(4), at(4));
         members.ready = set(&[1, 3]);
         members.owners = set(&[1, 3]);
@@ -281,7 +281,7 @@ mod tests {
 
     #[test]
     fn a_successor_that_was_removed_is_not_waited_for() {
-        let replaced = Standing::Retired {
+        let replaced = DesiredStatus::Retired {
             successor: Some(NodeId(4)),
         };
         let mut members = three(&[(2, replaced), (4, GONE)]);
@@ -296,7 +296,7 @@ mod tests {
 
     #[test]
     fn what_was_begun_is_finished_first_and_addresses_follow() {
-        let mut members = three(&[(3, Standing::Wanted)]);
+        let mut members = three(&[(3, DesiredStatus::Active)]);
         members.nodes.insert(NodeId(3), at(9));
         assert_eq!(members.next(), Some(Step::Place([(NodeId(3), at(3))].into())));
 

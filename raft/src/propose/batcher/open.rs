@@ -10,7 +10,7 @@ use pushrail_machine::answers::Answers;
 use pushrail_machine::codec;
 use pushrail_machine::command::Batch;
 use pushrail_model::ids::BatchNumber;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use tokio::time::Instant;
 
 use crate::error::ProposeError;
@@ -141,7 +141,7 @@ impl Open {
     }
 
     /// Sends each caller its response.
-    pub(super) fn settle(self, number: BatchNumber, answers: Answers, token: Token) {
+    pub(super) fn settle(self, number: BatchNumber, answers: Answers, token: ConsistencyToken) {
         let commands: usize = self.commands.iter().sum();
         if answers.responses.len() != commands {
             let why = format!(

@@ -29,14 +29,14 @@ use pushrail_machine::{BatchAnswer, apply, query};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::DestinationSpec;
-use pushrail_model::event::{Details, IdempotencyKey, NewEvent};
-use pushrail_model::format::{FIRST, SECOND};
+use pushrail_model::event::{EventDetails, IdempotencyKey, NewEvent};
+use pushrail_model::format::{FORMAT_V1, FORMAT_V2};
 use pushrail_model::ids::{
     AttemptNumber, BatchNumber, BootId, DestinationNo, Epoch, EventSeq, LogIndex, NodeId, Run,
 };
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::payload::{Encoding, Payload};
-use pushrail_model::response::{EventAnswer, Response};
+use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::retry::RetryPolicy;
 use pushrail_model::shard::{Partition, ShardId};
 use pushrail_model::tenant::Tenant;
@@ -56,12 +56,12 @@ fn main() {
     if std::env::args().any(|argument| argument == "--budget") {
         return budget::check(EVENTS, || {
             for events_in_entry in [64, 1] {
-                measure(events_in_entry, Sort::Plain, SECOND);
+                measure(events_in_entry, Sort::Plain, FORMAT_V2);
             }
         });
     }
-    let joined = measure(64, Sort::Plain, SECOND);
-    let alone = measure(1, Sort::Plain, SECOND);
+    let joined = measure(64, Sort::Plain, FORMAT_V2);
+    let alone = measure(1, Sort::Plain, FORMAT_V2);
     for (what, joined, alone) in [
         ("event accepted", joined.accept, alone.accept),
         ("attempt recorded", joined.record, alone.record),
@@ -101,7 +101,7 @@ fn compare(sort: Sort) -> (Costs, Costs) {
         accept: one.accept.min(other.accept),
         record: one.record.min(other.record),
     };
-    let rounds = (0..ROUNDS).map(|_| (measure(64, sort, SECOND), measure(64, sort, FIRST)));
+    let rounds = (0..ROUNDS).map(|_| (measure(64, sort, FORMAT_V2), measure(64, sort, FORMAT_V1)));
     let all = rounds.reduce(|one, other| (least(one.0, other.0), least(one.1, other.1)));
     all.expect("there are rounds")
 }
@@ -168,7 +168,7 @@ fn measure(events_in_entry: usize, sort: Sort, format: u32) -> Costs {
     let tenant = set_up(&mut log);
     log.lap(events_in_entry);
 
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let mut first_of_entry = Vec::new();
     for entry in 0..EVENTS / events_in_entry {
         let first = entry * events_in_entry;
@@ -178,7 +178,7 @@ fn measure(events_in_entry: usize, sort: Sort, format: u32) -> Costs {
         let Response::Events(answers) = &accepted else {
             panic!("{accepted:?}");
         };
-        let Some(EventAnswer::Accepted { event, .. }) = answers.first() else {
+        let Some(AcceptResult::Accepted { event, .. }) = answers.first() else {
             panic!("{answers:?}");
         };
         first_of_entry.push(event.seq.index);
@@ -239,10 +239,10 @@ fn set_up(log: &mut Log) -> Tenant {
         actor: None,
         filter: String::new(),
     }));
-    let partition = Partition::of(&"acme".parse().unwrap());
+    let partition = Partition::for_tenant(&"acme".parse().unwrap());
     log.apply(Command::AssignShards(AssignShards {
         moves: vec![ShardMove {
-            shard: ShardId::of(partition, &"hook".parse().unwrap()),
+            shard: ShardId::for_destination(partition, &"hook".parse().unwrap()),
             from_epoch: Epoch(0),
             to: NodeId(1),
             how: MoveKind::Give,
@@ -275,9 +275,9 @@ fn event(tenant: &Tenant, sort: Sort, number: usize) -> NewEvent {
         decisions: Vec::new(),
         destinations: vec![DestinationNo(1)],
         received_by: NodeId(1),
-        details: Details {
+        details: EventDetails {
             attributes: (sort == Sort::Found).then_some(order).into_iter().collect(),
-            ..Details::default()
+            ..EventDetails::default()
         },
         filter_errors: Vec::new(),
         working_key: None,
@@ -291,7 +291,7 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, at: u64, sort: 
     };
     Attempt {
         exchange: None,
-        refusals: Vec::new(),
+        rejections: Vec::new(),
         transformed_by: None,
         sent: None,
         transformed: None,
@@ -301,14 +301,14 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, at: u64, sort: 
             destination: DestinationNo(1),
             seq,
         },
-        place: Some(0),
+        destination_index: Some(0),
         event_type: Some("order.paid".parse().unwrap()),
         run: Run(1),
         number: AttemptNumber(1),
         epoch: Epoch(1),
         node: NodeId(1),
         start: Timestamp(20_000 * Span::DAY.0 + at),
-        took: Span::from_millis(20),
+        duration: Span::from_millis(20),
         outcome,
         observed: Observed {
             status: Some(status),

@@ -14,14 +14,14 @@ use pushrail_machine::{BatchAnswer, apply, query};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::DestinationSpec;
-use pushrail_model::event::{Details, EventType, IdempotencyKey, NewEvent};
-use pushrail_model::format::SECOND;
+use pushrail_model::event::{EventDetails, EventType, IdempotencyKey, NewEvent};
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::{
     AttemptNumber, BatchNumber, BootId, DestinationNo, Epoch, EventId, LogIndex, NodeId, Run, TenantNo,
 };
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::payload::{Encoding, Payload};
-use pushrail_model::response::{EventAnswer, Response};
+use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::retry::RetryPolicy;
 use pushrail_model::shard::{Partition, ShardId};
 use pushrail_model::tenant::Tenant;
@@ -84,7 +84,7 @@ impl Filled {
     }
 
     pub(crate) fn of(&self) -> (Partition, TenantNo) {
-        (Partition::of(&self.tenant.id), self.tenant.number)
+        (Partition::for_tenant(&self.tenant.id), self.tenant.number)
     }
 
     /// Applies one entry that accepts `count` events, and one that records an attempt for each.
@@ -106,10 +106,10 @@ impl Filled {
             .iter()
             .take(count)
             .map(|answer| match answer {
-                EventAnswer::Accepted { event, .. } => *event,
-                EventAnswer::KeyConflict { .. }
-                | EventAnswer::RoutingMoved(_)
-                | EventAnswer::UnknownTenant => panic!("{answer:?}"),
+                AcceptResult::Accepted { event, .. } => *event,
+                AcceptResult::KeyConflict { .. }
+                | AcceptResult::RoutingChanged(_)
+                | AcceptResult::UnknownTenant => panic!("{answer:?}"),
             })
             .collect();
         let attempts = ids
@@ -149,7 +149,7 @@ impl Filled {
 
     fn set_up(&mut self) {
         let id = |text: &str| text.to_owned();
-        self.apply(Command::RaiseFormat(RaiseFormat { format: SECOND }));
+        self.apply(Command::RaiseFormat(RaiseFormat { format: FORMAT_V2 }));
         self.apply(Command::IndexAttempts(IndexAttempts {
             from: Bytes::new(),
             read_max: 1,
@@ -168,7 +168,7 @@ impl Filled {
             recipients: Vec::new(),
             profile: Default::default(),
         }));
-        let partition = Partition::of(&"acme".parse().unwrap());
+        let partition = Partition::for_tenant(&"acme".parse().unwrap());
         for number in 1..=u64::from(RARE.0) {
             let name = format!("hook-{number}");
             self.apply(Command::PutDestination(PutDestination {
@@ -189,7 +189,7 @@ impl Filled {
                 actor: None,
                 filter: String::new(),
             }));
-            let shard = ShardId::of(partition, &name.parse().unwrap());
+            let shard = ShardId::for_destination(partition, &name.parse().unwrap());
             self.apply(Command::AssignShards(AssignShards {
                 moves: vec![ShardMove {
                     shard,
@@ -228,9 +228,9 @@ impl Filled {
             decisions: Vec::new(),
             destinations: vec![destination],
             received_by: NodeId(1),
-            details: Details {
+            details: EventDetails {
                 attributes: BTreeMap::from([("order".to_owned(), number)]),
-                ..Details::default()
+                ..EventDetails::default()
             },
             filter_errors: Vec::new(),
             working_key: None,
@@ -250,7 +250,7 @@ impl Filled {
         };
         Attempt {
             exchange: None,
-            refusals: Vec::new(),
+            rejections: Vec::new(),
             transformed_by: None,
             sent: None,
             transformed: None,
@@ -260,14 +260,14 @@ impl Filled {
                 destination,
                 seq: id.seq,
             },
-            place: Some(0),
+            destination_index: Some(0),
             event_type: Some(type_of(destination)),
             run: Run(1),
             number: AttemptNumber(1),
             epoch: Epoch(1),
             node: NodeId(1),
             start: self.now.plus(Span(u64::from(id.seq.position))),
-            took: Span::from_millis(20),
+            duration: Span::from_millis(20),
             outcome,
             observed: Observed {
                 status: Some(dead.map_or(200, |(_, status)| status)),

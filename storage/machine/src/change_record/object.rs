@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use pushrail_model::time::Span;
-use pushrail_model::units::show_duration;
+use pushrail_model::units::format_duration;
 
 /// Builds a JSON object without whitespace. Members keep their insertion order, and empty or zero values are omitted.
 #[derive(Default)]
@@ -58,7 +58,7 @@ impl Object {
 
     pub(super) fn length(&mut self, name: &str, length: Option<Span>) {
         if let Some(length) = length {
-            self.text(name, &show_duration(length.as_duration()));
+            self.text(name, &format_duration(length.as_duration()));
         }
     }
 

@@ -1,8 +1,8 @@
 //! The encoding of responses and rejections.
 
 use pushrail_model::ids::{DestinationNo, JobNo, LogIndex, RouteNo, TenantNo};
-use pushrail_model::replay::{DiscardAnswer, ReplayAnswer};
-use pushrail_model::response::{AttemptAnswer, EventAnswer, Rejection, Response};
+use pushrail_model::replay::{DiscardOutcome, ReplayOutcome};
+use pushrail_model::response::{AcceptResult, RecordResult, Rejection, Response};
 
 use crate::answers::Answers;
 use crate::codec::error::DecodeError;
@@ -10,7 +10,7 @@ use crate::codec::proto;
 use crate::codec::wire::{Field, Wire, choice, chosen, message, message_fields};
 
 choice!(
-    AttemptAnswer = AttemptAnswer {
+    RecordResult = AttemptAnswer {
         Effective,
         Late,
         Repeated,
@@ -18,7 +18,7 @@ choice!(
     }
 );
 choice!(
-    ReplayAnswer = ReplayAnswer {
+    ReplayOutcome = ReplayAnswer {
         Started,
         NotDead,
         Unknown,
@@ -33,7 +33,7 @@ choice!(
     }
 );
 choice!(
-    DiscardAnswer = DiscardAnswer {
+    DiscardOutcome = DiscardAnswer {
         Discarded,
         NotDead,
         Unknown
@@ -139,7 +139,7 @@ impl Wire for Response {
     }
 }
 
-impl Wire for EventAnswer {
+impl Wire for AcceptResult {
     type Message = proto::EventAnswer;
 
     fn to_wire(&self) -> proto::EventAnswer {
@@ -156,7 +156,7 @@ impl Wire for EventAnswer {
                     duplicate: *duplicate,
                 }),
                 Self::KeyConflict { event } => Answer::KeyConflict(event.to_wire()),
-                Self::RoutingMoved(index) => Answer::RoutingMoved(index.0),
+                Self::RoutingChanged(index) => Answer::RoutingMoved(index.0),
                 Self::UnknownTenant => Answer::UnknownTenant(proto::UnknownTenant {}),
             }),
         }
@@ -173,7 +173,7 @@ impl Wire for EventAnswer {
             Answer::KeyConflict(event) => Self::KeyConflict {
                 event: Wire::from_wire(event)?,
             },
-            Answer::RoutingMoved(index) => Self::RoutingMoved(LogIndex(index)),
+            Answer::RoutingMoved(index) => Self::RoutingChanged(LogIndex(index)),
             Answer::UnknownTenant(proto::UnknownTenant {}) => Self::UnknownTenant,
         })
     }
@@ -195,12 +195,19 @@ impl Wire for Rejection {
                 Self::NotFound { kind, id } => Kind::NotFound(named(kind, id)),
                 Self::RemovedSince { kind, id } => Kind::RemovedSince(named(kind, id)),
                 Self::TenantDeleting { id } => Kind::TenantDeleting(id.clone()),
-                Self::LimitReached { what, limit } => Kind::LimitReached(proto::LimitReached {
+                Self::LimitReached {
+                    resource: what,
+                    limit,
+                } => Kind::LimitReached(proto::LimitReached {
                     what: what.clone(),
                     limit: *limit,
                 }),
-                Self::VersionMoved { present } => Kind::VersionMoved(*present),
-                Self::NotEmpty { kind, id, holds } => Kind::NotEmpty(proto::NotEmpty {
+                Self::VersionMoved { current: present } => Kind::VersionMoved(*present),
+                Self::NotEmpty {
+                    kind,
+                    id,
+                    contents: holds,
+                } => Kind::NotEmpty(proto::NotEmpty {
                     kind: kind.clone(),
                     id: id.clone(),
                     holds: holds.clone(),
@@ -217,11 +224,18 @@ impl Wire for Rejection {
             Kind::NotFound(proto::NamedObject { kind, id }) => Self::NotFound { kind, id },
             Kind::RemovedSince(proto::NamedObject { kind, id }) => Self::RemovedSince { kind, id },
             Kind::TenantDeleting(id) => Self::TenantDeleting { id },
-            Kind::LimitReached(proto::LimitReached { what, limit }) => Self::LimitReached { what, limit },
-            Kind::VersionMoved(present) => Self::VersionMoved { present },
-            Kind::NotEmpty(proto::NotEmpty { kind, id, holds }) => Self::NotEmpty { kind, id, holds },
+            Kind::LimitReached(proto::LimitReached { what, limit }) => Self::LimitReached {
+                resource: what,
+                limit,
+            },
+            Kind::VersionMoved(present) => Self::VersionMoved { current: present },
+            Kind::NotEmpty(proto::NotEmpty { kind, id, holds }) => Self::NotEmpty {
+                kind,
+                id,
+                contents: holds,
+            },
         })
     }
 }
 
-message_fields!(Response, EventAnswer);
+message_fields!(Response, AcceptResult);

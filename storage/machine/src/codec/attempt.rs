@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use prost::Message;
 
-use pushrail_model::attempt::{Attempt, AttemptRecord, Exchange, Refusal, Sent};
+use pushrail_model::attempt::{Attempt, AttemptRecord, BatchExchange, BatchRejection, RequestProvenance};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
 use pushrail_model::time::Timestamp;
@@ -68,9 +68,9 @@ message!(
     }
 );
 message!(
-    Exchange = Exchange {
+    BatchExchange = Exchange {
         first: (index, position),
-        place,
+        destination_index: place,
         run,
         number,
         events,
@@ -78,11 +78,11 @@ message!(
     }
 );
 message!(
-    Refusal = Refusal {
+    BatchRejection = Refusal {
         first: (index, position),
-        place,
+        destination_index: place,
         start,
-        took,
+        duration: took,
         events,
         failure,
         observed,
@@ -104,21 +104,21 @@ message!(
         epoch,
         node,
         start,
-        took,
+        duration: took,
         outcome: failure,
         observed,
         verdict,
-        place,
+        destination_index: place,
         event_type,
         exchange,
-        refusals,
+        rejections: refusals,
         transformed_by,
         transformed,
         sent,
     }
 );
 message!(
-    Sent = Sent {
+    RequestProvenance = Sent {
         destination_version,
         url_changed,
         method_changed,

@@ -60,7 +60,12 @@ message!(
         received_by
     }
 );
-message!(DeliveryId = DeliveryId { event, place });
+message!(
+    DeliveryId = DeliveryId {
+        event,
+        destination_index: place
+    }
+);
 message!(
     Change = Change {
         at,

@@ -1,7 +1,7 @@
 //! The encoding of deliveries and dead letters.
 
 use pushrail_model::dead_letter::DeadLetter;
-use pushrail_model::delivery::{AttemptMark, Content, Delivery, DeliveryState, Filtering};
+use pushrail_model::delivery::{AttemptMark, Delivery, DeliveryState, FilteringState, PayloadState};
 use pushrail_model::time::Timestamp;
 
 use crate::codec::error::DecodeError;
@@ -18,7 +18,7 @@ message!(
 );
 message!(
     Delivery = Delivery {
-        place,
+        destination_index: place,
         state,
         run,
         attempts_made,
@@ -32,13 +32,13 @@ message!(
         transformed_by,
         cancelled_by_transform,
         filtering: (refilter, excluded),
-        followed_by,
+        tracked_by: followed_by,
     }
 );
 message!(
     DeadLetter = DeadLetter {
         delivery,
-        place,
+        destination_index: place,
         died,
         run,
         reason,
@@ -90,7 +90,7 @@ impl Field<Option<proto::delivery::State>> for DeliveryState {
     }
 }
 
-impl Pair<bool, bool> for Content {
+impl Pair<bool, bool> for PayloadState {
     fn split(&self) -> (bool, bool) {
         (*self == Self::Sealed, *self == Self::Expunged)
     }
@@ -104,7 +104,7 @@ impl Pair<bool, bool> for Content {
     }
 }
 
-impl Pair<bool, bool> for Filtering {
+impl Pair<bool, bool> for FilteringState {
     fn split(&self) -> (bool, bool) {
         (*self == Self::Pending, *self == Self::Excluded)
     }

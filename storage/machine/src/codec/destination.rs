@@ -1,7 +1,7 @@
 //! The encoding of destinations and their configuration.
 
 use pushrail_model::destination::{Destination, DestinationSpec, DestinationState, PreviousCredential};
-use pushrail_model::retry::{RetryPolicy, Waits};
+use pushrail_model::retry::{RetryDelays, RetryPolicy};
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::codec::error::DecodeError;
@@ -49,7 +49,7 @@ message!(
     }
 );
 
-impl Field<Option<proto::retry_policy::Waits>> for Waits {
+impl Field<Option<proto::retry_policy::Waits>> for RetryDelays {
     fn to_field(&self) -> Option<proto::retry_policy::Waits> {
         use proto::retry_policy::Waits as Kind;
         Some(match self {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use prost::Message;
 
-use pushrail_model::event::{Details, Event, EventType, IdempotencyKey, NewEvent};
+use pushrail_model::event::{Event, EventDetails, EventType, IdempotencyKey, NewEvent};
 use pushrail_model::ids::EventId;
-use pushrail_model::payload::{Encoding, Payload, Transformed, WorkingKey};
+use pushrail_model::payload::{Encoding, Payload, TransformResult, WorkingKey};
 use pushrail_model::route::{DecisionReason, RoutingDecision};
 use pushrail_model::time::Timestamp;
 use pushrail_model::trace::TraceContext;
@@ -59,7 +59,7 @@ message!(
     }
 );
 message!(WorkingKey = WorkingKey { sealed, recipients });
-message!(Transformed = Transformed { body, request });
+message!(TransformResult = Transformed { body, request });
 
 /// Encodes the value of an event's row. The event's log position is omitted, because it is in the row's key.
 /// Invariant: the row never contains `working_key`, the key that decrypts a private event.
@@ -136,7 +136,7 @@ impl Wire for NewEvent {
             received_by: Field::from_field(message.received_by, "received_by")?,
             filter_errors: message.filter_errors,
             working_key: Field::from_field(message.working_key, "working key")?,
-            details: Details {
+            details: EventDetails {
                 attributes: Field::from_field(message.attributes, "attributes")?,
                 ordering_key: message.ordering_key,
                 time: Field::from_field(message.time, "time")?,

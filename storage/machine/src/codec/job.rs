@@ -1,7 +1,9 @@
 //! The encoding of jobs.
 
 use pushrail_model::ids::DestinationId;
-use pushrail_model::job::{FollowedBy, Job, JobCursor, JobKind, JobOutcome, JobState, JobWindow, Skipped};
+use pushrail_model::job::{
+    Job, JobCursor, JobKind, JobOutcome, JobState, JobWindow, SkipCounts, TrackingJob,
+};
 use pushrail_model::outcome::Cause;
 
 use crate::codec::error::DecodeError;
@@ -34,7 +36,7 @@ message!(
         at_dead_letters,
     }
 );
-message!(FollowedBy = FollowedBy { job, has_failed });
+message!(TrackingJob = FollowedBy { job, has_failed });
 message!(
     JobOutcome = JobOutcome {
         delivered,
@@ -45,7 +47,7 @@ message!(
     }
 );
 message!(
-    Skipped = Skipped {
+    SkipCounts = Skipped {
         already_routed,
         no_route,
         filtered,
@@ -62,8 +64,8 @@ message!(
         failed_only,
         first: (first_index, first_position),
         end: (end_index, end_position),
-        cancelled_too,
-        excluded_too,
+        include_cancelled: cancelled_too,
+        include_excluded: excluded_too,
     }
 );
 message!(
@@ -82,7 +84,7 @@ message!(
         state,
         ended,
         ended_by,
-        on_record,
+        audit_actor: on_record,
         window,
         rate,
         retransform,

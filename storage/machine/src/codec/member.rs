@@ -1,7 +1,7 @@
 //! The encoding of the requested cluster membership.
 
 use pushrail_model::ids::{LogIndex, NodeId};
-use pushrail_model::member::{MemberWish, NodeAddresses, Standing};
+use pushrail_model::member::{DesiredMember, DesiredStatus, NodeAddresses};
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
@@ -9,13 +9,13 @@ use crate::codec::wire::{Field, Wire, message};
 
 message!(NodeAddresses = NodeAddresses { peer, client, http });
 
-impl Wire for MemberWish {
+impl Wire for DesiredMember {
     type Message = proto::MemberWish;
 
     fn to_wire(&self) -> proto::MemberWish {
-        let successor = match self.standing {
-            Standing::Wanted => None,
-            Standing::Retired { successor } => successor,
+        let successor = match self.status {
+            DesiredStatus::Active => None,
+            DesiredStatus::Retired { successor } => successor,
         };
         proto::MemberWish {
             addresses: self.addresses.to_field(),
@@ -29,10 +29,10 @@ impl Wire for MemberWish {
         let successor = Some(message.successor).filter(|node| *node != 0).map(NodeId);
         Ok(Self {
             addresses: Field::from_field(message.addresses, "a member's addresses")?,
-            standing: if message.retired {
-                Standing::Retired { successor }
+            status: if message.retired {
+                DesiredStatus::Retired { successor }
             } else {
-                Standing::Wanted
+                DesiredStatus::Active
             },
             changed: LogIndex(message.changed),
         })

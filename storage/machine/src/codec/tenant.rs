@@ -1,6 +1,6 @@
 //! The encoding of tenants, routes, replays and shard assignments.
 
-use pushrail_model::replay::Replay;
+use pushrail_model::replay::ReplayRecord;
 use pushrail_model::route::Route;
 use pushrail_model::shard::Ownership;
 use pushrail_model::tenant::{Profile, Tenant};
@@ -64,10 +64,10 @@ message!(
     }
 );
 message!(
-    Replay = Replay {
+    ReplayRecord = Replay {
         request_id,
         started,
-        answers,
+        results: answers,
         content_hash: (content_hash_high, content_hash_low),
     }
 );

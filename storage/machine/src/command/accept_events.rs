@@ -1,11 +1,11 @@
 //! `AcceptEvents` stores events and schedules their deliveries. For each event it checks the idempotency key first and
 //! the tenant's routing revision second, and writes only if both checks pass.
 
-use pushrail_model::delivery::{Content, DeliveryKey};
+use pushrail_model::delivery::{DeliveryKey, PayloadState};
 use pushrail_model::event::{IdempotencyKey, NewEvent};
 use pushrail_model::ids::{DestinationNo, EventId};
 use pushrail_model::limits;
-use pushrail_model::response::{EventAnswer, Response};
+use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
@@ -54,7 +54,7 @@ fn accept(
     context: &mut Context<'_, '_>,
     partition: Partition,
     event: &NewEvent,
-) -> Result<EventAnswer, StoreError> {
+) -> Result<AcceptResult, StoreError> {
     let held = match &event.idempotency {
         None => None,
         Some(idempotency) => {
@@ -75,16 +75,16 @@ fn accept(
     };
     let tenant_context = context.tenant_context(partition, event.tenant)?;
     let Some(tenant_context) = tenant_context.filter(|tenant_context| !tenant_context.removed) else {
-        return Ok(EventAnswer::UnknownTenant);
+        return Ok(AcceptResult::UnknownTenant);
     };
     let revision = tenant_context.routing_revision;
     if revision != event.routing_revision {
-        return Ok(EventAnswer::RoutingMoved(revision));
+        return Ok(AcceptResult::RoutingChanged(revision));
     }
     let Some(targets) = targets(context, partition, event)? else {
         // The event's list of destinations is invalid for this routing revision. Respond as if the routes had changed,
         // so that the proposing node routes the event again and gets a correct list.
-        return Ok(EventAnswer::RoutingMoved(revision));
+        return Ok(AcceptResult::RoutingChanged(revision));
     };
 
     let id = EventId {
@@ -106,9 +106,9 @@ fn accept(
         .map_or(context.now, |at| at.max(context.now));
     let group = ordering::of(&event.details.ordering_key);
     let content = if event.working_key.is_some() {
-        Content::Sealed
+        PayloadState::Sealed
     } else {
-        Content::Plain
+        PayloadState::Plain
     };
     for (place, (destination, target)) in (0..).zip(targets) {
         let key = DeliveryKey {
@@ -125,7 +125,7 @@ fn accept(
     if let Some((key, idempotency, outlived)) = held {
         keep_key(context, &key, idempotency, outlived, id, deliveries);
     }
-    Ok(EventAnswer::Accepted {
+    Ok(AcceptResult::Accepted {
         event: id,
         deliveries,
         duplicate: false,
@@ -133,15 +133,15 @@ fn accept(
 }
 
 /// Returns the result for an idempotency key that is already in use: a duplicate or a conflict.
-fn answer_of_first(kept: &KeptKey, asked: &IdempotencyKey) -> EventAnswer {
+fn answer_of_first(kept: &KeptKey, asked: &IdempotencyKey) -> AcceptResult {
     if kept.content_hash == asked.content_hash && kept.key == asked.key {
-        EventAnswer::Accepted {
+        AcceptResult::Accepted {
             event: kept.event,
             deliveries: kept.deliveries,
             duplicate: true,
         }
     } else {
-        EventAnswer::KeyConflict { event: kept.event }
+        AcceptResult::KeyConflict { event: kept.event }
     }
 }
 

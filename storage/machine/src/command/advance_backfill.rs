@@ -2,10 +2,10 @@
 //! destinations, so the ids of the events and of their other deliveries stay the same. The step has no effect if the
 //! job's cursor has moved, or if the routes have changed since the leader selected the events.
 
-use pushrail_model::delivery::{Content, DeliveryKey};
+use pushrail_model::delivery::{DeliveryKey, PayloadState};
 use pushrail_model::event::Event;
 use pushrail_model::ids::{EventId, EventSeq, JobId, JobNo, LogIndex, RouteNo, TenantNo};
-use pushrail_model::job::{Job, JobKind, JobState, Skip, Skipped};
+use pushrail_model::job::{Job, JobKind, JobState, SkipCounts, SkipReason};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::route::{DecisionReason, RoutingDecision};
@@ -40,7 +40,7 @@ pub struct AdvanceBackfill {
     /// The events to send, oldest first. There are at most [`pushrail_model::limits::JOB_STEP_TAKEN_MAX`].
     pub events: Vec<SelectedEvent>,
     /// The other events between `from` and `to`.
-    pub skipped: Skipped,
+    pub skipped: SkipCounts,
 }
 
 /// An event that a route selects for a backfill.
@@ -103,7 +103,7 @@ pub(super) fn handle(
 
     let retention = context.retention(partition, tenant)?;
     let rules = Rules::read(context.txn, (partition, tenant), retention, context.now)?;
-    let mut skipped = job.skipped.unwrap_or_default().plus(command.skipped);
+    let mut skipped = job.skipped.unwrap_or_default().merge(command.skipped);
     let mut newest = None;
     for selected in &command.events {
         let id = EventId {
@@ -111,11 +111,11 @@ pub(super) fn handle(
             seq: selected.seq,
         };
         let Some(event) = events::get(context.txn, tenant, id)? else {
-            skipped.count(Skip::Expired);
+            skipped.increment(SkipReason::Expired);
             continue;
         };
         if let Some(why) = rules.obstacle(&event, job.destination) {
-            skipped.count(why);
+            skipped.increment(why);
             continue;
         }
         append(context, target, &job, event, selected)?;
@@ -129,7 +129,7 @@ pub(super) fn handle(
     job.cursor.seq = command.to;
     if command.last {
         jobs::end(&mut job, JobState::Done, context.now, "");
-        jobs::record(context, &key, &job, job.on_record.as_ref(), &job.request_id)?;
+        jobs::record(context, &key, &job, job.audit_actor.as_ref(), &job.request_id)?;
     }
     jobs::put(context, &key, &job);
     Ok(jobs::response(&job))
@@ -172,7 +172,7 @@ fn append(
         .deliver_at
         .map_or(context.now, |at| at.max(context.now));
     let group = ordering::of(&new.details.ordering_key);
-    lifecycle::begin(context, target, &key, place, due, group, Content::Plain)?;
+    lifecycle::begin(context, target, &key, place, due, group, PayloadState::Plain)?;
     if let Some(mut delivery) = tables::get(context.txn, &key)? {
         job_outcome::follow(context, &key, &mut delivery, job)?;
         lifecycle::remember(context, &key, &delivery);

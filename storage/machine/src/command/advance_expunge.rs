@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use pushrail_model::change::{Action, ChangeDetails};
-use pushrail_model::delivery::Content;
+use pushrail_model::delivery::PayloadState;
 use pushrail_model::ids::TenantNo;
 use pushrail_model::limits;
 use pushrail_model::response::Response;
@@ -112,7 +112,7 @@ fn next_attempts(
     for (key, record) in &found {
         // Attempts of events that were published after the erasure started keep their responses.
         let delivery = tables::get(context.txn, &record.attempt.delivery)?;
-        if delivery.is_none_or(|delivery| delivery.content == Content::Expunged) {
+        if delivery.is_none_or(|delivery| delivery.content == PayloadState::Expunged) {
             expunge::answer(context, key)?;
         }
     }

@@ -141,7 +141,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
     job.cursor = step.cursor;
     if step.last {
         jobs::end(&mut job, JobState::Done, context.now, "");
-        jobs::record(context, &key, &job, job.on_record.as_ref(), &job.request_id)?;
+        jobs::record(context, &key, &job, job.audit_actor.as_ref(), &job.request_id)?;
     }
     jobs::put(context, &key, &job);
     Ok(jobs::response(&job))
@@ -150,7 +150,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
 /// Returns the actor who removed the job's destination, or `None` if the job's start was not recorded in the change
 /// log. The returned `Actor` has a name but no address. The address is in the change log entry for the removal.
 fn remover(context: &Context<'_, '_>, key: &JobKey, job: &Job) -> Result<Option<Actor>, StoreError> {
-    if job.on_record.is_none() {
+    if job.audit_actor.is_none() {
         return Ok(None);
     }
     let destination = DestinationKey {

@@ -118,7 +118,7 @@ fn cancel_jobs(
     removal: &TenantRemoval,
 ) -> Result<(), StoreError> {
     let all = jobs::of_tenant(context.txn, key.partition, key.tenant)?;
-    for (_, job) in all.iter().filter(|(_, job)| !job.state.is_over()) {
+    for (_, job) in all.iter().filter(|(_, job)| !job.state.is_finished()) {
         let cancellation = CancelJob {
             tenant: tenant.id.clone(),
             job: job.number,

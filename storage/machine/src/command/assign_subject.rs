@@ -29,7 +29,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AssignSubject) -> 
     };
     if tenant.subject.is_empty() {
         tenant.subject.clone_from(&command.subject);
-        context.put_tenant(Partition::of(&tenant.id), &tenant);
+        context.put_tenant(Partition::for_tenant(&tenant.id), &tenant);
     }
     Ok(Response::Done)
 }

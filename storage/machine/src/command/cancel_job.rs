@@ -46,14 +46,14 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &CancelJob) -> Resu
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let key = JobKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         job: command.job,
     };
     let Some(mut job) = tables::get(context.txn, &key)? else {
         return Ok(reject::not_found("job", JobId(command.job)));
     };
-    if !job.state.is_over() {
+    if !job.state.is_finished() {
         let name = changes::name_of(command.actor.as_ref(), &command.former_actor);
         jobs::end(&mut job, JobState::Cancelled, context.now, name);
         jobs::record(context, &key, &job, command.actor.as_ref(), &command.request_id)?;

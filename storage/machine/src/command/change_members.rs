@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use pushrail_model::change::{Action, Actor, ChangeDetails, ObjectState};
 use pushrail_model::ids::{LogIndex, NodeId, TenantId};
-use pushrail_model::member::{MemberWish, NodeAddresses, Standing};
+use pushrail_model::member::{DesiredMember, DesiredStatus, NodeAddresses};
 use pushrail_model::response::{Rejection, Response};
 
 use crate::changes;
@@ -126,7 +126,7 @@ fn member_from(message: proto::MemberAt) -> Result<(NodeId, NodeAddresses), Deco
 pub(super) fn handle(context: &mut Context<'_, '_>, command: &ChangeMembers) -> Result<Response, StoreError> {
     let present = members::wishes(context.txn)?;
     let wanted = wanted(&command.change, &present);
-    let gone = |node: &NodeId| present.get(node).is_some_and(MemberWish::is_retired);
+    let gone = |node: &NodeId| present.get(node).is_some_and(DesiredMember::is_retired);
     if let Some((node, _, _)) = wanted
         .iter()
         .find(|(node, wish, _)| gone(node) && !wish.is_retired())
@@ -136,11 +136,11 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ChangeMembers) -> 
             id: node.to_string(),
         }));
     }
-    let new: Vec<(NodeId, MemberWish, Action)> = wanted
+    let new: Vec<(NodeId, DesiredMember, Action)> = wanted
         .into_iter()
         .filter(|(node, wish, _)| {
             let known = present.get(node);
-            known.is_none_or(|known| (&known.addresses, known.standing) != (&wish.addresses, wish.standing))
+            known.is_none_or(|known| (&known.addresses, known.status) != (&wish.addresses, wish.status))
         })
         .collect();
     if new.is_empty() {
@@ -152,7 +152,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ChangeMembers) -> 
         .max()
         .unwrap_or_default();
     if last > command.seen {
-        return Ok(Response::Rejected(Rejection::VersionMoved { present: last.0 }));
+        return Ok(Response::Rejected(Rejection::VersionMoved { current: last.0 }));
     }
     for (node, wish, action) in new {
         let object = |addresses: &NodeAddresses| ObjectState::Member {
@@ -164,7 +164,11 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ChangeMembers) -> 
             ..ChangeDetails::new(&TenantId::none(), &node.to_string(), action)
         };
         let changed = context.index;
-        tables::put(context.txn, &MemberKey { node }, &MemberWish { changed, ..wish });
+        tables::put(
+            context.txn,
+            &MemberKey { node },
+            &DesiredMember { changed, ..wish },
+        );
         changes::record(context, command.actor.as_ref(), "", details);
     }
     Ok(Response::Done)
@@ -173,21 +177,21 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ChangeMembers) -> 
 /// Returns the member rows that `change` would write, each with its action for the change log.
 fn wanted(
     change: &MemberChange,
-    present: &BTreeMap<NodeId, MemberWish>,
-) -> Vec<(NodeId, MemberWish, Action)> {
+    present: &BTreeMap<NodeId, DesiredMember>,
+) -> Vec<(NodeId, DesiredMember, Action)> {
     let stays = |node: NodeId, addresses: &NodeAddresses, action| {
-        let wish = MemberWish {
+        let wish = DesiredMember {
             addresses: addresses.clone(),
-            standing: Standing::Wanted,
+            status: DesiredStatus::Active,
             changed: LogIndex(0),
         };
         (node, wish, action)
     };
     let leaves = |node: NodeId, successor| {
         let known = present.get(&node);
-        let wish = MemberWish {
+        let wish = DesiredMember {
             addresses: known.map(|known| known.addresses.clone()).unwrap_or_default(),
-            standing: Standing::Retired { successor },
+            status: DesiredStatus::Retired { successor },
             changed: LogIndex(0),
         };
         (node, wish, Action::MemberRemoved)

@@ -5,7 +5,7 @@ use pushrail_model::change::{Action, Actor};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
-use pushrail_model::replay::DiscardAnswer;
+use pushrail_model::replay::DiscardOutcome;
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
@@ -55,13 +55,13 @@ pub(super) fn handle(
         let limit = u64::try_from(limits::COMMAND_DISCARDS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("deliveries in a discard", limit));
     }
-    let of_tenant = (Partition::of(&tenant.id), tenant.number);
+    let of_tenant = (Partition::for_tenant(&tenant.id), tenant.number);
     let mut discarded = Vec::new();
     let answers = command.deliveries.iter().map(|key| {
         if (key.partition, key.tenant) == of_tenant {
             discard(context, command, key, &mut discarded)
         } else {
-            Ok(DiscardAnswer::Unknown)
+            Ok(DiscardOutcome::Unknown)
         }
     });
     let answers = answers.collect::<Result<_, _>>()?;
@@ -81,22 +81,22 @@ fn discard(
     command: &DiscardDeadLetters,
     key: &DeliveryKey,
     discarded: &mut Vec<Chosen>,
-) -> Result<DiscardAnswer, StoreError> {
+) -> Result<DiscardOutcome, StoreError> {
     let Some(delivery) = tables::get(context.txn, key)? else {
-        return Ok(DiscardAnswer::Unknown);
+        return Ok(DiscardOutcome::Unknown);
     };
     match delivery.state {
         DeliveryState::Dead { .. } => {
             let target = context.target_of_delivery(key)?;
-            discarded.push(Chosen::of(key, delivery.place));
+            discarded.push(Chosen::of(key, delivery.destination_index));
             let actor = changes::name_of(command.actor.as_ref(), &command.former_actor);
             lifecycle::discard(context, target, key, delivery, actor)?;
-            Ok(DiscardAnswer::Discarded)
+            Ok(DiscardOutcome::Discarded)
         }
-        DeliveryState::Discarded { .. } => Ok(DiscardAnswer::Discarded),
+        DeliveryState::Discarded { .. } => Ok(DiscardOutcome::Discarded),
         DeliveryState::Scheduled { .. }
         | DeliveryState::Delivered { .. }
         | DeliveryState::Expired { .. }
-        | DeliveryState::Cancelled { .. } => Ok(DiscardAnswer::NotDead),
+        | DeliveryState::Cancelled { .. } => Ok(DiscardOutcome::NotDead),
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::TenantNo;
 use pushrail_model::limits;
 use pushrail_model::response::Response;
@@ -159,7 +159,7 @@ fn drop_attempts(
         context
             .txn
             .delete_range(Table::AttemptsByTenant, start.clone(), end.clone());
-        if context.format >= SECOND {
+        if context.format >= FORMAT_V2 {
             context
                 .txn
                 .delete_range(Table::FailedAttempts, start.clone(), end.clone());

@@ -25,7 +25,7 @@ use crate::tables::{self, names};
 pub struct ExpireDeadLetters {
     /// The partition.
     pub partition: Partition,
-    /// The dead letters, at most [`pushrail_model::limits::UPKEEP_LETTERS_MAX`]. Those that have not expired are kept.
+    /// The dead letters, at most [`pushrail_model::limits::UPKEEP_DEAD_LETTERS_MAX`]. Those that have not expired are kept.
     pub letters: Vec<LetterRef>,
     /// The actor for the change log. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
@@ -54,8 +54,8 @@ pub(super) fn handle(
     context: &mut Context<'_, '_>,
     command: &ExpireDeadLetters,
 ) -> Result<Response, StoreError> {
-    if command.letters.len() > limits::UPKEEP_LETTERS_MAX {
-        let limit = u64::try_from(limits::UPKEEP_LETTERS_MAX).unwrap_or(u64::MAX);
+    if command.letters.len() > limits::UPKEEP_DEAD_LETTERS_MAX {
+        let limit = u64::try_from(limits::UPKEEP_DEAD_LETTERS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("dead letters to expire", limit));
     }
     let mut dropped = 0;

@@ -32,7 +32,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeEvent) -> R
     let event = events::get(context.txn, tenant.number, command.event)?;
     // Tenant numbers are unique only within a partition, so an event id from another partition could find another
     // tenant's event. Treat such an event as not found.
-    let Some(event) = event.filter(|event| event.id.partition == Partition::of(&tenant.id)) else {
+    let Some(event) = event.filter(|event| event.id.partition == Partition::for_tenant(&tenant.id)) else {
         return Ok(reject::not_found("event", command.event));
     };
 

@@ -1,11 +1,11 @@
 //! Determines the data format that a command requires.
 
 use pushrail_model::attempt::Attempt;
-use pushrail_model::event::{Details, NewEvent};
-use pushrail_model::format::{FIRST, SECOND, THIRD, format_of_name};
+use pushrail_model::event::{EventDetails, NewEvent};
+use pushrail_model::format::{FORMAT_V1, FORMAT_V2, FORMAT_V3, required_for_name};
 use pushrail_model::ids::DestinationId;
 use pushrail_model::quota::Quota;
-use pushrail_model::replay::ReplayOf;
+use pushrail_model::replay::ReplayScope;
 use pushrail_model::tenant::Profile;
 use pushrail_model::verdict::Verdict;
 
@@ -20,18 +20,18 @@ impl Command {
         let names: &[&str] = match self {
             Self::InitCluster(command) => return command.format,
             Self::RaiseFormat(command) => return command.format,
-            Self::PutEventType(_) | Self::RemoveEventType(_) => return THIRD,
-            Self::UpdatePortal(_) => return THIRD,
+            Self::PutEventType(_) | Self::RemoveEventType(_) => return FORMAT_V3,
+            Self::UpdatePortal(_) => return FORMAT_V3,
             Self::SetIssuer(_)
             | Self::RotateIssuerKey(_)
             | Self::RewrapIssuerKeys(_)
-            | Self::AssignSubject(_) => return THIRD,
-            Self::PutApiKey(command) => return command.key.format(),
-            Self::StartTenantRemoval(_) | Self::AdvanceTenantRemoval(_) => return THIRD,
+            | Self::AssignSubject(_) => return FORMAT_V3,
+            Self::PutApiKey(command) => return command.key.required_format(),
+            Self::StartTenantRemoval(_) | Self::AdvanceTenantRemoval(_) => return FORMAT_V3,
             Self::PutTenant(PutTenant { profile, .. }) | Self::UpdateTenant(UpdateTenant { profile, .. })
                 if *profile != Profile::default() =>
             {
-                return THIRD;
+                return FORMAT_V3;
             }
             Self::ChangeMembers(_)
             | Self::RemoveApiKey(_)
@@ -45,33 +45,35 @@ impl Command {
             | Self::ResumeCluster(_)
             | Self::VerifyState(_)
             | Self::RewrapKeys(_) => {
-                return SECOND;
+                return FORMAT_V2;
             }
-            Self::StartReplay(command) if command.refilter => return THIRD,
-            Self::StartJob(command) if command.needs_third_format() => return THIRD,
-            Self::AdvanceBackfill(_) => return THIRD,
-            Self::RecordCertificateWarning(_) => return THIRD,
-            Self::RotateCredential(command) if command.certificate_expires.is_some() => return THIRD,
-            Self::RecordAttempts(command) if command.attempts.iter().any(needs_third_format) => return THIRD,
-            Self::AdvanceJob(command) if command.passed_by.is_some() => return SECOND,
-            Self::StartReplay(command) if command.of != ReplayOf::DeadLetters || command.retransform => {
-                return SECOND;
+            Self::StartReplay(command) if command.refilter => return FORMAT_V3,
+            Self::StartJob(command) if command.needs_third_format() => return FORMAT_V3,
+            Self::AdvanceBackfill(_) => return FORMAT_V3,
+            Self::RecordCertificateWarning(_) => return FORMAT_V3,
+            Self::RotateCredential(command) if command.certificate_expires.is_some() => return FORMAT_V3,
+            Self::RecordAttempts(command) if command.attempts.iter().any(needs_third_format) => {
+                return FORMAT_V3;
             }
-            Self::StartJob(command) if !command.is_of_first_format() => return SECOND,
-            Self::PutDestination(command) if command.subscription.is_some() => return THIRD,
+            Self::AdvanceJob(command) if command.passed_by.is_some() => return FORMAT_V2,
+            Self::StartReplay(command) if command.of != ReplayScope::DeadLetters || command.retransform => {
+                return FORMAT_V2;
+            }
+            Self::StartJob(command) if !command.is_of_first_format() => return FORMAT_V2,
+            Self::PutDestination(command) if command.subscription.is_some() => return FORMAT_V3,
             Self::PutRoute(PutRoute {
                 patterns, disabled, ..
             })
             | Self::UpdateRoute(UpdateRoute {
                 patterns, disabled, ..
             }) if *disabled || patterns.as_slice().len() > 1 => {
-                return THIRD;
+                return FORMAT_V3;
             }
             Self::PutDestination(PutDestination { spec, .. })
             | Self::UpdateDestination(UpdateDestination { spec, .. })
-                if spec.format() > FIRST =>
+                if spec.required_format() > FORMAT_V1 =>
             {
-                return spec.format();
+                return spec.required_format();
             }
             Self::PutTenant(PutTenant {
                 quota, recipients, ..
@@ -79,12 +81,12 @@ impl Command {
             | Self::UpdateTenant(UpdateTenant {
                 quota, recipients, ..
             }) if *quota != Quota::default() || !recipients.is_empty() => {
-                return SECOND;
+                return FORMAT_V2;
             }
             Self::PutRoute(PutRoute { filter, .. }) | Self::UpdateRoute(UpdateRoute { filter, .. })
                 if !filter.is_empty() =>
             {
-                return SECOND;
+                return FORMAT_V2;
             }
             Self::AcceptEvents(command) => return format_of_events(&command.events),
             Self::PutTenant(command) => &[command.id.as_str()],
@@ -129,9 +131,9 @@ impl Command {
         };
         names
             .iter()
-            .map(|name| format_of_name(name))
+            .map(|name| required_for_name(name))
             .max()
-            .unwrap_or(FIRST)
+            .unwrap_or(FORMAT_V1)
     }
 }
 
@@ -141,10 +143,12 @@ fn needs_third_format(attempt: &Attempt) -> bool {
 
 fn format_of_events(events: &[NewEvent]) -> u32 {
     if events.iter().any(|event| event.details.trace.is_some()) {
-        return THIRD;
+        return FORMAT_V3;
     }
-    let plain = events.iter().all(|event| event.details == Details::default());
-    if plain { FIRST } else { SECOND }
+    let plain = events
+        .iter()
+        .all(|event| event.details == EventDetails::default());
+    if plain { FORMAT_V1 } else { FORMAT_V2 }
 }
 
 #[cfg(test)]
@@ -164,9 +168,9 @@ mod tests {
             })
         };
 
-        assert_eq!(removal("acme-1", "shop").format(), FIRST);
-        assert_eq!(removal("cus_9s6XKzk", "shop").format(), SECOND);
-        assert_eq!(removal("acme", "Shop").format(), SECOND);
-        assert_eq!(removal("acme", &"x".repeat(65)).format(), SECOND);
+        assert_eq!(removal("acme-1", "shop").format(), FORMAT_V1);
+        assert_eq!(removal("cus_9s6XKzk", "shop").format(), FORMAT_V2);
+        assert_eq!(removal("acme", "Shop").format(), FORMAT_V2);
+        assert_eq!(removal("acme", &"x".repeat(65)).format(), FORMAT_V2);
     }
 }

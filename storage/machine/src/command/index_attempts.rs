@@ -3,7 +3,7 @@
 
 use bytes::Bytes;
 
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::limits;
 use pushrail_model::response::Response;
 
@@ -33,7 +33,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &IndexAttempts) -> 
         let limit = u64::try_from(limits::JOB_STEP_READ_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("attempts in a step", limit));
     }
-    if context.format < SECOND {
+    if context.format < FORMAT_V2 {
         return Ok(Response::Done);
     }
     let reach = tables::get(context.txn, &IndexReachKey {})?.unwrap_or_else(|| IndexReach {

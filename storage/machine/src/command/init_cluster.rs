@@ -12,7 +12,7 @@ use crate::keys::ClusterKey;
 use crate::store::StoreError;
 use crate::tables;
 use crate::tables::cluster::ClusterRow;
-use pushrail_model::format::FIRST;
+use pushrail_model::format::FORMAT_V1;
 
 /// Sets the cluster's id, hash key and initial data format.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,7 +34,7 @@ impl InitCluster {
             cluster_low,
             hash_key: self.hash_key,
         };
-        if self.format == FIRST {
+        if self.format == FORMAT_V1 {
             return Kind::InitCluster(cluster);
         }
         Kind::FoundCluster(proto::FoundCluster {
@@ -47,7 +47,7 @@ impl InitCluster {
         Self {
             cluster: Pair::join(message.cluster_high, message.cluster_low),
             hash_key: message.hash_key,
-            format: FIRST,
+            format: FORMAT_V1,
         }
     }
 

@@ -90,7 +90,7 @@ pub(super) fn handle(
     if tenant.deleting {
         return Ok(reject::tenant_deleting(&tenant.id));
     }
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let present = names::destination(context.txn, partition, tenant.number, &command.id)?;
     if present.is_some() {
         return Ok(reject::already_exists("destination", &command.id));
@@ -107,7 +107,7 @@ pub(super) fn handle(
     }
 
     let (number, version) = (DestinationNo(tenant.next_destination), tenant.first_version());
-    let shard = ShardId::of(partition, &command.id);
+    let shard = ShardId::for_destination(partition, &command.id);
     let name = DestinationNameKey {
         partition,
         tenant: tenant.number,

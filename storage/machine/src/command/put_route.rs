@@ -71,7 +71,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutRoute) -> Resul
     let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     if let Some(rejection) = id_taken(context, &tenant, &command.id)? {
         return Ok(rejection);
     }
@@ -133,7 +133,7 @@ pub(super) fn create(
     tenant.routes += 1;
     tenant.next_route += 1;
     tenant.routing_revision = context.index;
-    context.put_tenant(Partition::of(&tenant.id), tenant);
+    context.put_tenant(Partition::for_tenant(&tenant.id), tenant);
     let details = ChangeDetails {
         version,
         after: changes::route(&route),
@@ -145,7 +145,7 @@ pub(super) fn create(
 
 fn key(tenant: &Tenant, id: &RouteId) -> RouteKey {
     RouteKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         id: id.clone(),
     }

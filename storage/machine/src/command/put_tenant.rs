@@ -75,7 +75,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutTenant) -> Resu
         None => {}
     }
 
-    let partition = Partition::of(&command.id);
+    let partition = Partition::for_tenant(&command.id);
     let next = cluster::next_tenant(context.txn, partition)?;
     let (number, version) = (next.number, next.spent_version + 1);
     tables::put(

@@ -3,13 +3,13 @@
 
 use pushrail_model::attempt::Attempt;
 use pushrail_model::change::Actor;
-use pushrail_model::delivery::{Content, Delivery, DeliveryState, Filtering, NEVER};
+use pushrail_model::delivery::{Delivery, DeliveryState, FilteringState, NEVER, PayloadState};
 use pushrail_model::destination::DestinationState;
 use pushrail_model::format;
 use pushrail_model::ids::Epoch;
 use pushrail_model::limits;
 use pushrail_model::outcome::Outcome;
-use pushrail_model::response::{AttemptAnswer, Response};
+use pushrail_model::response::{RecordResult, Response};
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 use pushrail_model::verdict::{DeathReason, Verdict};
@@ -61,40 +61,40 @@ fn record(
     context: &mut Context<'_, '_>,
     partition: Partition,
     attempt: &Attempt,
-) -> Result<AttemptAnswer, StoreError> {
+) -> Result<RecordResult, StoreError> {
     let key = &attempt.delivery;
     if key.partition != partition {
-        return Ok(AttemptAnswer::Unknown);
+        return Ok(RecordResult::Unknown);
     }
     let Some(mut delivery) = tables::get(context.txn, key)? else {
-        return Ok(AttemptAnswer::Unknown);
+        return Ok(RecordResult::Unknown);
     };
     if attempts::on_record(context.txn, &delivery, attempt)? {
-        return Ok(AttemptAnswer::Repeated);
+        return Ok(RecordResult::Repeated);
     }
     if !could_have_been_made(attempt, &delivery) {
-        return Ok(AttemptAnswer::Unknown);
+        return Ok(RecordResult::Unknown);
     }
     let target = target_of(context, attempt)?;
     let epoch = context.epoch(target.queue.shard)?;
 
     let step = next_step(attempt, &delivery, epoch, target, context.now);
-    if attempt.verdict.cancels() && step == Step::Nothing {
-        return Ok(AttemptAnswer::Late);
+    if attempt.verdict.is_cancellation() && step == Step::Nothing {
+        return Ok(RecordResult::Late);
     }
     if step == Step::Cancel {
         match attempt.verdict == Verdict::Exclude {
-            true => delivery.filtering = Filtering::Excluded,
+            true => delivery.filtering = FilteringState::Excluded,
             false => delivery.cancelled_by_transform = true,
         }
         lifecycle::cancel(context, target, key, delivery)?;
-        return Ok(AttemptAnswer::Effective);
+        return Ok(RecordResult::Effective);
     }
     if attempt.sent.is_some() && step != Step::Nothing {
         // The event was sent, so it passed any filters of this run. Its retries do not run them again.
-        delivery.filtering = Filtering::AsPublished;
+        delivery.filtering = FilteringState::AsPublished;
     }
-    let erased = (delivery.content == Content::Expunged)
+    let erased = (delivery.content == PayloadState::Expunged)
         .then(|| expunge::late_attempt(context, attempt))
         .transpose()?;
     let attempt = erased.as_ref().unwrap_or(attempt);
@@ -105,7 +105,7 @@ fn record(
     attempts::record(context, &mut delivery, attempt, step != Step::Nothing, next_due);
     // Update the per-minute counters only from data format 2 on. In format 1, some nodes may run the first release,
     // which has no such counters, and all nodes must reach the same state.
-    if context.format >= format::SECOND {
+    if context.format >= format::FORMAT_V2 {
         let ended = match step {
             Step::Settle => Some(FinalState::Delivered),
             Step::DeadLetter(_) => Some(FinalState::Dead),
@@ -131,10 +131,10 @@ fn record(
         }
         Step::Nothing | Step::Cancel => {
             lifecycle::remember(context, key, &delivery);
-            return Ok(AttemptAnswer::Late);
+            return Ok(RecordResult::Late);
         }
     }
-    Ok(AttemptAnswer::Effective)
+    Ok(RecordResult::Effective)
 }
 
 /// The effect of an attempt on its delivery.

@@ -1,6 +1,6 @@
 //! `RecordDenied` records the requests that a node denied in one minute, and deletes expired records.
 
-use pushrail_model::api_key::Denied;
+use pushrail_model::api_key::DenialSummary;
 use pushrail_model::ids::NodeId;
 use pushrail_model::limits;
 use pushrail_model::response::Response;
@@ -21,7 +21,7 @@ pub struct RecordDenied {
     /// The minute, counted from the Unix epoch.
     pub minute: u32,
     /// One summary per API key, and one for requests without a valid key. If empty, only expired records are deleted.
-    pub denied: Vec<Denied>,
+    pub denied: Vec<DenialSummary>,
 }
 
 message!(RecordDenied = RecordDenied { node, minute, denied });
@@ -42,7 +42,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RecordDenied) -> R
         };
         // Add to the existing count, because a node that restarts can report the same minute twice.
         let before = tables::get(context.txn, &key)?.map_or(0, |before| before.count);
-        let denied = Denied {
+        let denied = DenialSummary {
             count: before.saturating_add(denied.count),
             ..denied.clone()
         };

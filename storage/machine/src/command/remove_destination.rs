@@ -67,7 +67,7 @@ pub(super) fn handle(
     let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let named = names::destination(context.txn, partition, tenant.number, &command.id)?;
     let Some(mut destination) = named else {
         return Ok(reject::not_found("destination", &command.id));
@@ -114,14 +114,14 @@ pub(super) fn remove(
     request_id: &str,
     actor: Option<&Actor>,
 ) {
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let before = changes::destination(destination);
     stop(context, destination, actor);
     certificate_warnings::set_expiry(context.txn, (partition, tenant.number), destination, None);
     context.put_destination(partition, tenant.number, destination);
     free_name(context, partition, tenant.number, destination);
     tenant.destinations -= 1;
-    tenant.spend(destination.version);
+    tenant.retire_version(destination.version);
     tenant.routing_revision = context.index;
     let details = ChangeDetails {
         version: destination.version,
@@ -140,7 +140,7 @@ pub(super) fn start_cancelling(
     actor: Option<&Actor>,
 ) {
     let key = RemovalKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         destination: destination.number,
     };

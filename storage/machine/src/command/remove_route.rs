@@ -56,7 +56,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveRoute) -> Re
     let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let key = RouteKey {
         partition,
         tenant: tenant.number,
@@ -99,7 +99,7 @@ pub(super) fn remove(
     request_id: &str,
     actor: Option<&Actor>,
 ) {
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let key = RouteKey {
         partition,
         tenant: tenant.number,
@@ -113,7 +113,7 @@ pub(super) fn remove(
     };
     tables::put(context.txn, &former, route);
     tenant.routes -= 1;
-    tenant.spend(route.version + 1);
+    tenant.retire_version(route.version + 1);
     let details = ChangeDetails {
         version: route.version + 1,
         before: changes::route(route),

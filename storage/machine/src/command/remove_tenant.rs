@@ -99,7 +99,7 @@ pub(super) fn remove(
     request_id: &str,
     actor: Option<&Actor>,
 ) -> Result<(), StoreError> {
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let before = changes::tenant(tenant);
     tenant.version += 1;
     tenant.removed = Some(context.now);

@@ -41,8 +41,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> 
     for (key, mut destination) in
         tables::rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
     {
-        if !destination.state.holds() {
-            (destination.held, destination.held_since) = (destination.held_until(context.now), None);
+        if !destination.state.is_on_hold() {
+            (destination.held, destination.held_since) = (destination.total_held_time(context.now), None);
             context.put_destination(key.partition, key.tenant, &destination);
         }
     }

@@ -24,7 +24,7 @@ pub(super) fn handle(
     command: &RewrapIssuerKeys,
 ) -> Result<Response, StoreError> {
     if let Some(mut issuer) = tables::get(context.txn, &IssuerKey {})? {
-        issuer.drop_withdrawn(context.now);
+        issuer.drop_unpublished_keys(context.now);
         for key in &mut issuer.keys {
             if let Some(rewrapped) = command.keys.iter().find(|rewrapped| rewrapped.id == key.id) {
                 key.sealed = rewrapped.sealed.clone();

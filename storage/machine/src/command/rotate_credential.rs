@@ -75,7 +75,7 @@ pub(super) fn handle(
     let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let named = names::destination(context.txn, partition, tenant.number, &command.id)?;
     let Some(mut destination) = named else {
         return Ok(reject::not_found("destination", &command.id));

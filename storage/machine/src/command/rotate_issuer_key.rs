@@ -60,13 +60,13 @@ pub(super) fn handle(
     }
     let before = query::issuer(context.txn)?;
     // The issuer was turned off after the node had read it.
-    if !before.is_on() {
+    if !before.is_enabled() {
         return Ok(reject::version_moved(before.version));
     }
     let now = context.now;
     let mut after = before.clone();
     after.keys.retain(|key| !command.revoke && key.signs_from <= now);
-    after.drop_withdrawn(now);
+    after.drop_unpublished_keys(now);
     if after.keys.len() >= KEYS_MAX {
         return Ok(reject::limit_reached("published signing keys", KEYS_MAX as u64));
     }

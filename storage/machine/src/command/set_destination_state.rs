@@ -2,7 +2,7 @@
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::destination::DestinationState;
-use pushrail_model::health::Latest;
+use pushrail_model::health::LatestAttempts;
 use pushrail_model::ids::{DestinationId, DestinationNo, TenantId, TenantNo};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
@@ -72,7 +72,7 @@ pub(super) fn handle(
     let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let named = names::destination(context.txn, partition, tenant.number, &command.destination)?;
     let Some(mut destination) = named else {
         return Ok(reject::not_found("destination", &command.destination));
@@ -103,7 +103,7 @@ pub(super) fn handle(
         WantedState::Active if tables::exists(context.txn, &RestoredKey {})? => {
             (destination.held, destination.held_since)
         }
-        WantedState::Active => (destination.held_until(context.now), None),
+        WantedState::Active => (destination.total_held_time(context.now), None),
         WantedState::Paused => (destination.held, destination.held_since.or(Some(context.now))),
     };
     if matches!(destination.state, DestinationState::Disabled { .. }) && wanted == DestinationState::Active {
@@ -153,7 +153,7 @@ fn fail_anew(
     // this code does not change the state in that format.
     let counts = tables::get(context.txn, &key)?.unwrap_or_default();
     if counts.latest.failing_since.is_some() {
-        let latest = Latest {
+        let latest = LatestAttempts {
             failing_since: Some(context.now),
             ..counts.latest
         };

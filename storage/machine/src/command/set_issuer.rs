@@ -52,9 +52,9 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &SetIssuer) -> Resu
     let before = query::issuer(context.txn)?;
     let mut after = before.clone();
     after.url.clone_from(&command.url);
-    if !after.is_on() {
+    if !after.is_enabled() {
         after.keys.clear();
-    } else if !before.is_on() {
+    } else if !before.is_enabled() {
         // The command lacks a key if the issuer was turned off after the node had read it.
         let Some(key) = &command.key else {
             return Ok(reject::version_moved(before.version));

@@ -45,7 +45,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &SetJobState) -> Re
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let key = JobKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         job: command.job,
     };
@@ -56,7 +56,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &SetJobState) -> Re
         WantedState::Active => JobState::Running,
         WantedState::Paused => JobState::Paused,
     };
-    if !job.state.is_over() && job.state != wanted {
+    if !job.state.is_finished() && job.state != wanted {
         let before = job.clone();
         job.state = wanted;
         let (actor, request_id) = (command.actor.as_ref(), &command.request_id);

@@ -4,7 +4,7 @@
 
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId, TenantNo};
-use pushrail_model::job::{Job, JobCursor, JobKind, JobOutcome, JobState, JobWindow, Skipped};
+use pushrail_model::job::{Job, JobCursor, JobKind, JobOutcome, JobState, JobWindow, SkipCounts};
 use pushrail_model::limits;
 use pushrail_model::outcome::Cause;
 use pushrail_model::response::Response;
@@ -102,7 +102,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
     let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let all = jobs::of_tenant(context.txn, partition, tenant.number)?;
     let named = match &command.destination {
         Some(id) => names::destination(context.txn, partition, tenant.number, id)?,
@@ -127,14 +127,14 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
             return Ok(reject::not_found("destination", id));
         }
     };
-    let running = all.iter().filter(|(_, job)| !job.state.is_over());
+    let running = all.iter().filter(|(_, job)| !job.state.is_finished());
     if running.count() >= limits::JOBS_RUNNING_MAX {
         let limit = u64::try_from(limits::JOBS_RUNNING_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("running jobs", limit));
     }
 
     if all.len() >= limits::JOBS_KEPT_MAX
-        && let Some((oldest, _)) = all.iter().find(|(_, job)| job.state.is_over())
+        && let Some((oldest, _)) = all.iter().find(|(_, job)| job.state.is_finished())
     {
         tables::delete(context.txn, oldest);
     }
@@ -159,13 +159,13 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         state: JobState::Running,
         ended: None,
         ended_by: String::new(),
-        on_record: command.actor.clone(),
+        audit_actor: command.actor.clone(),
         window: command.window.map(|window| up_to_now(context, window)),
         rate: command.rate,
         retransform: command.retransform,
         refilter: command.refilter,
         outcome: command.follow.then(JobOutcome::default),
-        skipped: (command.kind == JobKind::Backfill).then(Skipped::default),
+        skipped: (command.kind == JobKind::Backfill).then(SkipCounts::default),
     };
     if job.kind == JobKind::Recover {
         recovery::begin(context, &key, &mut job)?;

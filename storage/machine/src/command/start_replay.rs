@@ -3,11 +3,11 @@
 //! run and becomes due immediately.
 
 use pushrail_model::change::{Action, Actor, ChangeDetails};
-use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState, Filtering};
+use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, FilteringState, PayloadState};
 use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
 use pushrail_model::payload::WorkingKey;
-use pushrail_model::replay::{Replay, ReplayAnswer, ReplayOf};
+use pushrail_model::replay::{ReplayOutcome, ReplayRecord, ReplayScope};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
@@ -42,7 +42,7 @@ pub struct StartReplay {
     /// when the change log is filtered by destination.
     pub by_destination: bool,
     /// Which state a listed delivery must be in to be replayed: dead, finished in any way, or waiting for a retry.
-    pub of: ReplayOf,
+    pub of: ReplayScope,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
     /// Whether to run the destination's current routes and filters again for deliveries whose filter failed.
@@ -69,7 +69,7 @@ message!(
 
 /// `DeadLetters` is encoded as protobuf's unspecified value. Older commands lack this field and so decode to that
 /// value, and they must still replay dead letters.
-impl Field<i32> for ReplayOf {
+impl Field<i32> for ReplayScope {
     fn to_field(&self) -> i32 {
         let choice = match self {
             Self::DeadLetters => proto::ReplayOf::Unspecified,
@@ -94,14 +94,14 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartReplay) -> Re
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let key = ReplayKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         request_id: command.request_id.clone(),
     };
     let named = !command.request_id.is_empty();
     if named && let Some(replay) = tables::get(context.txn, &key)? {
         return Ok(match replay.content_hash == command.content_hash {
-            true => Response::Replay(replay.answers),
+            true => Response::Replay(replay.results),
             false => reject::already_exists("request", &command.request_id),
         });
     }
@@ -117,17 +117,17 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartReplay) -> Re
             if (delivery.partition, delivery.tenant) == (key.partition, key.tenant) {
                 start(context, delivery, command)
             } else {
-                Ok(ReplayAnswer::Unknown)
+                Ok(ReplayOutcome::Unknown)
             }
         })
         .collect::<Result<Vec<_>, _>>()?;
     put_on_record(context, command, &answers)?;
     if named {
-        let replay = Replay {
+        let replay = ReplayRecord {
             request_id: command.request_id.clone(),
             started: context.now,
             content_hash: command.content_hash,
-            answers: answers.clone(),
+            results: answers.clone(),
         };
         tables::put(context.txn, &key, &replay);
     }
@@ -137,19 +137,19 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartReplay) -> Re
 fn put_on_record(
     context: &mut Context<'_, '_>,
     command: &StartReplay,
-    answers: &[ReplayAnswer],
+    answers: &[ReplayOutcome],
 ) -> Result<(), StoreError> {
     let mut started = Vec::new();
     for (key, answer) in command.deliveries.iter().zip(answers) {
-        if let (ReplayAnswer::Started, Some(delivery)) = (answer, tables::get(context.txn, key)?) {
-            started.push(Chosen::of(key, delivery.place));
+        if let (ReplayOutcome::Started, Some(delivery)) = (answer, tables::get(context.txn, key)?) {
+            started.push(Chosen::of(key, delivery.destination_index));
         }
     }
     let action = match command.of {
         _ if command.retransform => Action::DeliveriesRetransformed,
-        ReplayOf::DeadLetters => Action::DeadLettersReplayed,
-        ReplayOf::Ended => Action::DeliveriesReplayed,
-        ReplayOf::Waiting => Action::DeliveriesRetried,
+        ReplayScope::DeadLetters => Action::DeadLettersReplayed,
+        ReplayScope::Ended => Action::DeliveriesReplayed,
+        ReplayScope::Waiting => Action::DeliveriesRetried,
     };
     if command.by_destination {
         return changes::record_by_destination(
@@ -178,9 +178,9 @@ fn start(
     context: &mut Context<'_, '_>,
     key: &DeliveryKey,
     command: &StartReplay,
-) -> Result<ReplayAnswer, StoreError> {
+) -> Result<ReplayOutcome, StoreError> {
     let Some(mut delivery) = tables::get(context.txn, key)? else {
-        return Ok(ReplayAnswer::Unknown);
+        return Ok(ReplayOutcome::Unknown);
     };
     let target = context.target_of_delivery(key)?;
     if command.retransform {
@@ -188,25 +188,25 @@ fn start(
     }
     choose_filtering(&mut delivery, command.refilter);
     let refused = match command.of {
-        ReplayOf::DeadLetters => match delivery.state {
+        ReplayScope::DeadLetters => match delivery.state {
             DeliveryState::Dead { .. } if !target.removed => None,
             DeliveryState::Dead { .. }
             | DeliveryState::Scheduled { .. }
             | DeliveryState::Delivered { .. }
             | DeliveryState::Expired { .. }
             | DeliveryState::Discarded { .. }
-            | DeliveryState::Cancelled { .. } => Some(ReplayAnswer::NotDead),
+            | DeliveryState::Cancelled { .. } => Some(ReplayOutcome::NotDead),
         },
-        ReplayOf::Ended => why_not_again(context, target, key, &delivery)?,
-        ReplayOf::Waiting => return retry(context, target, key, delivery),
+        ReplayScope::Ended => why_not_again(context, target, key, &delivery)?,
+        ReplayScope::Waiting => return retry(context, target, key, delivery),
     };
     match (refused, &command.working_key) {
         (None, _) => {}
-        (Some(ReplayAnswer::KeyNeeded), Some(brought)) => working_keys::keep(context, key, brought),
+        (Some(ReplayOutcome::KeyNeeded), Some(brought)) => working_keys::keep(context, key, brought),
         (Some(refused), _) => return Ok(refused),
     }
     lifecycle::run_again(context, target, key, delivery)?;
-    Ok(ReplayAnswer::Started)
+    Ok(ReplayOutcome::Started)
 }
 
 /// Makes the next attempt run the destination's current transform.
@@ -220,9 +220,9 @@ pub(super) fn forget_transform(delivery: &mut Delivery) {
 pub(super) fn choose_filtering(delivery: &mut Delivery, refilter: bool) {
     let is_scheduled = matches!(delivery.state, DeliveryState::Scheduled { .. });
     if refilter {
-        delivery.filtering = Filtering::Pending;
-    } else if delivery.filtering == Filtering::Pending && !is_scheduled {
-        delivery.filtering = Filtering::AsPublished;
+        delivery.filtering = FilteringState::Pending;
+    } else if delivery.filtering == FilteringState::Pending && !is_scheduled {
+        delivery.filtering = FilteringState::AsPublished;
     }
 }
 
@@ -233,15 +233,15 @@ pub(super) fn why_not_again(
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: &Delivery,
-) -> Result<Option<ReplayAnswer>, StoreError> {
+) -> Result<Option<ReplayOutcome>, StoreError> {
     if target.removed {
-        return Ok(Some(ReplayAnswer::DestinationRemoved));
+        return Ok(Some(ReplayOutcome::DestinationRemoved));
     }
     match delivery.state {
         DeliveryState::Dead { .. } => Ok(None),
-        _ if delivery.content == Content::Expunged => Ok(Some(ReplayAnswer::PayloadGone)),
-        _ if delivery.cancelled_by_transform => Ok(Some(ReplayAnswer::Cancelled)),
-        _ if delivery.filtering == Filtering::Excluded => Ok(Some(ReplayAnswer::Excluded)),
+        _ if delivery.content == PayloadState::Expunged => Ok(Some(ReplayOutcome::PayloadGone)),
+        _ if delivery.cancelled_by_transform => Ok(Some(ReplayOutcome::Cancelled)),
+        _ if delivery.filtering == FilteringState::Excluded => Ok(Some(ReplayOutcome::Excluded)),
         DeliveryState::Delivered { .. } | DeliveryState::Expired { .. } | DeliveryState::Cancelled { .. } => {
             // An event that is kept past its retention may have lost its payload.
             let retained = RetainedKey {
@@ -251,14 +251,14 @@ pub(super) fn why_not_again(
             };
             let retained = tables::get(context.txn, &retained)?;
             if retained.is_some_and(|retained| retained.stripped) {
-                return Ok(Some(ReplayAnswer::PayloadGone));
+                return Ok(Some(ReplayOutcome::PayloadGone));
             }
             let locked =
-                delivery.content == Content::Sealed && working_keys::get(context.txn, key)?.is_none();
-            Ok(locked.then_some(ReplayAnswer::KeyNeeded))
+                delivery.content == PayloadState::Sealed && working_keys::get(context.txn, key)?.is_none();
+            Ok(locked.then_some(ReplayOutcome::KeyNeeded))
         }
-        DeliveryState::Scheduled { .. } => Ok(Some(ReplayAnswer::Underway)),
-        DeliveryState::Discarded { .. } => Ok(Some(ReplayAnswer::Discarded)),
+        DeliveryState::Scheduled { .. } => Ok(Some(ReplayOutcome::Underway)),
+        DeliveryState::Discarded { .. } => Ok(Some(ReplayOutcome::Discarded)),
     }
 }
 
@@ -267,21 +267,21 @@ fn retry(
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: Delivery,
-) -> Result<ReplayAnswer, StoreError> {
+) -> Result<ReplayOutcome, StoreError> {
     let DeliveryState::Scheduled { due } = delivery.state else {
-        return Ok(ReplayAnswer::NotWaiting);
+        return Ok(ReplayOutcome::NotWaiting);
     };
     if due > context.now && delivery.attempts_made == 0 {
         // The delivery is waiting for a first attempt that is delayed on purpose. No attempt has failed, so there is
         // nothing to retry.
-        return Ok(ReplayAnswer::NotWaiting);
+        return Ok(ReplayOutcome::NotWaiting);
     }
     context.hint_again(target.queue);
     if due <= context.now {
-        return Ok(ReplayAnswer::Underway);
+        return Ok(ReplayOutcome::Underway);
     }
     // Retrying starts a new run of the delivery, which resets its retry count. That way, a user who retries manually
     // while the receiver is still down does not use up the automatic retries.
     lifecycle::run_again(context, target, key, delivery)?;
-    Ok(ReplayAnswer::Started)
+    Ok(ReplayOutcome::Started)
 }

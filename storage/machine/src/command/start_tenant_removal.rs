@@ -67,7 +67,7 @@ pub(super) fn handle(
     }
 
     let key = TenantRemovalKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
     };
     // If a removal is already running, a second request joins it. That request can still add the erasure of payloads.

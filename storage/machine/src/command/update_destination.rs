@@ -4,7 +4,7 @@
 use pushrail_model::change::{Action, Actor, ChangeDetails};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::DestinationSpec;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
@@ -72,7 +72,7 @@ pub(super) fn handle(
     let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let named = names::destination(context.txn, partition, tenant.number, &command.id)?;
     let Some(mut destination) = named else {
         return Ok(reject::not_found("destination", &command.id));
@@ -99,7 +99,7 @@ pub(super) fn handle(
         ));
     }
 
-    if context.format >= THIRD && destination.spec.settings != command.spec.settings {
+    if context.format >= FORMAT_V3 && destination.spec.settings != command.spec.settings {
         former_settings::keep(context.txn, &place, &destination);
     }
     let before = changes::destination(&destination);

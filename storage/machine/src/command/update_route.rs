@@ -75,7 +75,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateRoute) -> Re
     let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let key = RouteKey {
         partition,
         tenant: tenant.number,

@@ -86,7 +86,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
     if tenant.quota != command.quota {
         // The quota has changed. Reset the tenant's recorded usage, because it was computed with the old rates.
         let used = QuotaUseKey {
-            partition: Partition::of(&tenant.id),
+            partition: Partition::for_tenant(&tenant.id),
             tenant: tenant.number,
         };
         tables::delete(context.txn, &used);
@@ -100,7 +100,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
         tenant.recipients.clone_from(&command.recipients);
     }
     tenant.version += 1;
-    context.put_tenant(Partition::of(&tenant.id), &tenant);
+    context.put_tenant(Partition::for_tenant(&tenant.id), &tenant);
     let details = ChangeDetails {
         version: tenant.version,
         before,

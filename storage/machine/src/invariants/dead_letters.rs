@@ -45,7 +45,7 @@ pub(super) fn jobs(read: &dyn Read, wrong: &mut Vec<String>) -> Result<(), Store
         }
         let over_dead_letters =
             job.window.is_none() && matches!(job.kind, JobKind::Replay | JobKind::Discard);
-        let sound = job.state.is_over() == job.ended.is_some()
+        let sound = job.state.is_finished() == job.ended.is_some()
             && job.number == key.job
             && (!over_dead_letters || job.cursor.died <= job.started)
             && (!over_dead_letters || job.total.is_none_or(|total| job.taken <= total));

@@ -10,7 +10,7 @@ use crate::store::{Read, StoreError};
 pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let issuer = query::issuer(read)?;
     let count = issuer.keys.len();
-    check.expect(issuer.is_on() == (count > 0) && count <= KEYS_MAX, || {
+    check.expect(issuer.is_enabled() == (count > 0) && count <= KEYS_MAX, || {
         format!("the issuer has the URL {:?} and {count} keys", issuer.url)
     });
     check.expect(issuer.keys.is_sorted_by_key(|key| key.signs_from), || {

@@ -15,7 +15,7 @@ use crate::tables::{self, events};
 pub(super) fn outcomes(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
     let mut followed: BTreeMap<(JobKey, bool), u64> = BTreeMap::new();
     for (key, delivery) in all::<DeliveryKey>(read)? {
-        let Some(by) = delivery.followed_by else {
+        let Some(by) = delivery.tracked_by else {
             continue;
         };
         let is_scheduled = matches!(delivery.state, DeliveryState::Scheduled { .. });

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use pushrail_model::delivery::{Content, DeliveryKey};
+use pushrail_model::delivery::{DeliveryKey, PayloadState};
 use pushrail_model::ids::EventId;
 
 use super::{Check, all};
@@ -16,11 +16,11 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
     let mut needed: BTreeMap<HeldKeyKey, u32> = BTreeMap::new();
     for (key, delivery) in all::<DeliveryKey>(read)? {
         match (delivery.content, delivery.state.is_open()) {
-            (Content::Sealed, true) => *needed.entry(working_keys::place(&key)).or_default() += 1,
-            (Content::Expunged, true) => check.wrong.push(format!(
+            (PayloadState::Sealed, true) => *needed.entry(working_keys::place(&key)).or_default() += 1,
+            (PayloadState::Expunged, true) => check.wrong.push(format!(
                 "{key:?} is scheduled or dead, but its payload was erased"
             )),
-            (Content::Plain, _) | (_, false) => {}
+            (PayloadState::Plain, _) | (_, false) => {}
         }
     }
     let held = all::<HeldKeyKey>(read)?

@@ -26,8 +26,8 @@ pub(super) fn targets(check: &mut Check, read: &dyn Read) -> Result<Targets, Sto
     let restored = crate::query::restored(read)?.is_some();
     for (key, destination) in all::<DestinationKey>(read)? {
         check.expect(
-            destination.state.holds() == destination.held_since.is_some()
-                || (restored && !destination.state.holds()),
+            destination.state.is_on_hold() == destination.held_since.is_some()
+                || (restored && !destination.state.is_on_hold()),
             || {
                 format!(
                     "destination {} must have `held_since` set if and only if it is not active",
@@ -91,7 +91,7 @@ fn tenants(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
                 )
             },
         );
-        check.expect(Partition::of(&tenant.id) == key.partition, || {
+        check.expect(Partition::for_tenant(&tenant.id) == key.partition, || {
             format!("tenant {} is stored in the wrong partition", tenant.id)
         });
         match tenant.removed {

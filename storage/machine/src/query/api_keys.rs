@@ -1,6 +1,6 @@
 //! Queries for API keys and denied requests.
 
-use pushrail_model::api_key::{ApiKey, Denied};
+use pushrail_model::api_key::{ApiKey, DenialSummary};
 use pushrail_model::ids::{ApiKeyId, NodeId, TenantId};
 use pushrail_model::limits;
 use pushrail_model::time::{Span, Timestamp};
@@ -40,7 +40,7 @@ pub struct DeniedRow {
     /// The node that denied the requests.
     pub node: NodeId,
     /// The summary of the requests.
-    pub denied: Denied,
+    pub denied: DenialSummary,
 }
 
 /// Returns records of denied requests, newest first, each with its storage key. `from` is the last storage key of the
@@ -57,7 +57,7 @@ pub fn denied(
         direction: Direction::Descending,
     };
     let rows = tables::rows::<DeniedKey>(read, range, limit)?;
-    let row = |(key, denied): (DeniedKey, Denied)| {
+    let row = |(key, denied): (DeniedKey, DenialSummary)| {
         let minute = Timestamp(u64::from(key.minute).saturating_mul(MINUTE.0));
         let row = DeniedRow {
             minute,
@@ -88,7 +88,7 @@ pub fn minute(at: Timestamp) -> u32 {
 }
 
 fn first_kept(now: Timestamp) -> Vec<u8> {
-    prefix(&[&DENIED, &minute(now.minus(limits::DENIED_KEPT))])
+    prefix(&[&DENIED, &minute(now.minus(limits::DENIAL_RETENTION))])
 }
 
 /// Returns the key range of the expired records of denied requests.

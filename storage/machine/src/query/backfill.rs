@@ -2,7 +2,7 @@
 
 use pushrail_model::event::Event;
 use pushrail_model::ids::{DestinationNo, EventSeq};
-use pushrail_model::job::Skip;
+use pushrail_model::job::SkipReason;
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
@@ -17,7 +17,7 @@ use crate::tables::{self, events, more};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidates {
     /// The events. Each comes with a reason to skip it if it cannot be backfilled, regardless of the routes.
-    pub events: Vec<(Event, Option<Skip>)>,
+    pub events: Vec<(Event, Option<SkipReason>)>,
     /// Whether no event follows in the range.
     pub last: bool,
 }
@@ -32,7 +32,7 @@ pub fn candidates(
     limit: usize,
     now: Timestamp,
 ) -> Result<Candidates, StoreError> {
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let rules = Rules::read(read, (partition, tenant.number), tenant.retention, now)?;
     let mut found = Candidates {
         events: Vec::new(),

@@ -29,7 +29,7 @@ pub struct Wanted {
 /// Lists the entries in `wanted` for which `keep` returns true. `from` is the previous page's `next`.
 ///
 /// `full` is called for each entry that is added, and returns whether the page is full. A page may be short, because at
-/// most [`limits::CHANGES_LOOKED_AT_MAX`] entries are examined.
+/// most [`limits::CHANGES_SCANNED_MAX`] entries are examined.
 pub fn list(
     read: &dyn Read,
     wanted: &Wanted,
@@ -45,7 +45,7 @@ pub fn list(
     };
     match &wanted.tenant {
         Some(tenant) => {
-            let start = prefix(&[&Partition::of(tenant), &Ended(tenant.clone())]);
+            let start = prefix(&[&Partition::for_tenant(tenant), &Ended(tenant.clone())]);
             let range = behind(range(&start, wanted), from);
             tables::scan(read, range, |key: ChangeKey, change| {
                 Ok(taken.take(key.encode(), ChangeId(key.seq), change, &keep))
@@ -106,7 +106,7 @@ impl<F: FnMut(&Change) -> bool> Taken<F> {
             full = (self.full)(&change);
             self.rows.push((id, change));
         }
-        let goes_on = !full && self.looked_at < limits::CHANGES_LOOKED_AT_MAX;
+        let goes_on = !full && self.looked_at < limits::CHANGES_SCANNED_MAX;
         if !goes_on {
             self.next = Some(key);
         }

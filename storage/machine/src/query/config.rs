@@ -41,7 +41,7 @@ pub fn destination(
     tenant: &Tenant,
     id: &DestinationId,
 ) -> Result<Option<Destination>, StoreError> {
-    names::destination(read, Partition::of(&tenant.id), tenant.number, id)
+    names::destination(read, Partition::for_tenant(&tenant.id), tenant.number, id)
 }
 
 /// Returns the tenant's destination with this id. If there is none, returns the last removed destination that had the
@@ -53,7 +53,7 @@ pub fn last_destination(
 ) -> Result<Option<Destination>, StoreError> {
     match destination(read, tenant, id)? {
         Some(present) => Ok(Some(present)),
-        None => names::former_destination(read, Partition::of(&tenant.id), tenant.number, id),
+        None => names::former_destination(read, Partition::for_tenant(&tenant.id), tenant.number, id),
     }
 }
 
@@ -79,7 +79,7 @@ pub fn destinations(
     after: Option<&DestinationId>,
     limit: usize,
 ) -> Result<Vec<Destination>, StoreError> {
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let name = |id: &DestinationId| {
         let key = DestinationNameKey {
             partition,
@@ -100,7 +100,7 @@ pub fn destinations(
 /// Returns the tenant's route with this id.
 pub fn route(read: &dyn Read, tenant: &Tenant, id: &RouteId) -> Result<Option<Route>, StoreError> {
     let key = RouteKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         id: id.clone(),
     };
@@ -110,7 +110,7 @@ pub fn route(read: &dyn Read, tenant: &Tenant, id: &RouteId) -> Result<Option<Ro
 /// Returns a route as it was before it was changed or removed. `number` is the internal number that the route had then.
 pub fn former_route(read: &dyn Read, tenant: &Tenant, number: RouteNo) -> Result<Option<Route>, StoreError> {
     let key = FormerRouteKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         route: number,
     };
@@ -161,7 +161,7 @@ pub fn tenant_by_number(
 
 /// Returns all of the tenant's routes, sorted by id. There are at most [`limits::ROUTES_PER_TENANT_MAX`].
 pub fn routes(read: &dyn Read, tenant: &Tenant) -> Result<Vec<Route>, StoreError> {
-    let range = KeyRange::prefix(&prefix(&[&Partition::of(&tenant.id), &tenant.number]));
+    let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(&tenant.id), &tenant.number]));
     let rows = tables::rows::<RouteKey>(read, range, limits::ROUTES_PER_TENANT_MAX)?;
     Ok(rows.into_iter().map(|(_, route)| route).collect())
 }

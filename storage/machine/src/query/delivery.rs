@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use pushrail_model::delivery::{AttemptMark, Delivery, DeliveryKey};
 use pushrail_model::ids::{DeliveryId, DestinationNo, TenantNo};
-use pushrail_model::payload::Transformed;
+use pushrail_model::payload::TransformResult;
 use pushrail_model::shard::Partition;
 
 use crate::keys::{DestinationKey, TransformedKey};
@@ -50,7 +50,7 @@ pub fn keys(
 }
 
 /// Tries to find the key of the delivery `id` without reading its event, by trying each of `destinations`. An event has
-/// one delivery per destination, so a delivery of the event whose `place` equals `id.place` is the right one.
+/// one delivery per destination, so a delivery of the event whose `destination_index` equals `id.place` is the right one.
 fn at_one_of(
     read: &dyn Read,
     tenant: TenantNo,
@@ -64,7 +64,7 @@ fn at_one_of(
             destination,
             seq: id.event.seq,
         };
-        if delivery(read, &key)?.is_some_and(|delivery| delivery.place == id.place) {
+        if delivery(read, &key)?.is_some_and(|delivery| delivery.destination_index == id.destination_index) {
             return Ok(Some(key));
         }
     }
@@ -76,7 +76,7 @@ pub fn key(read: &dyn Read, tenant: TenantNo, id: DeliveryId) -> Result<Option<D
     let Some(event) = events::get(read, tenant, id.event)? else {
         return Ok(None);
     };
-    let destination = event.new.destinations.get(usize::from(id.place));
+    let destination = event.new.destinations.get(usize::from(id.destination_index));
     Ok(destination.map(|&destination| DeliveryKey {
         partition: id.event.partition,
         tenant,
@@ -90,7 +90,7 @@ pub fn transformed(
     read: &dyn Read,
     key: &DeliveryKey,
     by: &AttemptMark,
-) -> Result<Option<Transformed>, StoreError> {
+) -> Result<Option<TransformResult>, StoreError> {
     tables::get(read, &TransformedKey::of(key, by))
 }
 

@@ -9,7 +9,7 @@ use pushrail_model::destination::Destination;
 use pushrail_model::event::Event;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{EventId, EventSeq};
-use pushrail_model::payload::{Transformed, WorkingKey};
+use pushrail_model::payload::{TransformResult, WorkingKey};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 
@@ -29,7 +29,7 @@ pub struct DueDelivery {
     /// The destination.
     pub destination: Destination,
     /// The result of the destination's transform, if an earlier attempt has already run it.
-    pub transformed: Option<Transformed>,
+    pub transformed: Option<TransformResult>,
     /// The key that decrypts the event's payload, if the event is private.
     pub working_key: Option<WorkingKey>,
 }

@@ -42,7 +42,7 @@ pub fn documents(read: &dyn Read, name: &EventType) -> Result<TypeDocuments, Sto
 
 /// Returns the types of a tenant's newest events. Payloads are neither copied nor decompressed.
 pub fn recent(read: &dyn Read, tenant: &Tenant) -> Result<BTreeSet<EventType>, StoreError> {
-    let range = KeyRange::prefix(&prefix(&[&Partition::of(&tenant.id), &tenant.number])).descending();
+    let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(&tenant.id), &tenant.number])).descending();
     let (mut types, mut events, mut bytes) = (BTreeSet::new(), 0, 0);
     read.scan(EventKey::TABLE, range, &mut |key, row| {
         types.insert(decode_event_type(row).map_err(|error| unreadable(EventKey::TABLE, key, &error))?);

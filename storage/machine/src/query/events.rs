@@ -11,7 +11,7 @@ use pushrail_model::delivery::DeliveryState;
 use pushrail_model::event::{Event, EventType};
 use pushrail_model::ids::{EventSeq, LogIndex, TenantNo};
 use pushrail_model::route::Pattern;
-use pushrail_model::search::Query;
+use pushrail_model::search::SearchQuery;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
@@ -41,7 +41,7 @@ pub struct Filter {
     /// Only events accepted before this time.
     pub until: Timestamp,
     /// Only events that this search finds.
-    pub query: Option<Query>,
+    pub query: Option<SearchQuery>,
     /// Only events whose deliveries have this outcome.
     pub outcome: Option<Outcome>,
 }
@@ -124,12 +124,12 @@ impl Filter {
         let key = self.idempotency_key.as_deref().map(Term::IdempotencyKey);
         let unrouted = self.unrouted.then_some(Term::Unrouted);
         let typed = match &self.query {
-            Some(Query::Attributes(pairs)) => {
+            Some(SearchQuery::Attributes(pairs)) => {
                 let pairs = pairs.iter();
                 pairs.map(|(name, value)| Term::Attribute(name, value)).collect()
             }
-            Some(Query::IdempotencyKey(key)) => vec![Term::IdempotencyKey(key)],
-            Some(Query::Event(_) | Query::Text { .. }) | None => Vec::new(),
+            Some(SearchQuery::IdempotencyKey(key)) => vec![Term::IdempotencyKey(key)],
+            Some(SearchQuery::Event(_) | SearchQuery::Text { .. }) | None => Vec::new(),
         };
         let terms = attributes.chain(key).chain(unrouted).chain(typed);
         terms.map(Term::hash).collect()
@@ -229,7 +229,8 @@ fn split(
 ) -> Result<(KeyRange, KeyRange), StoreError> {
     // Attributes were introduced together with the search index, so every event with attributes is indexed. A filter by
     // attributes can therefore use the index for the whole range.
-    let has_attributes = !filter.attributes.is_empty() || matches!(filter.query, Some(Query::Attributes(_)));
+    let has_attributes =
+        !filter.attributes.is_empty() || matches!(filter.query, Some(SearchQuery::Attributes(_)));
     let from = match has_attributes {
         true => 0,
         false => tables::get(read, &IndexReachKey {})?.map_or(u64::MAX, |reach| reach.events_from),
@@ -308,7 +309,7 @@ fn range<T>(
     let goes_on = |to| from.is_some() && direction == to;
     let prefix = prefix(&[&of.0, &of.1]);
     let at = |seq: EventSeq| [prefix.as_slice(), &seq.to_bytes()].concat();
-    if let Some(Query::Event(id)) = filter.query {
+    if let Some(SearchQuery::Event(id)) = filter.query {
         let after = filter.after.map(|after| just_after(&at(after)));
         return Ok(KeyRange {
             start: at(id.seq).max(after.unwrap_or_default()),

@@ -45,7 +45,7 @@ pub fn next_step(read: &dyn Read) -> Result<Option<AdvanceExpunge>, StoreError> 
 /// remain stored until they expire.
 pub(crate) fn keys(read: &dyn Read, id: &TenantId) -> Result<Vec<ExpungeKey>, StoreError> {
     let mut keys = Vec::new();
-    let range = KeyRange::prefix(&prefix(&[&Partition::of(id)]));
+    let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(id)]));
     tables::scan(read, range, |key: TenantKey, tenant| {
         if tenant.id == *id {
             keys.push(ExpungeKey {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use pushrail_model::delivery::NEVER;
 use pushrail_model::destination::{Destination, DestinationState};
-use pushrail_model::health::{Counted, Health, LOOKS_BACK, Latest, Signs};
+use pushrail_model::health::{AttemptCounters, HEALTH_WINDOW, Health, HealthInputs, LatestAttempts};
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::shard::Partition;
@@ -28,7 +28,7 @@ pub fn signs(
     tenant: TenantNo,
     destination: &Destination,
     now: Timestamp,
-) -> Result<Signs, StoreError> {
+) -> Result<HealthInputs, StoreError> {
     let signs = signs_of_all(read, &[(partition, tenant, destination)], now, |_| true)?;
     Ok(signs[0])
 }
@@ -40,11 +40,11 @@ pub fn of_all(
     now: Timestamp,
 ) -> Result<Vec<Health>, StoreError> {
     // The per-minute counters affect a destination's health only if an attempt failed recently, so they are read only
-    // in that case. "Recently" is `LOOKS_BACK` plus one minute, because the counters cover whole minutes.
-    let since = now.minus(LOOKS_BACK.plus(MINUTE));
-    let failed_lately = |latest: &Latest| latest.last_failed().is_some_and(|at| at >= since);
+    // in that case. "Recently" is `HEALTH_WINDOW` plus one minute, because the counters cover whole minutes.
+    let since = now.minus(HEALTH_WINDOW.plus(MINUTE));
+    let failed_lately = |latest: &LatestAttempts| latest.last_failed_at().is_some_and(|at| at >= since);
     let signs = signs_of_all(read, destinations, now, failed_lately)?;
-    Ok(signs.iter().map(|signs| signs.judge().0).collect())
+    Ok(signs.iter().map(|signs| signs.evaluate().0).collect())
 }
 
 /// Returns the inputs for the health of each destination. A destination's per-minute counters are read only if
@@ -53,8 +53,8 @@ fn signs_of_all(
     read: &dyn Read,
     destinations: &[(Partition, TenantNo, &Destination)],
     now: Timestamp,
-    needs_recent: impl Fn(&Latest) -> bool,
-) -> Result<Vec<Signs>, StoreError> {
+    needs_recent: impl Fn(&LatestAttempts) -> bool,
+) -> Result<Vec<HealthInputs>, StoreError> {
     let places = || {
         destinations
             .iter()
@@ -73,7 +73,7 @@ fn signs_of_all(
                 tenant: *tenant,
                 destination: destination.number,
             };
-            Ok(Signs {
+            Ok(HealthInputs {
                 latest: counts.latest,
                 recent: recent.get(&place).copied().unwrap_or_default(),
                 overdue: match destination.state {
@@ -98,7 +98,7 @@ pub fn recent(
     (partition, tenant): (Partition, TenantNo),
     destination: DestinationNo,
     now: Timestamp,
-) -> Result<Counted, StoreError> {
+) -> Result<AttemptCounters, StoreError> {
     let recent = recent_of_all(read, [(partition, tenant, destination)].into_iter(), now)?;
     Ok(recent.into_values().next().unwrap_or_default())
 }
@@ -122,8 +122,8 @@ fn recent_of_all(
     read: &dyn Read,
     places: impl Iterator<Item = Place>,
     now: Timestamp,
-) -> Result<BTreeMap<Place, Counted>, StoreError> {
-    let (since, until) = (now.minus(LOOKS_BACK), now.plus(MINUTE));
+) -> Result<BTreeMap<Place, AttemptCounters>, StoreError> {
+    let (since, until) = (now.minus(HEALTH_WINDOW), now.plus(MINUTE));
     let ranges = places.flat_map(|(partition, tenant, number)| {
         (since.hour()..=until.hour()).map(move |hour| {
             let mut range = KeyRange::prefix(&prefix(&[&hour, &partition, &tenant, &number]));
@@ -133,13 +133,13 @@ fn recent_of_all(
             range
         })
     });
-    let mut found = BTreeMap::<Place, Counted>::new();
+    let mut found = BTreeMap::<Place, AttemptCounters>::new();
     tables::scan_ranges(read, &in_order(ranges), |key: MinuteCountsKey, counted| {
         if key.begins() < until {
             let sum = found
                 .entry((key.partition, key.tenant, key.destination))
                 .or_default();
-            *sum = sum.plus(counted);
+            *sum = sum.merge(counted);
         }
     })?;
     Ok(found)

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use pushrail_model::ids::NodeId;
-use pushrail_model::member::MemberWish;
+use pushrail_model::member::DesiredMember;
 
 use crate::keys::MemberKey;
 use crate::store::{KeyRange, Read, StoreError};
@@ -14,7 +14,7 @@ const TAG: u8 = 5;
 
 /// Returns the most recently requested membership of each node that a `ChangeMembers` command has added, removed or
 /// given new addresses.
-pub fn wishes(read: &dyn Read) -> Result<BTreeMap<NodeId, MemberWish>, StoreError> {
+pub fn wishes(read: &dyn Read) -> Result<BTreeMap<NodeId, DesiredMember>, StoreError> {
     let rows = tables::rows::<MemberKey>(read, KeyRange::prefix(&[TAG]), usize::MAX)?;
     Ok(rows.into_iter().map(|(key, wish)| (key.node, wish)).collect())
 }

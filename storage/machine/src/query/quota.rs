@@ -13,7 +13,7 @@ use crate::tables;
 /// Returns how much of its publishing rate limits the tenant has recently used.
 pub fn used(read: &dyn Read, tenant: &Tenant) -> Result<QuotaUse, StoreError> {
     let key = QuotaUseKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
     };
     Ok(tables::get(read, &key)?.unwrap_or_default())
@@ -21,7 +21,7 @@ pub fn used(read: &dyn Read, tenant: &Tenant) -> Result<QuotaUse, StoreError> {
 
 /// Counts the tenant's scheduled deliveries, except at disabled destinations. It reads up to two rows per destination.
 pub fn waiting(read: &dyn Read, tenant: &Tenant) -> Result<u64, StoreError> {
-    let range = KeyRange::prefix(&prefix(&[&Partition::of(&tenant.id), &tenant.number]));
+    let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(&tenant.id), &tenant.number]));
     let rows = tables::rows::<DestinationCountsKey>(read, range, usize::MAX)?;
     let mut waiting = 0;
     for (key, counts) in rows.iter().filter(|(_, counts)| counts.scheduled > 0) {

@@ -1,6 +1,6 @@
 //! Looks up the results of a replay by its request id.
 
-use pushrail_model::replay::Replay;
+use pushrail_model::replay::ReplayRecord;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 
@@ -9,9 +9,13 @@ use crate::store::{Read, StoreError};
 use crate::tables;
 
 /// Returns the tenant's replay with this request id.
-pub fn replay(read: &dyn Read, tenant: &Tenant, request_id: &str) -> Result<Option<Replay>, StoreError> {
+pub fn replay(
+    read: &dyn Read,
+    tenant: &Tenant,
+    request_id: &str,
+) -> Result<Option<ReplayRecord>, StoreError> {
     let key = ReplayKey {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         request_id: request_id.to_owned(),
     };

@@ -88,8 +88,8 @@ pub fn window(read: &dyn Read, of: (Partition, TenantNo), wanted: Wanted) -> Res
         since: wanted.since,
         until: wanted.until,
         failed_only: wanted.failed_only,
-        cancelled_too: wanted.cancelled_too,
-        excluded_too: wanted.excluded_too,
+        include_cancelled: wanted.cancelled_too,
+        include_excluded: wanted.excluded_too,
         first: place(read, of, wanted.since)?,
         end: place(read, of, wanted.until)?,
     })

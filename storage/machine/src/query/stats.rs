@@ -2,7 +2,7 @@
 
 use std::ops::ControlFlow;
 
-use pushrail_model::health::Counted;
+use pushrail_model::health::AttemptCounters;
 use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
@@ -32,7 +32,7 @@ pub struct Minute {
     /// The start of the minute.
     pub begins: Timestamp,
     /// The counters.
-    pub counted: Counted,
+    pub counted: AttemptCounters,
 }
 
 /// Calls `show` with the counters of each destination and minute, from the minute that contains `since` up to `until`.

@@ -1,6 +1,6 @@
 //! The rows of API keys and denied requests.
 
-use pushrail_model::api_key::{ApiKey, Denied, Role};
+use pushrail_model::api_key::{ApiKey, DenialSummary, Role};
 
 use crate::codec::wire::{choice, message};
 use crate::keys::{ApiKeyKey, DeniedKey};
@@ -30,12 +30,12 @@ message!(
     }
 );
 message!(
-    Denied = Denied {
+    DenialSummary = Denied {
         key,
         count,
         method,
         address,
-        why
+        reason: why
     }
 );
 
@@ -44,5 +44,5 @@ impl Row for ApiKeyKey {
 }
 
 impl Row for DeniedKey {
-    type Value = Denied;
+    type Value = DenialSummary;
 }

@@ -1,7 +1,7 @@
 //! The cluster-wide rows, such as the clock, the cluster's identity and the next tenant numbers.
 
 use pushrail_model::ids::{LogIndex, TenantNo};
-use pushrail_model::member::MemberWish;
+use pushrail_model::member::DesiredMember;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
@@ -114,7 +114,7 @@ impl Row for FormatKey {
 }
 
 impl Row for MemberKey {
-    type Value = MemberWish;
+    type Value = DesiredMember;
 }
 
 impl Row for NextTenantKey {

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use pushrail_model::health::{Counted, LastFailure, Latest};
+use pushrail_model::health::{AttemptCounters, LastFailure, LatestAttempts};
 use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::{Field, message};
@@ -30,7 +30,7 @@ pub struct DestinationCounts {
     /// How many of the deliveries counted in `discarded` have since been deleted by retention.
     pub discarded_dropped: u64,
     /// The summary of the destination's latest attempts.
-    pub latest: Latest,
+    pub latest: LatestAttempts,
 }
 
 /// The number of a destination's dead letters with one cause. A count of zero is not stored.
@@ -73,17 +73,17 @@ message!(
 );
 message!(LastFailure = LastFailure { cause, status, at });
 message!(
-    Counted = MinuteCounts {
+    AttemptCounters = MinuteCounts {
         delivered,
         dead,
         failed,
-        took,
+        total_duration: took,
         slowest
     }
 );
 
 /// The protobuf field is omitted if no attempt has been counted.
-impl Field<Option<proto::Latest>> for Latest {
+impl Field<Option<proto::Latest>> for LatestAttempts {
     fn to_field(&self) -> Option<proto::Latest> {
         (*self != Self::default()).then(|| proto::Latest {
             delivered: self.delivered.to_field(),
@@ -118,7 +118,7 @@ impl Row for DestinationCountsKey {
 }
 
 impl Row for MinuteCountsKey {
-    type Value = Counted;
+    type Value = AttemptCounters;
 }
 
 impl Row for CauseCountKey {

@@ -53,6 +53,9 @@ pub(crate) fn change(
 fn snapshot(issuer: &Issuer, now: Timestamp) -> ObjectState {
     ObjectState::Issuer {
         url: issuer.url.clone(),
-        keys: issuer.published(now).map(|(key, _)| key.id.clone()).collect(),
+        keys: issuer
+            .published_keys(now)
+            .map(|(key, _)| key.id.clone())
+            .collect(),
     }
 }

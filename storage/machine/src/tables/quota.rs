@@ -31,7 +31,7 @@ pub(crate) fn spend(
         return Ok(());
     }
     let used = tables::get(context.txn, key)?.unwrap_or_default();
-    let used = used.with(quota, bytes, context.now);
+    let used = used.with_event(quota, bytes, context.now);
     tables::put(context.txn, key, &used);
     Ok(())
 }

@@ -4,7 +4,7 @@ use std::ops::RangeInclusive;
 
 use pushrail_model::delivery::{AttemptMark, DeliveryKey};
 use pushrail_model::ids::{EventSeq, TenantNo};
-use pushrail_model::payload::Transformed;
+use pushrail_model::payload::TransformResult;
 use pushrail_model::shard::Partition;
 
 use crate::keys::{TransformedKey, prefix};
@@ -13,7 +13,7 @@ use crate::tables::{self, Row};
 use crate::txn::Txn;
 
 impl Row for TransformedKey {
-    type Value = Transformed;
+    type Value = TransformResult;
 }
 
 impl TransformedKey {

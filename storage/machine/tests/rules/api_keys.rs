@@ -2,7 +2,7 @@
 
 use pushrail_machine::command::{Command, PutApiKey, RecordDenied, RemoveApiKey, RemoveTenant};
 use pushrail_machine::query::api_keys;
-use pushrail_model::api_key::{ApiKey, Denied, Role};
+use pushrail_model::api_key::{ApiKey, DenialSummary, Role};
 use pushrail_model::change::Actor;
 use pushrail_model::ids::NodeId;
 use pushrail_model::limits;
@@ -83,24 +83,27 @@ fn a_key_stands_until_it_is_revoked_and_keeps_its_tenant() {
 #[test]
 fn refused_requests_are_counted_by_minute_and_go_after_ninety_days() {
     let mut world = World::new();
-    let refuse = |world: &mut World, denied: Vec<Denied>| {
+    let refuse = |world: &mut World, denied: Vec<DenialSummary>| {
         let minute = api_keys::minute(world.time);
         let node = NodeId(2);
         world.run(Command::RecordDenied(RecordDenied { node, minute, denied }))
     };
-    let stranger = Denied {
+    let stranger = DenialSummary {
         key: None,
         count: 3,
         method: "pushrail.v1.Events/Get".to_owned(),
         address: "192.0.2.7:40000".to_owned(),
-        why: "no key".to_owned(),
+        reason: "no key".to_owned(),
     };
     refuse(&mut world, vec![stranger.clone()]);
     refuse(&mut world, vec![stranger.clone()]);
     let found = api_keys::denied(&world.store, world.time, None, 10).unwrap();
     assert_eq!((found.len(), found[0].1.denied.count), (1, 6));
 
-    world.time = world.time.plus(limits::DENIED_KEPT).plus(Span::from_secs(120));
+    world.time = world
+        .time
+        .plus(limits::DENIAL_RETENTION)
+        .plus(Span::from_secs(120));
 
     assert_eq!(api_keys::denied(&world.store, world.time, None, 10).unwrap(), []);
     assert!(api_keys::has_old_denied(&world.store, world.time).unwrap());

@@ -8,9 +8,9 @@ use pushrail_machine::query::{self, backfill, upkeep};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::{DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::event::{Event, NewEvent};
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::ids::{DestinationNo, EventSeq, RouteNo};
-use pushrail_model::job::{Job, JobKind, JobState, JobWindow, Skipped};
+use pushrail_model::job::{Job, JobKind, JobState, JobWindow, SkipCounts};
 use pushrail_model::limits;
 use pushrail_model::outcome::Outcome;
 use pushrail_model::payload::Encoding;
@@ -36,8 +36,8 @@ pub(crate) fn start(tenant: &str, kind: JobKind, destination: &str) -> StartJob 
             index: u64::MAX,
             position: 0,
         },
-        cancelled_too: false,
-        excluded_too: false,
+        include_cancelled: false,
+        include_excluded: false,
     };
     StartJob {
         tenant: tenant.parse().unwrap(),
@@ -69,7 +69,7 @@ pub(crate) fn step(world: &World, tenant: &Tenant, job: &Job, limit: usize) -> A
         filter_error: None,
     };
     AdvanceBackfill {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         job: job.number,
         from: job.cursor.seq,
@@ -80,14 +80,14 @@ pub(crate) fn step(world: &World, tenant: &Tenant, job: &Job, limit: usize) -> A
         last: found.last,
         routing_revision: tenant.routing_revision,
         events: seqs.iter().map(selected).collect(),
-        skipped: Skipped::default(),
+        skipped: SkipCounts::default(),
     }
 }
 
 /// Returns the newest job of the tenant `acme`.
 pub(crate) fn job(world: &World) -> Job {
     let tenant = tenant(world);
-    let jobs = query::jobs::list(&world.store, Partition::of(&tenant.id), tenant.number);
+    let jobs = query::jobs::list(&world.store, Partition::for_tenant(&tenant.id), tenant.number);
     jobs.unwrap().remove(0)
 }
 
@@ -148,7 +148,7 @@ fn keep_events(world: &mut World, days: u64) {
 
 #[test]
 fn a_step_appends_the_destination_once_however_often_it_is_applied() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let first = publish(&mut world);
     publish(&mut world);
     let mut step = begin(&mut world, 1);
@@ -165,7 +165,7 @@ fn a_step_appends_the_destination_once_however_often_it_is_applied() {
 
 #[test]
 fn a_backfilled_event_leaves_the_index_of_unrouted_events() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     publish_with(&mut world, |event| {
         event.destinations.clear();
         event.decisions.clear();
@@ -188,15 +188,15 @@ fn backfills_recoveries_and_outcomes_need_the_third_format() {
         Command::StartJob(command).format()
     };
 
-    assert_eq!(format(JobKind::Backfill, false), THIRD);
-    assert_eq!(format(JobKind::Recover, false), THIRD);
-    assert_eq!(format(JobKind::Replay, true), THIRD);
-    assert!(format(JobKind::Replay, false) < THIRD);
+    assert_eq!(format(JobKind::Backfill, false), FORMAT_V3);
+    assert_eq!(format(JobKind::Recover, false), FORMAT_V3);
+    assert_eq!(format(JobKind::Replay, true), FORMAT_V3);
+    assert!(format(JobKind::Replay, false) < FORMAT_V3);
 }
 
 #[test]
 fn a_step_has_no_effect_once_the_routes_have_changed() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     publish(&mut world);
     let step = begin(&mut world, 9);
     let before = job(&world);
@@ -209,7 +209,7 @@ fn a_step_has_no_effect_once_the_routes_have_changed() {
 
 #[test]
 fn events_that_cannot_be_sent_are_skipped_and_counted() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     publish(&mut world);
     world.run(Command::ExpungeTenant(ExpungeTenant {
         tenant: tenant(&world).id,
@@ -235,13 +235,13 @@ fn events_that_cannot_be_sent_are_skipped_and_counted() {
     let step = begin(&mut world, 9);
     world.run(Command::AdvanceBackfill(step));
 
-    let expected = Skipped {
+    let expected = SkipCounts {
         erased: 1,
         expired: 1,
         private: 1,
         already_routed: 1,
         too_many_destinations: 1,
-        ..Skipped::default()
+        ..SkipCounts::default()
     };
     let job = job(&world);
     assert_eq!(
@@ -252,7 +252,7 @@ fn events_that_cannot_be_sent_are_skipped_and_counted() {
 
 #[test]
 fn events_with_one_ordering_key_are_sent_in_order() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     for _ in 0..2 {
         publish_with(&mut world, |event| {
             event.details.ordering_key = "order-17".to_owned()
@@ -273,7 +273,7 @@ fn events_with_one_ordering_key_are_sent_in_order() {
 
 #[test]
 fn a_deletion_that_was_proposed_before_a_backfill_keeps_the_payload() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let key = publish(&mut world);
     attempt(&mut world, key, Outcome::Delivered, Verdict::Settle);
     let later = world.time.plus(Span(31 * Span::DAY.0));
@@ -297,7 +297,7 @@ fn a_deletion_that_was_proposed_before_a_backfill_keeps_the_payload() {
 
 #[test]
 fn a_retained_event_is_skipped_even_if_the_retention_is_extended() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     publish(&mut world);
     world.time = world.time.plus(Span(31 * Span::DAY.0));
     run_upkeep(&mut world);

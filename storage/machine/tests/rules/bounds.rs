@@ -7,8 +7,8 @@ use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::limits;
 use pushrail_model::outcome::{Cause, FailureClass};
-use pushrail_model::replay::ReplayAnswer;
-use pushrail_model::response::{AttemptAnswer, EventAnswer, Rejection, Response};
+use pushrail_model::replay::ReplayOutcome;
+use pushrail_model::response::{AcceptResult, RecordResult, Rejection, Response};
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
@@ -50,7 +50,7 @@ fn fail_for_good(world: &mut World, key: DeliveryKey) -> Attempt {
     let verdict = Verdict::DeadLetter(DeathReason::Permanent);
     let attempt = samples::attempt(&world.store, key, world.time, outcome, verdict);
     let answer = world.run(samples::record(vec![attempt.clone()]));
-    assert_eq!(answer, Response::Attempts(vec![AttemptAnswer::Effective]));
+    assert_eq!(answer, Response::Attempts(vec![RecordResult::Effective]));
     attempt
 }
 
@@ -77,7 +77,7 @@ fn an_attempt_that_its_delivery_has_forgotten_is_still_recorded_once() {
     for run in 0..limits::ATTEMPT_MARKS_MAX {
         world.time = world.time.plus(Span::from_secs(1));
         let answer = replay(&mut world, vec![key], format!("again-{run}"));
-        assert_eq!(answer, Response::Replay(vec![ReplayAnswer::Started]));
+        assert_eq!(answer, Response::Replay(vec![ReplayOutcome::Started]));
         fail_for_good(&mut world, key);
     }
     let delivery = query::delivery::delivery(&world.store, &key).unwrap().unwrap();
@@ -89,7 +89,7 @@ fn an_attempt_that_its_delivery_has_forgotten_is_still_recorded_once() {
 
     let answer = world.run(samples::record(vec![first]));
 
-    assert_eq!(answer, Response::Attempts(vec![AttemptAnswer::Repeated]));
+    assert_eq!(answer, Response::Attempts(vec![RecordResult::Repeated]));
 }
 
 #[test]
@@ -150,7 +150,7 @@ fn destinations_that_no_routes_can_have_chosen_make_the_node_route_again() {
 
     let answer = world.run(samples::accept(&tenant, vec![twice, foreign]));
 
-    let moved = EventAnswer::RoutingMoved(tenant.routing_revision);
+    let moved = AcceptResult::RoutingChanged(tenant.routing_revision);
     assert_eq!(answer, Response::Events(vec![moved.clone(), moved]));
     assert_eq!(world.events, []);
 }
@@ -169,6 +169,6 @@ fn an_attempt_of_another_partition_is_unknown_to_its_command() {
 
     assert_eq!(
         answer,
-        Response::Attempts(vec![AttemptAnswer::Effective, AttemptAnswer::Unknown])
+        Response::Attempts(vec![RecordResult::Effective, RecordResult::Unknown])
     );
 }

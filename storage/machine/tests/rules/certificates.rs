@@ -41,7 +41,7 @@ pub(crate) fn rotation(id: &str, certificate_expires: Option<Timestamp>) -> Comm
 
 pub(crate) fn warning(destination: u32, expires: Timestamp) -> Command {
     Command::RecordCertificateWarning(RecordCertificateWarning {
-        partition: Partition::of(&"acme".parse().unwrap()),
+        partition: Partition::for_tenant(&"acme".parse().unwrap()),
         tenant: TenantNo(1),
         destination: DestinationNo(destination),
         expires,
@@ -76,7 +76,7 @@ fn due(world: &World, now: Timestamp) -> Vec<Command> {
 
 #[test]
 fn a_warning_is_due_14_days_before_the_expiry_and_no_row_is_read_earlier() {
-    let mut world = world(format::THIRD);
+    let mut world = world(format::FORMAT_V3);
     for number in 0..20 {
         world.run(creation(&format!("secure-{number}"), day(30 + number)));
     }
@@ -91,7 +91,7 @@ fn a_warning_is_due_14_days_before_the_expiry_and_no_row_is_read_earlier() {
 
 #[test]
 fn a_certificate_gets_one_warning_however_often_the_destination_changes() {
-    let mut world = world(format::THIRD);
+    let mut world = world(format::FORMAT_V3);
     world.run(creation("secure", day(5)));
 
     world.run(due(&world, day(0)).remove(0));
@@ -115,7 +115,7 @@ fn a_certificate_gets_one_warning_however_often_the_destination_changes() {
 
 #[test]
 fn a_late_record_of_the_previous_certificates_warning_does_not_cancel_the_next_warning() {
-    let mut world = world(format::THIRD);
+    let mut world = world(format::FORMAT_V3);
     world.run(creation("secure", day(5)));
     let late = due(&world, day(0)).remove(0);
 
@@ -128,7 +128,7 @@ fn a_late_record_of_the_previous_certificates_warning_does_not_cancel_the_next_w
 
 #[test]
 fn removing_the_certificate_or_the_destination_cancels_the_warning() {
-    let mut world = world(format::THIRD);
+    let mut world = world(format::FORMAT_V3);
     world.run(creation("one", day(5)));
     world.run(creation("two", day(5)));
 

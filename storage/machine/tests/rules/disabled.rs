@@ -32,7 +32,7 @@ fn hook(world: &World) -> Destination {
 
 /// Returns a test state whose destination has failed every six hours for `days` days.
 fn failing_for(days: u64) -> (World, DeliveryKey) {
-    let mut world = world(pushrail_model::format::SECOND);
+    let mut world = world(pushrail_model::format::FORMAT_V2);
     let key = publish(&mut world);
     for _ in 0..days * 4 {
         fail(&mut world, key);

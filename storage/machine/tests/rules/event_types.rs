@@ -13,7 +13,7 @@ pub(crate) fn third_world() -> World {
     world.run(Command::InitCluster(InitCluster {
         cluster: 7,
         hash_key: 8,
-        format: format::THIRD,
+        format: format::FORMAT_V3,
     }));
     world
 }
@@ -65,7 +65,7 @@ fn an_update_keeps_omitted_fields_and_needs_the_current_version() {
         Response::Rejected(Rejection::AlreadyExists { .. })
     ));
     assert_eq!(updated, Response::Done);
-    assert_eq!(stale, Response::Rejected(Rejection::VersionMoved { present: 2 }));
+    assert_eq!(stale, Response::Rejected(Rejection::VersionMoved { current: 2 }));
     assert!(matches!(unknown, Response::Rejected(Rejection::NotFound { .. })));
     assert_eq!(stored(&world, "a"), Some((2, "{}".to_owned(), "2".to_owned())));
 }

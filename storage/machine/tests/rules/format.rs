@@ -4,7 +4,7 @@ use pushrail_machine::command::{Command, InitCluster, RaiseFormat};
 use pushrail_machine::query;
 use pushrail_model::format;
 use pushrail_model::ids::EventId;
-use pushrail_model::response::{EventAnswer, Response};
+use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::time::Span;
 
 use crate::samples;
@@ -20,14 +20,14 @@ fn publish(world: &mut World) -> EventId {
         panic!("{accepted:?}");
     };
     match answers.as_slice() {
-        [EventAnswer::Accepted { event, .. }] => *event,
+        [AcceptResult::Accepted { event, .. }] => *event,
         other => panic!("{other:?}"),
     }
 }
 
 fn raise(world: &mut World) {
     let raised = world.run(Command::RaiseFormat(RaiseFormat {
-        format: format::SECOND,
+        format: format::FORMAT_V2,
     }));
     assert_eq!(raised, Response::Done);
 }
@@ -39,11 +39,11 @@ fn ids_follow_the_log_until_the_format_is_raised() {
 
     let first = publish(&mut world);
     assert_eq!(first.seq.index, 2);
-    assert_eq!(query::format(&world.store).unwrap(), format::FIRST);
+    assert_eq!(query::format(&world.store).unwrap(), format::FORMAT_V1);
 
     raise(&mut world);
     let second = publish(&mut world);
-    assert_eq!(query::format(&world.store).unwrap(), format::SECOND);
+    assert_eq!(query::format(&world.store).unwrap(), format::FORMAT_V2);
     assert!(second > first);
 
     raise(&mut world);

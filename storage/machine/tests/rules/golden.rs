@@ -39,8 +39,8 @@ use pushrail_model::ids::{
 };
 use pushrail_model::job::JobState;
 use pushrail_model::payload::Encoding;
-use pushrail_model::replay::{DiscardAnswer, ReplayAnswer};
-use pushrail_model::response::{AttemptAnswer, EventAnswer, Rejection, Response};
+use pushrail_model::replay::{DiscardOutcome, ReplayOutcome};
+use pushrail_model::response::{AcceptResult, RecordResult, Rejection, Response};
 use pushrail_model::retention::Retention;
 use pushrail_model::shard::{Partition, ShardId};
 use pushrail_model::time::{Span, Timestamp};
@@ -218,7 +218,8 @@ fn is_of_upkeep(command: &Command) -> bool {
             | Command::DropRetained(_)
     );
     let keeps = matches!(command, Command::PutTenant(put) if put.retention != Retention::default());
-    let placed = matches!(command, Command::RecordAttempts(record) if record.attempts[0].place.is_some());
+    let placed =
+        matches!(command, Command::RecordAttempts(record) if record.attempts[0].destination_index.is_some());
     upkeep || keeps || placed
 }
 
@@ -256,28 +257,28 @@ fn every_answer_is_written_as_it_was() {
         },
         Rejection::NotFound { kind, id },
         Rejection::LimitReached {
-            what: "routes".to_owned(),
+            resource: "routes".to_owned(),
             limit: 256,
         },
-        Rejection::VersionMoved { present: 4 },
+        Rejection::VersionMoved { current: 4 },
     ];
     let mut responses = vec![
         Response::Done,
         Response::Events(vec![
-            EventAnswer::Accepted {
+            AcceptResult::Accepted {
                 event,
                 deliveries: 2,
                 duplicate: true,
             },
-            EventAnswer::KeyConflict { event },
-            EventAnswer::RoutingMoved(LogIndex(8)),
-            EventAnswer::UnknownTenant,
+            AcceptResult::KeyConflict { event },
+            AcceptResult::RoutingChanged(LogIndex(8)),
+            AcceptResult::UnknownTenant,
         ]),
         Response::Attempts(vec![
-            AttemptAnswer::Effective,
-            AttemptAnswer::Late,
-            AttemptAnswer::Repeated,
-            AttemptAnswer::Unknown,
+            RecordResult::Effective,
+            RecordResult::Late,
+            RecordResult::Repeated,
+            RecordResult::Unknown,
         ]),
         Response::Tenant {
             number: TenantNo(3),
@@ -293,9 +294,9 @@ fn every_answer_is_written_as_it_was() {
             version: 1,
         },
         Response::Replay(vec![
-            ReplayAnswer::Started,
-            ReplayAnswer::NotDead,
-            ReplayAnswer::Unknown,
+            ReplayOutcome::Started,
+            ReplayOutcome::NotDead,
+            ReplayOutcome::Unknown,
         ]),
         Response::Shards(0),
     ];
@@ -349,9 +350,9 @@ fn every_answer_about_jobs_is_written_as_it_was() {
         })
         .to_vec();
     responses.push(Response::Discards(vec![
-        DiscardAnswer::Discarded,
-        DiscardAnswer::NotDead,
-        DiscardAnswer::Unknown,
+        DiscardOutcome::Discarded,
+        DiscardOutcome::NotDead,
+        DiscardOutcome::Unknown,
     ]));
     let answers = Answers {
         index: LogIndex(9),

@@ -43,7 +43,7 @@ fn acme(world: &World) -> (Partition, TenantNo) {
     let acme = config::tenant(&world.store, &"acme".parse().unwrap())
         .unwrap()
         .unwrap();
-    (Partition::of(&acme.id), acme.number)
+    (Partition::for_tenant(&acme.id), acme.number)
 }
 
 /// Publishes an event, and records one attempt for each of its deliveries, as an owner would report it.
@@ -266,7 +266,10 @@ fn dead_letters_are_found_without_their_events() {
     assert_eq!((lost.len(), read.events.get()), (40, 0));
 
     // A replay request names each delivery by its event and its index in the event's list of destinations.
-    let id = |event, place| DeliveryId { event, place };
+    let id = |event, place| DeliveryId {
+        event,
+        destination_index: place,
+    };
     let mut ids: Vec<DeliveryId> = world.events.iter().map(|(_, event)| id(*event, 1)).collect();
     ids.extend(world.events.iter().map(|(_, event)| id(*event, 0)));
     ids.push(id(world.events[0].1, 2));

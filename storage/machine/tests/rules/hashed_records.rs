@@ -17,7 +17,7 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::portal::{PortalSettings, Theme};
 use pushrail_model::quota::Quota;
 use pushrail_model::retention::Retention;
-use pushrail_model::retry::{RetryPolicy, Waits};
+use pushrail_model::retry::{RetryDelays, RetryPolicy};
 use pushrail_model::tenant::Profile;
 use pushrail_model::time::{Span, Timestamp};
 
@@ -240,7 +240,7 @@ fn the_snapshot_of_a_tenant_never_changes() {
 
 #[test]
 fn the_snapshot_of_a_destination_never_changes() {
-    let destination = |waits: Waits, state: DestinationState| {
+    let destination = |waits: RetryDelays, state: DestinationState| {
         let spec = Box::new(DestinationSpec {
             kind: "webhook".to_owned(),
             settings: "{}".into(),
@@ -261,7 +261,7 @@ fn the_snapshot_of_a_destination_never_changes() {
         });
         snapshot(ObjectState::Destination { spec, state })
     };
-    let exponential = Waits::Exponential {
+    let exponential = RetryDelays::Exponential {
         first: Span::from_secs(5),
         factor: 4,
         cap: Span::HOUR,
@@ -286,7 +286,7 @@ fn the_snapshot_of_a_destination_never_changes() {
         (DestinationState::Paused, "paused"),
         (removed, "removed"),
     ] {
-        let text = destination(Waits::Explicit(vec![Span::HOUR, Span::DAY]), state);
+        let text = destination(RetryDelays::Explicit(vec![Span::HOUR, Span::DAY]), state);
         assert!(text.contains(r#""retry":{"waits":["1h","1d"],"#), "{text}");
         assert!(text.ends_with(&format!(r#""state":"{name}"}}"#)), "{text}");
     }
@@ -335,8 +335,8 @@ fn the_snapshot_of_a_job_never_changes() {
                 failed_only: true,
                 first: EventSeq::ZERO,
                 end: EventSeq::ZERO,
-                cancelled_too: true,
-                excluded_too: false,
+                include_cancelled: true,
+                include_excluded: false,
             }),
             retransform: true,
         })

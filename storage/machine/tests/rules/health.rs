@@ -4,7 +4,7 @@ use pushrail_machine::command::{Command, RaiseFormat};
 use pushrail_machine::query::{self, stats};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::format;
-use pushrail_model::health::{Counted, Health, Latest, Reason};
+use pushrail_model::health::{AttemptCounters, Health, LatestAttempts, Reason};
 use pushrail_model::limits;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use pushrail_model::shard::Partition;
@@ -55,15 +55,15 @@ pub(crate) fn attempt(world: &mut World, key: DeliveryKey, outcome: Outcome, ver
     world.run(samples::record(vec![attempt]));
 }
 
-fn counted(world: &World, since: Timestamp) -> Counted {
-    let mut sum = Counted::default();
+fn counted(world: &World, since: Timestamp) -> AttemptCounters {
+    let mut sum = AttemptCounters::default();
     stats::minutes(
         &world.store,
         stats::Scope::default(),
         since,
         Timestamp::MAX,
         |minute| {
-            sum = sum.plus(minute.counted);
+            sum = sum.merge(minute.counted);
             std::ops::ControlFlow::Continue(())
         },
     )
@@ -71,19 +71,19 @@ fn counted(world: &World, since: Timestamp) -> Counted {
     sum
 }
 
-fn judged(world: &World) -> (Health, Reason, Latest) {
+fn judged(world: &World) -> (Health, Reason, LatestAttempts) {
     let tenant = tenant(world);
     let hook = query::config::destination(&world.store, &tenant, &"hook".parse().unwrap());
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let (hook, now) = (hook.unwrap().unwrap(), world.time);
     let signs = query::health::signs(&world.store, partition, tenant.number, &hook, now).unwrap();
-    let (health, reason) = signs.judge();
+    let (health, reason) = signs.evaluate();
     (health, reason, signs.latest)
 }
 
 /// Returns a test state with counters for one successful and one failed attempt.
 pub(crate) fn counted_world() -> World {
-    let mut world = world(format::SECOND);
+    let mut world = world(format::FORMAT_V2);
     let first = publish(&mut world);
     attempt(&mut world, first, Outcome::Delivered, Verdict::Settle);
     world.time = world.time.plus(Span::from_secs(120));
@@ -95,7 +95,7 @@ pub(crate) fn counted_world() -> World {
 
 #[test]
 fn attempts_count_in_the_minute_in_which_they_are_recorded() {
-    let mut world = world(format::SECOND);
+    let mut world = world(format::FORMAT_V2);
     let first = publish(&mut world);
     let begun = world.time;
     let failed = || samples::failed(FailureClass::Transient, Cause::Server);
@@ -114,7 +114,7 @@ fn attempts_count_in_the_minute_in_which_they_are_recorded() {
     let all = counted(&world, begun);
     assert_eq!((all.delivered, all.dead, all.failed), (1, 1, 2));
     assert_eq!(
-        (all.took, all.slowest),
+        (all.total_duration, all.slowest),
         (Span::from_millis(60), Span::from_millis(20))
     );
     let later = counted(&world, world.time);
@@ -128,8 +128,8 @@ fn attempts_count_in_the_minute_in_which_they_are_recorded() {
 
 #[test]
 fn health_counts_a_quarter_of_an_hour_at_every_minute_of_an_hour() {
-    let mut world = world(format::SECOND);
-    let partition = Partition::of(&tenant(&world).id);
+    let mut world = world(format::FORMAT_V2);
+    let partition = Partition::for_tenant(&tenant(&world).id);
 
     for minutes in 1..=80 {
         world.time = world.time.plus(Span::from_secs(60));
@@ -145,7 +145,7 @@ fn health_counts_a_quarter_of_an_hour_at_every_minute_of_an_hour() {
 
 #[test]
 fn destinations_are_judged_together_as_each_is_alone() {
-    let mut world = world(format::SECOND);
+    let mut world = world(format::FORMAT_V2);
     world.run(samples::destination("acme", "idle", "r4"));
     world.run(samples::destination("acme", "flaky", "r5"));
     world.run(samples::route("acme", "more", "**", "flaky", "r6"));
@@ -155,7 +155,7 @@ fn destinations_are_judged_together_as_each_is_alone() {
         found.unwrap().unwrap()
     });
     // The destinations are deliberately not in key order.
-    let asked = [&flaky, &idle, &hook].map(|one| (Partition::of(&tenant.id), tenant.number, one));
+    let asked = [&flaky, &idle, &hook].map(|one| (Partition::for_tenant(&tenant.id), tenant.number, one));
 
     let mut degraded = 0;
     for step in 0..240 {
@@ -174,7 +174,7 @@ fn destinations_are_judged_together_as_each_is_alone() {
 
         let alone = asked.map(|(partition, tenant, one)| {
             let signs = query::health::signs(&world.store, partition, tenant, one, world.time);
-            signs.unwrap().judge().0
+            signs.unwrap().evaluate().0
         });
         let together = query::health::of_all(&world.store, &asked, world.time).unwrap();
         assert_eq!(together, alone, "step {step}");
@@ -187,7 +187,7 @@ fn destinations_are_judged_together_as_each_is_alone() {
 
 #[test]
 fn health_follows_the_attempts() {
-    let mut world = world(format::SECOND);
+    let mut world = world(format::FORMAT_V2);
     assert_eq!(judged(&world).0, Health::Healthy);
     let key = publish(&mut world);
     for _ in 0..10 {
@@ -211,18 +211,18 @@ fn health_follows_the_attempts() {
 
 #[test]
 fn minutes_go_after_a_month_and_the_first_format_has_none() {
-    let mut world = world(format::SECOND);
+    let mut world = world(format::FORMAT_V2);
     let key = publish(&mut world);
     attempt(&mut world, key, Outcome::Delivered, Verdict::Settle);
-    world.time = world.time.plus(limits::MINUTES_KEPT.plus(Span::HOUR));
+    world.time = world.time.plus(limits::MINUTE_COUNTS_RETENTION.plus(Span::HOUR));
     assert_eq!(counted(&world, Timestamp::ZERO).delivered, 1);
     world.time = world.time.plus(Span::HOUR);
     run_upkeep(&mut world);
-    assert_eq!(counted(&world, Timestamp::ZERO), Counted::default());
+    assert_eq!(counted(&world, Timestamp::ZERO), AttemptCounters::default());
 
-    let mut old = self::world(format::FIRST);
+    let mut old = self::world(format::FORMAT_V1);
     let key = publish(&mut old);
     attempt(&mut old, key, Outcome::Delivered, Verdict::Settle);
-    assert_eq!(counted(&old, Timestamp::ZERO), Counted::default());
-    assert_eq!(judged(&old).2, Latest::default());
+    assert_eq!(counted(&old, Timestamp::ZERO), AttemptCounters::default());
+    assert_eq!(judged(&old).2, LatestAttempts::default());
 }

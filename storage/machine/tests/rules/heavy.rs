@@ -43,7 +43,7 @@ fn world(events: usize, payload_bytes: usize, destinations: usize) -> World {
         let (tenant, id) = *world.events.last().unwrap();
         let attempts = event.destinations.iter().map(|&destination| {
             let key = DeliveryKey {
-                partition: Partition::of(&acme.id),
+                partition: Partition::for_tenant(&acme.id),
                 tenant,
                 destination,
                 seq: id.seq,

@@ -61,7 +61,7 @@ pub(crate) fn assign(subject: &str) -> Command {
 /// Returns the ids of the stored keys. The key that signs is marked with a star.
 fn keys(world: &World) -> String {
     let issuer = query::issuer(&world.store).unwrap();
-    let signing = issuer.signing(query::clock(&world.store).unwrap());
+    let signing = issuer.signing_key(query::clock(&world.store).unwrap());
     let mark = |key: &SigningKey| format!("{}{}", key.id, if Some(key) == signing { "*" } else { "" });
     issuer.keys.iter().map(mark).collect::<Vec<_>>().join(" ")
 }
@@ -85,7 +85,7 @@ fn a_new_url_keeps_the_keys_and_turning_off_deletes_them() {
     for response in late {
         assert_eq!(
             response,
-            Response::Rejected(Rejection::VersionMoved { present: 3 })
+            Response::Rejected(Rejection::VersionMoved { current: 3 })
         );
     }
 }

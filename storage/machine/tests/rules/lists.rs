@@ -74,7 +74,7 @@ pub(crate) fn acme(world: &World) -> (Partition, TenantNo) {
     let acme = config::tenant(&world.store, &"acme".parse().unwrap())
         .unwrap()
         .unwrap();
-    (Partition::of(&acme.id), acme.number)
+    (Partition::for_tenant(&acme.id), acme.number)
 }
 
 fn half_day(number: u64) -> Timestamp {
@@ -264,7 +264,7 @@ fn deliveries_come_whole_in_any_pages_under_any_filter() {
     let counts = filters.map(|filter| list(filter).len());
 
     assert_eq!(all.len(), 24);
-    assert!(all.is_sorted_by_key(|found| (found.key.seq, found.delivery.place)));
+    assert!(all.is_sorted_by_key(|found| (found.key.seq, found.delivery.destination_index)));
     assert_eq!(counts, [12, 12, 2, 8, 4, 0]);
 }
 
@@ -397,7 +397,7 @@ fn who_has_seen_a_state_to_its_end_is_shown_what_came_after_it_and_nothing_twice
 
     // Test each way in which ids are assigned. In format 1, ids follow the log index. Raising the format makes the
     // number in the ids jump to the cluster time in microseconds, and each new leader makes it jump again.
-    for format in [format::FIRST, format::SECOND, format::SECOND] {
+    for format in [format::FORMAT_V1, format::FORMAT_V2, format::FORMAT_V2] {
         world.run(Command::RaiseFormat(RaiseFormat { format }));
         publish(&mut world, "acme", 1);
         let applied = LogIndex(world.entries.len().try_into().unwrap());

@@ -7,7 +7,7 @@ use pushrail_machine::query::{changes, members};
 use pushrail_machine::store::Direction;
 use pushrail_model::change::{Action, Actor};
 use pushrail_model::ids::{LogIndex, NodeId};
-use pushrail_model::member::{MemberWish, NodeAddresses, Standing};
+use pushrail_model::member::{DesiredMember, DesiredStatus, NodeAddresses};
 use pushrail_model::response::{Rejection, Response};
 use pushrail_model::time::Timestamp;
 
@@ -44,7 +44,7 @@ fn change(world: &mut World, change: MemberChange, seen: u64) -> Response {
     }))
 }
 
-fn wishes(world: &World) -> BTreeMap<NodeId, MemberWish> {
+fn wishes(world: &World) -> BTreeMap<NodeId, DesiredMember> {
     members::wishes(&world.store).unwrap()
 }
 
@@ -78,12 +78,15 @@ fn a_change_that_was_checked_on_an_older_state_is_refused_and_a_repeat_is_none()
     let repeated = change(&mut world, replace(2, 4), 0);
 
     let present = wishes(&world)[&NodeId(4)].changed.0;
-    assert_eq!(moved, Response::Rejected(Rejection::VersionMoved { present }));
+    assert_eq!(
+        moved,
+        Response::Rejected(Rejection::VersionMoved { current: present })
+    );
     assert_eq!(repeated, Response::Done);
-    let standing = wishes(&world)[&NodeId(2)].standing;
+    let standing = wishes(&world)[&NodeId(2)].status;
     assert_eq!(
         standing,
-        Standing::Retired {
+        DesiredStatus::Retired {
             successor: Some(NodeId(4))
         }
     );

@@ -36,7 +36,7 @@ impl Read for Counting<'_> {
 
 #[test]
 fn hints_find_the_same_notices_as_a_scan_and_an_hour_of_counters_is_not_read() {
-    let mut world = world(format::SECOND);
+    let mut world = world(format::FORMAT_V2);
     let start = world.time;
     for _ in 0..60 {
         world.time = world.time.plus(MINUTE);
@@ -60,7 +60,7 @@ fn hints_find_the_same_notices_as_a_scan_and_an_hour_of_counters_is_not_read() {
     let hints = world.apply(vec![batch]).hints;
     let (mut hinted, mut scanned) = (Candidates::default(), Candidates::default());
     for hint in hints {
-        if let Hint::Health { of, at } = hint {
+        if let Hint::Health { destination: of, at } = hint {
             hinted.add(of, at);
         }
     }

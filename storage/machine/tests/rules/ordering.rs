@@ -7,7 +7,7 @@ use pushrail_machine::query;
 use pushrail_model::delivery::{DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
-use pushrail_model::replay::ReplayOf;
+use pushrail_model::replay::ReplayScope;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
@@ -145,7 +145,7 @@ fn a_dead_letter_lets_the_next_go_unless_its_destination_holds_them() {
         content_hash: 0,
         actor: None,
         by_destination: true,
-        of: ReplayOf::DeadLetters,
+        of: ReplayScope::DeadLetters,
         retransform: false,
         refilter: false,
         working_key: None,
@@ -182,7 +182,7 @@ fn what_is_replayed_waits_for_its_turn_again() {
         content_hash: 0,
         actor: None,
         by_destination: true,
-        of: ReplayOf::Ended,
+        of: ReplayScope::Ended,
         retransform: false,
         refilter: false,
         working_key: None,

@@ -5,14 +5,14 @@ use std::ops::ControlFlow;
 use pushrail_machine::command::{Command, ExpungeEvent, ExpungeTenant, RewrapKeys, SealedKey, StartReplay};
 use pushrail_machine::query::{self, expunges, working_keys};
 use pushrail_machine::store::{KeyRange, Read, Table};
-use pushrail_model::attempt::{Attempt, Exchange};
+use pushrail_model::attempt::{Attempt, BatchExchange};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::{Delivery, DeliveryKey};
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::EventId;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
-use pushrail_model::payload::{Encoding, Payload, Transformed, WorkingKey};
-use pushrail_model::replay::{ReplayAnswer, ReplayOf};
+use pushrail_model::payload::{Encoding, Payload, TransformResult, WorkingKey};
+use pushrail_model::replay::{ReplayOutcome, ReplayScope};
 use pushrail_model::response::Response;
 use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
@@ -57,8 +57,8 @@ fn refused(world: &World, key: DeliveryKey, words: &'static str) -> Attempt {
         Verdict::DeadLetter(DeathReason::Permanent),
     );
     (attempt.observed.excerpt, attempt.observed.detail) = (words.into(), words.to_owned());
-    attempt.transformed_by = Some(attempt.mark());
-    attempt.transformed = Some(Transformed {
+    attempt.transformed_by = Some(attempt.to_mark());
+    attempt.transformed = Some(TransformResult {
         body: Payload {
             bytes: words.into(),
             ..Payload::default()
@@ -77,7 +77,7 @@ fn replay(
     key: DeliveryKey,
     retransform: bool,
     working_key: Option<WorkingKey>,
-) -> ReplayAnswer {
+) -> ReplayOutcome {
     let response = world.run(Command::StartReplay(StartReplay {
         tenant: tenant(world).id,
         request_id: String::new(),
@@ -85,7 +85,7 @@ fn replay(
         content_hash: 0,
         actor: Some(Actor::default()),
         by_destination: true,
-        of: ReplayOf::Ended,
+        of: ReplayScope::Ended,
         retransform,
         refilter: false,
         working_key,
@@ -141,7 +141,7 @@ fn rows_with(world: &World, words: &str) -> Vec<Table> {
 
 /// Returns a test state built with every command that this file tests.
 pub(crate) fn private_world() -> World {
-    let mut world = world(SECOND);
+    let mut world = world(FORMAT_V2);
     let erased = publish(&mut world);
     expunge(&mut world, erased);
     begin_expunge(&mut world);
@@ -157,7 +157,7 @@ pub(crate) fn private_world() -> World {
 
 #[test]
 fn the_key_to_a_private_event_goes_with_its_last_open_delivery() {
-    let mut world = world(SECOND);
+    let mut world = world(FORMAT_V2);
     world.run(samples::destination("acme", "other", "r4"));
     world.run(samples::route("acme", "other", "**", "other", "r5"));
     let keys = publish_private(&mut world);
@@ -171,16 +171,16 @@ fn the_key_to_a_private_event_goes_with_its_last_open_delivery() {
     world.run(Command::RewrapKeys(RewrapKeys { keys: late }));
 
     assert_eq!(rows_with(&world, "THE-KEY"), []);
-    assert_eq!(replay(&mut world, keys[0], false, None), ReplayAnswer::KeyNeeded);
+    assert_eq!(replay(&mut world, keys[0], false, None), ReplayOutcome::KeyNeeded);
     assert_eq!(
         replay(&mut world, keys[0], false, Some(working_key())),
-        ReplayAnswer::Started
+        ReplayOutcome::Started
     );
 }
 
 #[test]
 fn what_a_transform_returned_stays_until_a_replay_asks_for_the_present_one() {
-    let mut world = world(SECOND);
+    let mut world = world(FORMAT_V2);
     let key = publish(&mut world);
     refuse(&mut world, key, "first");
     let first = delivery(&world, key).marks[0];
@@ -196,13 +196,13 @@ fn what_a_transform_returned_stays_until_a_replay_asks_for_the_present_one() {
 
 #[test]
 fn an_erasure_reaches_the_answer_to_its_batch_and_an_attempt_that_was_under_way() {
-    let mut world = world(SECOND);
+    let mut world = world(FORMAT_V2);
     let (neighbour, key) = (publish(&mut world), publish_private(&mut world)[0]);
     let mut first = refused(&world, neighbour, "other");
     first.observed.excerpt = "SECRET".into();
-    let exchange = Exchange {
+    let exchange = BatchExchange {
         first: neighbour.seq,
-        place: 0,
+        destination_index: 0,
         run: first.run,
         number: first.number,
         events: 2,
@@ -221,12 +221,12 @@ fn an_erasure_reaches_the_answer_to_its_batch_and_an_attempt_that_was_under_way(
 
     assert_eq!(rows_with(&world, "SECRET"), []);
     assert_eq!(delivery(&world, key).marks.len(), 2);
-    assert_eq!(replay(&mut world, key, true, None), ReplayAnswer::PayloadGone);
+    assert_eq!(replay(&mut world, key, true, None), ReplayOutcome::PayloadGone);
 }
 
 #[test]
 fn a_tenants_erasure_takes_answers_that_outlived_their_events_and_leaves_what_came_later() {
-    let mut world = world(SECOND);
+    let mut world = world(FORMAT_V2);
     let old = publish(&mut world);
     refuse(&mut world, old, "SECRET");
     replay(&mut world, old, false, None);

@@ -77,7 +77,7 @@ fn a_repeated_or_stale_update_of_the_portal_changes_nothing() {
     let reused = world.run(rename(0, "r1"));
 
     assert_eq!(repeated, Response::Done);
-    assert_eq!(stale, Response::Rejected(Rejection::VersionMoved { present: 3 }));
+    assert_eq!(stale, Response::Rejected(Rejection::VersionMoved { current: 3 }));
     assert!(matches!(
         reused,
         Response::Rejected(Rejection::AlreadyExists { .. })

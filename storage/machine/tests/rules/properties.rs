@@ -20,7 +20,7 @@ use pushrail_machine::txn::Txn;
 use pushrail_machine::{Applied, BatchAnswer, apply};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::ids::{EventId, NodeId, TenantNo};
-use pushrail_model::response::{EventAnswer, Rejection, Response};
+use pushrail_model::response::{AcceptResult, Rejection, Response};
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_rocks::{RocksOptions, RocksStore};
 
@@ -412,12 +412,12 @@ fn words(response: &Response) -> Vec<String> {
     }
 }
 
-fn event_word(answer: &EventAnswer) -> &'static str {
+fn event_word(answer: &AcceptResult) -> &'static str {
     match answer {
-        EventAnswer::Accepted { duplicate: true, .. } => "duplicate",
-        EventAnswer::Accepted { .. } => "accepted",
-        EventAnswer::KeyConflict { .. } => "conflict",
-        EventAnswer::RoutingMoved(_) => "moved",
-        EventAnswer::UnknownTenant => "unknown tenant",
+        AcceptResult::Accepted { duplicate: true, .. } => "duplicate",
+        AcceptResult::Accepted { .. } => "accepted",
+        AcceptResult::KeyConflict { .. } => "conflict",
+        AcceptResult::RoutingChanged(_) => "moved",
+        AcceptResult::UnknownTenant => "unknown tenant",
     }
 }

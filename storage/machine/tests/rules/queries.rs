@@ -153,7 +153,7 @@ fn attempts_of_a_destination_come_in_pages_over_days_both_ways() {
             until,
             ..query::attempts::Filter::default()
         };
-        let of = (Partition::of(&acme.id), acme.number);
+        let of = (Partition::for_tenant(&acme.id), acme.number);
         let rows = all_pages(|from| {
             query::attempts::list(&world.store, of, &filter, direction, from, &mut { TWO }).unwrap()
         });
@@ -258,7 +258,7 @@ fn a_cursor_of_another_destination_shows_nothing_of_it() {
     let list = |tenant: &Tenant, from: Option<&[u8]>| {
         query::dead_letters::list(
             &world.store,
-            (Partition::of(&tenant.id), tenant.number),
+            (Partition::for_tenant(&tenant.id), tenant.number),
             &query::dead_letters::Filter::default(),
             Direction::Descending,
             from,
@@ -287,7 +287,7 @@ fn dead_letters_come_newest_first() {
         );
     }
     let acme = tenant(&world, "acme");
-    let of = (Partition::of(&acme.id), acme.number);
+    let of = (Partition::for_tenant(&acme.id), acme.number);
     let filter = query::dead_letters::Filter {
         destination: Some(hook(&world).number),
         ..query::dead_letters::Filter::default()
@@ -361,7 +361,17 @@ fn a_delivery_is_found_by_its_public_id_within_its_tenant_alone() {
     let explained = query::event::explain(&world.store, tenant, event, usize::MAX)
         .unwrap()
         .unwrap();
-    let found = |place| query::delivery::key(&world.store, tenant, DeliveryId { event, place }).unwrap();
+    let found = |place| {
+        query::delivery::key(
+            &world.store,
+            tenant,
+            DeliveryId {
+                event,
+                destination_index: place,
+            },
+        )
+        .unwrap()
+    };
 
     assert_eq!(found(1), Some(explained.deliveries[1].key));
     assert_eq!(found(2), None);

@@ -26,7 +26,7 @@ fn world() -> World {
 fn acme(world: &World) -> (Partition, TenantNo) {
     let id = "acme".parse().unwrap();
     let tenant = query::config::tenant(&world.store, &id).unwrap().unwrap();
-    (Partition::of(&id), tenant.number)
+    (Partition::for_tenant(&id), tenant.number)
 }
 
 fn publish(world: &mut World) -> DeliveryKey {

@@ -2,7 +2,7 @@
 
 use pushrail_machine::command::{AdvanceJob, Command, StartJob};
 use pushrail_model::delivery::DeliveryKey;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::job::{Job, JobKind, JobOutcome, JobState};
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use pushrail_model::shard::Partition;
@@ -48,7 +48,7 @@ fn finish(world: &mut World) -> Job {
     while job(world).state == JobState::Running {
         let (tenant, job) = (tenant(world), job(world));
         world.run(Command::AdvanceJob(AdvanceJob {
-            partition: Partition::of(&tenant.id),
+            partition: Partition::for_tenant(&tenant.id),
             tenant: tenant.number,
             job: job.number,
             from: job.cursor,
@@ -62,7 +62,7 @@ fn finish(world: &mut World) -> Job {
 
 #[test]
 fn a_recovery_sends_what_is_due_waiting_or_dead_and_counts_the_results() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let [due, waiting, dead, other] = [(); 4].map(|()| publish(&mut world));
     fail(&mut world, waiting, RETRY);
     fail(&mut world, dead, DEAD);
@@ -88,7 +88,7 @@ fn a_recovery_sends_what_is_due_waiting_or_dead_and_counts_the_results() {
 
 #[test]
 fn a_recovery_of_a_long_queue_tracks_what_is_left_at_its_end_and_reports_the_rest() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let queued: Vec<DeliveryKey> = (0..1030).map(|_| publish(&mut world)).collect();
     start_recovery(&mut world, 0);
     let begun = job(&world);
@@ -109,7 +109,7 @@ fn a_recovery_of_a_long_queue_tracks_what_is_left_at_its_end_and_reports_the_res
 
 #[test]
 fn a_recovery_sends_a_delivery_that_failed_after_it_was_counted() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let key = publish(&mut world);
     fail(&mut world, key, RETRY);
 
@@ -118,7 +118,7 @@ fn a_recovery_sends_a_delivery_that_failed_after_it_was_counted() {
 
 #[test]
 fn a_retry_of_all_deliveries_reports_those_that_were_already_due() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let due = publish(&mut world);
 
     world.run(Command::StartJob(StartJob {
@@ -134,7 +134,7 @@ fn a_retry_of_all_deliveries_reports_those_that_were_already_due() {
 
 #[test]
 fn a_later_job_takes_over_the_deliveries_of_an_earlier_one() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let [failing, _] = [(); 2].map(|()| publish(&mut world));
     let first = recover(&mut world, 0);
     fail(&mut world, failing, RETRY);

@@ -2,12 +2,12 @@
 
 use pushrail_machine::command::{Command, RemoveDestination, RemoveTenant, StartReplay, UpdateDestination};
 use pushrail_machine::{invariants, query};
-use pushrail_model::attempt::Sent;
-use pushrail_model::delivery::{DeliveryKey, Filtering};
+use pushrail_model::attempt::RequestProvenance;
+use pushrail_model::delivery::{DeliveryKey, FilteringState};
 use pushrail_model::destination::DestinationSpec;
-use pushrail_model::format::{SECOND, THIRD};
+use pushrail_model::format::{FORMAT_V2, FORMAT_V3};
 use pushrail_model::outcome::{Cause, FailureClass};
-use pushrail_model::replay::{ReplayAnswer, ReplayOf};
+use pushrail_model::replay::{ReplayOutcome, ReplayScope};
 use pushrail_model::response::Response;
 use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
@@ -28,7 +28,7 @@ fn fail(world: &mut World, key: DeliveryKey, verdict: Verdict) {
     attempt(world, key, outcome, verdict);
 }
 
-fn replay(world: &mut World, key: DeliveryKey, of: ReplayOf, refilter: bool) -> ReplayAnswer {
+fn replay(world: &mut World, key: DeliveryKey, of: ReplayScope, refilter: bool) -> ReplayOutcome {
     let command = Command::StartReplay(StartReplay {
         tenant: tenant(world).id,
         request_id: String::new(),
@@ -41,14 +41,14 @@ fn replay(world: &mut World, key: DeliveryKey, of: ReplayOf, refilter: bool) -> 
         refilter,
         working_key: None,
     });
-    assert_eq!(command.format() == THIRD, refilter);
+    assert_eq!(command.format() == FORMAT_V3, refilter);
     let Response::Replay(answers) = world.run(command) else {
         panic!("the replay was rejected")
     };
     answers[0]
 }
 
-fn filtering(world: &World, key: DeliveryKey) -> Filtering {
+fn filtering(world: &World, key: DeliveryKey) -> FilteringState {
     let delivery = query::delivery::delivery(&world.store, &key);
     delivery.unwrap().unwrap().filtering
 }
@@ -75,54 +75,57 @@ fn update(world: &mut World, settings: &'static str) -> u64 {
 
 #[test]
 fn an_excluded_delivery_is_replayed_only_with_refilter() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let key = publish(&mut world);
     fail(&mut world, key, DEAD);
-    replay(&mut world, key, ReplayOf::DeadLetters, true);
+    replay(&mut world, key, ReplayScope::DeadLetters, true);
 
     fail(&mut world, key, Verdict::Exclude);
 
     assert_eq!(
-        replay(&mut world, key, ReplayOf::Ended, false),
-        ReplayAnswer::Excluded
+        replay(&mut world, key, ReplayScope::Ended, false),
+        ReplayOutcome::Excluded
     );
     assert_eq!(
-        replay(&mut world, key, ReplayOf::Ended, true),
-        ReplayAnswer::Started
+        replay(&mut world, key, ReplayScope::Ended, true),
+        ReplayOutcome::Started
     );
-    assert_eq!(filtering(&world, key), Filtering::Pending);
+    assert_eq!(filtering(&world, key), FilteringState::Pending);
 }
 
 #[test]
 fn the_filters_stay_pending_until_the_event_is_sent_or_replayed_without_them() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let key = publish(&mut world);
     fail(&mut world, key, DEAD);
-    replay(&mut world, key, ReplayOf::DeadLetters, true);
+    replay(&mut world, key, ReplayScope::DeadLetters, true);
 
     fail(&mut world, key, RETRY);
     assert_eq!(
-        replay(&mut world, key, ReplayOf::Waiting, false),
-        ReplayAnswer::Started
+        replay(&mut world, key, ReplayScope::Waiting, false),
+        ReplayOutcome::Started
     );
-    assert_eq!(filtering(&world, key), Filtering::Pending);
+    assert_eq!(filtering(&world, key), FilteringState::Pending);
 
     fail(&mut world, key, DEAD);
-    replay(&mut world, key, ReplayOf::DeadLetters, false);
-    assert_eq!(filtering(&world, key), Filtering::AsPublished);
+    replay(&mut world, key, ReplayScope::DeadLetters, false);
+    assert_eq!(filtering(&world, key), FilteringState::AsPublished);
 
     fail(&mut world, key, DEAD);
-    replay(&mut world, key, ReplayOf::DeadLetters, true);
+    replay(&mut world, key, ReplayScope::DeadLetters, true);
     let outcome = samples::failed(FailureClass::Transient, Cause::Server);
     let mut sent = samples::attempt(&world.store, key, world.time, outcome, RETRY);
-    sent.sent = Some(Sent::default());
+    sent.sent = Some(RequestProvenance::default());
     world.run(samples::record(vec![sent]));
-    assert_eq!(filtering(&world, key), Filtering::AsPublished);
+    assert_eq!(filtering(&world, key), FilteringState::AsPublished);
 }
 
 #[test]
 fn the_settings_of_each_version_are_kept_from_format_3_on() {
-    for (format, expected) in [(SECOND, ["c", "c", "c", "c"]), (THIRD, ["a", "a", "b", "c"])] {
+    for (format, expected) in [
+        (FORMAT_V2, ["c", "c", "c", "c"]),
+        (FORMAT_V3, ["a", "a", "b", "c"]),
+    ] {
         let mut world = world(format);
         let key = publish(&mut world);
 
@@ -135,7 +138,7 @@ fn the_settings_of_each_version_are_kept_from_format_3_on() {
 
 #[test]
 fn former_settings_are_deleted_with_their_tenant() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     for settings in ["a", "b"] {
         update(&mut world, settings);
     }
@@ -162,12 +165,12 @@ fn former_settings_are_deleted_with_their_tenant() {
 /// Returns a state with replaced settings, an attempt that records its destination's version, an excluded delivery,
 /// and a delivery whose filters are pending.
 pub(crate) fn refiltered_world() -> World {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let [excluded, pending] = [publish(&mut world), publish(&mut world)];
     let destination_version = update(&mut world, "a");
     let outcome = samples::failed(FailureClass::Permanent, Cause::Auth);
     let mut sent = samples::attempt(&world.store, pending, world.time, outcome, DEAD);
-    sent.sent = Some(Sent {
+    sent.sent = Some(RequestProvenance {
         destination_version,
         url_changed: true,
         method_changed: false,
@@ -176,10 +179,10 @@ pub(crate) fn refiltered_world() -> World {
     world.run(samples::record(vec![sent]));
     fail(&mut world, excluded, DEAD);
     for key in [excluded, pending] {
-        replay(&mut world, key, ReplayOf::DeadLetters, true);
+        replay(&mut world, key, ReplayScope::DeadLetters, true);
     }
     fail(&mut world, excluded, Verdict::Exclude);
-    assert_eq!(filtering(&world, excluded), Filtering::Excluded);
-    assert_eq!(filtering(&world, pending), Filtering::Pending);
+    assert_eq!(filtering(&world, excluded), FilteringState::Excluded);
+    assert_eq!(filtering(&world, pending), FilteringState::Pending);
     world
 }

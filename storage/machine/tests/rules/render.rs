@@ -16,7 +16,7 @@ use pushrail_model::hint::{DestinationRef, Hint, QueueKey};
 use pushrail_model::ids::{EventId, JobId, TenantId};
 use pushrail_model::job::Job;
 use pushrail_model::outcome::Outcome;
-use pushrail_model::response::{EventAnswer, Response};
+use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::shard::{Ownership, Partition};
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
@@ -77,9 +77,9 @@ fn response(world: &World, response: &Response) -> String {
     }
 }
 
-fn event_answer(world: &World, answer: &EventAnswer) -> String {
+fn event_answer(world: &World, answer: &AcceptResult) -> String {
     match answer {
-        EventAnswer::Accepted {
+        AcceptResult::Accepted {
             event,
             deliveries,
             duplicate,
@@ -87,16 +87,16 @@ fn event_answer(world: &World, answer: &EventAnswer) -> String {
             let how = if *duplicate { "accepted before" } else { "accepted" };
             format!("{} {how}, {deliveries} deliveries", event_name(world, *event))
         }
-        EventAnswer::KeyConflict { event } => format!("the key belongs to {}", event_name(world, *event)),
-        EventAnswer::RoutingMoved(index) => format!("routing moved at {index}"),
-        EventAnswer::UnknownTenant => "unknown tenant".to_owned(),
+        AcceptResult::KeyConflict { event } => format!("the key belongs to {}", event_name(world, *event)),
+        AcceptResult::RoutingChanged(index) => format!("routing moved at {index}"),
+        AcceptResult::UnknownTenant => "unknown tenant".to_owned(),
     }
 }
 
 fn hint(world: &World, hint: &Hint) -> String {
     match hint {
         Hint::Due { queue, due, .. } => format!("due {} at {}", queue_name(world, *queue), time(*due)),
-        Hint::Health { of, .. } => format!("health {}", destination_name(world, *of)),
+        Hint::Health { destination: of, .. } => format!("health {}", destination_name(world, *of)),
         Hint::Destination { queue } => format!("destination {}", queue_name(world, *queue)),
         Hint::Shard(shard) => format!("shard {shard}"),
     }
@@ -171,13 +171,13 @@ fn named(world: &World, name: &str) -> (Tenant, Destination) {
 
 fn destination(world: &World, name: &str) -> String {
     let (tenant, destination) = named(world, name);
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let counts =
         query::counts::destination(&world.store, partition, tenant.number, destination.number).unwrap();
     format!(
         "{:?}, held {}, version {}: {} scheduled, {} dead, {} delivered{}",
         destination.state,
-        span(destination.held_until(world.clock())),
+        span(destination.total_held_time(world.clock())),
         destination.version,
         counts.scheduled,
         counts.dead,
@@ -216,7 +216,7 @@ fn due(world: &World, name: &str) -> Vec<String> {
 fn dead(world: &World, tenant: &str) -> Vec<String> {
     let id: TenantId = tenant.parse().unwrap();
     let tenant = query::config::tenant(&world.store, &id).unwrap().unwrap();
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let page = query::dead_letters::list(
         &world.store,
         (partition, tenant.number),
@@ -250,7 +250,7 @@ fn dead(world: &World, tenant: &str) -> Vec<String> {
 
 fn causes(world: &World, tenant: &str) -> Vec<String> {
     let tenant = tenant_of(world, tenant);
-    let of = (Partition::of(&tenant.id), tenant.number);
+    let of = (Partition::for_tenant(&tenant.id), tenant.number);
     let page = query::dead_letters::causes(&world.store, of, None, None, 100).unwrap();
     let lines = page.rows.into_iter().map(|group| {
         format!(
@@ -266,7 +266,7 @@ fn causes(world: &World, tenant: &str) -> Vec<String> {
 
 fn jobs(world: &World, tenant: &str) -> Vec<String> {
     let tenant = tenant_of(world, tenant);
-    let jobs = query::jobs::list(&world.store, Partition::of(&tenant.id), tenant.number).unwrap();
+    let jobs = query::jobs::list(&world.store, Partition::for_tenant(&tenant.id), tenant.number).unwrap();
     jobs.iter().map(job).collect()
 }
 

@@ -49,7 +49,7 @@ fn world(events: usize) -> (World, (Partition, TenantNo), Vec<DeliveryKey>) {
         let attempts = attempts.collect();
         world.run(samples::record(attempts));
     }
-    (world, (Partition::of(&acme.id), acme.number), keys)
+    (world, (Partition::for_tenant(&acme.id), acme.number), keys)
 }
 
 fn wanted(failed_only: bool) -> Wanted {

@@ -133,7 +133,7 @@ fn nothing_of_what_is_over_stays_and_a_second_look_finds_nothing() {
     let acme = tenant(&world, "acme");
     let counts = query::counts::destination(
         &world.store,
-        Partition::of(&acme.id),
+        Partition::for_tenant(&acme.id),
         acme.number,
         DestinationNo(1),
     );
@@ -288,7 +288,7 @@ fn a_command_beyond_its_bounds_is_refused_whole() {
 
     let answer = world.run(Command::ExpireDeadLetters(ExpireDeadLetters {
         partition: keys[0].partition,
-        letters: vec![letter; limits::UPKEEP_LETTERS_MAX + 1],
+        letters: vec![letter; limits::UPKEEP_DEAD_LETTERS_MAX + 1],
         actor: None,
     }));
 
@@ -305,7 +305,9 @@ fn neighbours_days_go_in_one_range_and_leave_whom_they_do_not_concern() {
     // retention.
     let names: Vec<String> = (0..2000)
         .map(|number| format!("t-{number}"))
-        .filter(|name| Partition::of(&name.parse().unwrap()) == Partition::of(&"t-0".parse().unwrap()))
+        .filter(|name| {
+            Partition::for_tenant(&name.parse().unwrap()) == Partition::for_tenant(&"t-0".parse().unwrap())
+        })
         .take(12)
         .collect();
     for (place, name) in names.iter().enumerate() {

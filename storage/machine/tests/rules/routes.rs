@@ -3,7 +3,7 @@
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::Command;
 use pushrail_machine::query::config;
-use pushrail_model::format::{FIRST, THIRD};
+use pushrail_model::format::{FORMAT_V1, FORMAT_V3};
 use pushrail_model::limits::ROUTES_PER_TENANT_MAX;
 use pushrail_model::response::Response;
 
@@ -66,13 +66,16 @@ fn a_tenant_at_its_limit_of_routes_gets_no_destination_with_a_subscription() {
 
 #[test]
 fn lists_switches_and_subscriptions_need_the_third_format_and_survive_encoding() {
-    assert_eq!(samples::route("acme", "one", "a.b", "hook", "r1").format(), FIRST);
+    assert_eq!(
+        samples::route("acme", "one", "a.b", "hook", "r1").format(),
+        FORMAT_V1
+    );
     for command in [
         samples::route("acme", "two", "a.b,c.*", "hook", "r1"),
         disabled_route(),
         samples::subscribed("acme", "hook", "own", "a.b", "r1"),
     ] {
-        assert_eq!(command.format(), THIRD);
+        assert_eq!(command.format(), FORMAT_V3);
         let batch = World::new().batch(vec![command]);
         assert_eq!(decode_batch(encode_batch(&batch)).unwrap(), batch);
     }

@@ -186,7 +186,7 @@ pub(crate) fn said(parts: &[&str]) -> u128 {
 
 pub(crate) fn raise_format() -> Command {
     Command::RaiseFormat(RaiseFormat {
-        format: format::SECOND,
+        format: format::FORMAT_V2,
     })
 }
 
@@ -305,7 +305,7 @@ pub(crate) fn event(
 
 pub(crate) fn accept(tenant: &Tenant, events: Vec<NewEvent>) -> Command {
     Command::AcceptEvents(AcceptEvents {
-        partition: Partition::of(&tenant.id),
+        partition: Partition::for_tenant(&tenant.id),
         events,
     })
 }
@@ -325,19 +325,19 @@ pub(crate) fn attempt(
     let delivery = query::delivery::delivery(read, &key).unwrap();
     Attempt {
         exchange: None,
-        refusals: Vec::new(),
+        rejections: Vec::new(),
         transformed_by: None,
         sent: None,
         transformed: None,
         delivery: key,
-        place: None,
+        destination_index: None,
         event_type: None,
         run: delivery.as_ref().map_or(Run(1), |delivery| delivery.run),
         number: AttemptNumber(delivery.map_or(1, |delivery| delivery.attempts_made + 1)),
         epoch: ownership.map_or(Epoch(0), |ownership| ownership.epoch),
         node: ownership.map_or(NodeId(1), |ownership| ownership.owner),
         start: now,
-        took: Span::from_millis(20),
+        duration: Span::from_millis(20),
         observed: Observed::default(),
         outcome,
         verdict,

@@ -25,7 +25,7 @@ use pushrail_model::ids::{
 };
 use pushrail_model::job::{JobCursor, JobKind};
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
-use pushrail_model::replay::ReplayOf;
+use pushrail_model::replay::ReplayScope;
 use pushrail_model::retention::Retention;
 use pushrail_model::shard::{Partition, ShardId};
 use pushrail_model::tenant::Tenant;
@@ -221,9 +221,9 @@ impl Script {
                 actor: None,
                 by_destination: words.plain.contains(&"apart"),
                 of: match words.plain(0) {
-                    "run-again" => ReplayOf::Ended,
-                    "retry" => ReplayOf::Waiting,
-                    _ => ReplayOf::DeadLetters,
+                    "run-again" => ReplayScope::Ended,
+                    "retry" => ReplayScope::Waiting,
+                    _ => ReplayScope::DeadLetters,
                 },
                 retransform: false,
                 refilter: false,
@@ -352,7 +352,7 @@ impl Script {
         let (tenant, id) = self.world.events.get(place - 1).copied().unwrap_or((
             pushrail_model::ids::TenantNo(1),
             EventId {
-                partition: Partition::of(&"acme".parse().unwrap()),
+                partition: Partition::for_tenant(&"acme".parse().unwrap()),
                 seq: pushrail_model::ids::EventSeq {
                     index: 999,
                     position: 0,
@@ -382,7 +382,7 @@ impl Script {
     /// the job's beginning instead.
     fn advance(&self, words: &Words<'_>) -> Command {
         let tenant: TenantId = words.plain(1).parse().unwrap();
-        let partition = Partition::of(&tenant);
+        let partition = Partition::for_tenant(&tenant);
         let tenant = query::config::tenant(&self.world.store, &tenant)
             .unwrap()
             .unwrap();
@@ -425,7 +425,7 @@ impl Script {
                     cancelled_too: false,
                     excluded_too: false,
                 };
-                let of = (Partition::of(&tenant), number);
+                let of = (Partition::for_tenant(&tenant), number);
                 window = Some(query::replays::window(&self.world.store, of, wanted).unwrap());
                 JobKind::Replay
             }
@@ -492,8 +492,8 @@ fn set_state(words: &Words<'_>, wanted: WantedState) -> Command {
 /// Returns the shard for a name such as `acme/hook`, whether or not the destination exists.
 fn shard(name: &str) -> ShardId {
     let (tenant, destination) = name.split_once('/').unwrap();
-    ShardId::of(
-        Partition::of(&tenant.parse().unwrap()),
+    ShardId::for_destination(
+        Partition::for_tenant(&tenant.parse().unwrap()),
         &destination.parse().unwrap(),
     )
 }
@@ -506,7 +506,7 @@ fn destination_of(
     name: &str,
 ) -> Destination {
     let tenants = query::config::tenants(&world.store, None, usize::MAX).unwrap();
-    let of_number = |other: &&Tenant| other.number == tenant && Partition::of(&other.id) == partition;
+    let of_number = |other: &&Tenant| other.number == tenant && Partition::for_tenant(&other.id) == partition;
     let tenant = tenants.iter().find(of_number).unwrap();
     query::config::destination(&world.store, tenant, &name.parse().unwrap())
         .unwrap()

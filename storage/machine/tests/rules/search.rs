@@ -7,7 +7,7 @@ use pushrail_machine::query::upkeep::index::{self, Indexing};
 use pushrail_machine::query::{attempts, config, events};
 use pushrail_machine::store::Direction;
 use pushrail_model::event::Event;
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::DestinationNo;
 use pushrail_model::outcome::Cause;
 use pushrail_model::time::Span;
@@ -17,7 +17,7 @@ use crate::samples;
 use crate::world::World;
 
 fn raise(world: &mut World) {
-    world.run(Command::RaiseFormat(RaiseFormat { format: SECOND }));
+    world.run(Command::RaiseFormat(RaiseFormat { format: FORMAT_V2 }));
 }
 
 /// Runs one `IndexAttempts` step, which examines up to `read_max` attempts. Returns whether there was a step to run.

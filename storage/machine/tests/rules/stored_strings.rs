@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use pushrail_model::ids::{ChangeId, DeliveryId, EventId, EventSeq, JobId, JobNo, NodeId, TenantId};
 use pushrail_model::shard::Partition;
-use pushrail_model::units::show_duration;
+use pushrail_model::units::format_duration;
 
 /// For each module that rejects commands, the string literals that end up in the replicated state, in source order. All
 /// but one are fields of rejections, which are stored with a batch's responses. The exception is the actor name
@@ -180,7 +180,10 @@ pub(crate) fn delivery() -> DeliveryId {
             position: 1,
         },
     };
-    DeliveryId { event, place: 2 }
+    DeliveryId {
+        event,
+        destination_index: 2,
+    }
 }
 
 #[test]
@@ -214,6 +217,6 @@ fn the_format_of_durations_never_changes() {
         (Duration::from_secs(36 * 3600), "36h"),
         (Duration::from_secs(14 * 86_400), "14d"),
     ] {
-        assert_eq!(show_duration(duration), expected);
+        assert_eq!(format_duration(duration), expected);
     }
 }

@@ -6,7 +6,7 @@ use pushrail_machine::store::Direction;
 use pushrail_model::api_key::{ApiKey, Role};
 use pushrail_model::change::{Action, Actor};
 use pushrail_model::limits;
-use pushrail_model::response::{EventAnswer, Rejection, Response};
+use pushrail_model::response::{AcceptResult, Rejection, Response};
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
 
@@ -134,7 +134,7 @@ fn a_large_tenant_is_removed_in_steps_and_accepts_nothing_meanwhile() {
     assert_eq!(api_keys::all(&world.store).unwrap().len(), 2);
     assert_eq!(
         publish(&mut world, "acme"),
-        Response::Events(vec![EventAnswer::UnknownTenant])
+        Response::Events(vec![AcceptResult::UnknownTenant])
     );
     for command in [
         samples::tenant("acme", "r3"),

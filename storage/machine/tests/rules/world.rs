@@ -10,7 +10,7 @@ use pushrail_machine::store::{Change, Changes, Table};
 use pushrail_machine::txn::Txn;
 use pushrail_machine::{Applied, BatchAnswer, apply, invariants, query};
 use pushrail_model::ids::{BatchNumber, BootId, EventId, LogIndex, NodeId, TenantNo};
-use pushrail_model::response::{EventAnswer, Response};
+use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::time::{Span, Timestamp};
 
 /// The time at which every `World` starts.
@@ -105,7 +105,7 @@ impl World {
                     continue;
                 };
                 for (new, answer) in accept.events.iter().zip(answers) {
-                    if let EventAnswer::Accepted {
+                    if let AcceptResult::Accepted {
                         event,
                         duplicate: false,
                         ..

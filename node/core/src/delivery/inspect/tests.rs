@@ -45,8 +45,8 @@ fn destination() -> DestinationId {
 impl World {
     /// Creates one due delivery in a shard of this node.
     fn with_one_due() -> Self {
-        let partition = Partition::of(&tenant());
-        let shard = ShardId::of(partition, &destination());
+        let partition = Partition::for_tenant(&tenant());
+        let shard = ShardId::for_destination(partition, &destination());
         let mut world = Self {
             store: MemoryStore::default(),
             index: 0,
@@ -169,7 +169,7 @@ impl World {
             partition: self.queue.shard.partition(),
             attempts: vec![Attempt {
                 exchange: None,
-                refusals: Vec::new(),
+                rejections: Vec::new(),
                 transformed_by: None,
                 sent: None,
                 transformed: None,
@@ -179,14 +179,14 @@ impl World {
                     destination: self.queue.destination,
                     seq: self.row.1,
                 },
-                place: None,
+                destination_index: None,
                 event_type: None,
                 run: Run(1),
                 number: AttemptNumber(1),
                 epoch: Epoch(1),
                 node: ME,
                 start: self.row.0,
-                took: Span::ZERO,
+                duration: Span::ZERO,
                 outcome,
                 observed: Observed::default(),
                 verdict,

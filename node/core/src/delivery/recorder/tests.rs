@@ -1,7 +1,7 @@
 //! Tests when the recorder proposes which attempts.
 
 use bytes::Bytes;
-use pushrail_model::attempt::Refusal;
+use pushrail_model::attempt::BatchRejection;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::ids::{AttemptNumber, DestinationNo, Epoch, NodeId, Run, TenantNo};
 use pushrail_model::shard::{Partition, ShardId};
@@ -20,7 +20,7 @@ fn completed_attempt(index: u64, excerpt_bytes: usize) -> CompletedAttempt {
         kind: "webhook",
         attempt: Attempt {
             exchange: None,
-            refusals: Vec::new(),
+            rejections: Vec::new(),
             transformed_by: None,
             sent: None,
             transformed: None,
@@ -30,14 +30,14 @@ fn completed_attempt(index: u64, excerpt_bytes: usize) -> CompletedAttempt {
                 destination: queue.destination,
                 seq: EventSeq { index, position: 0 },
             },
-            place: None,
+            destination_index: None,
             event_type: None,
             run: Run(1),
             number: AttemptNumber(1),
             epoch: Epoch(1),
             node: NodeId(1),
             start: Timestamp(index),
-            took: Span::ZERO,
+            duration: Span::ZERO,
             outcome: Outcome::Delivered,
             observed: Observed {
                 excerpt: Bytes::from(vec![b'x'; excerpt_bytes]),
@@ -147,11 +147,11 @@ fn a_command_holds_a_bounded_number_of_attempts_of_one_partition() {
 fn the_responses_of_rejected_batches_count_towards_the_size() {
     let rejected = |index| {
         let mut completed = completed_attempt(index, 0);
-        completed.attempt.refusals.push(Refusal {
+        completed.attempt.rejections.push(BatchRejection {
             first: completed.attempt.delivery.seq,
-            place: 0,
+            destination_index: 0,
             start: Timestamp::ZERO,
-            took: Span::ZERO,
+            duration: Span::ZERO,
             events: 8,
             failure: pushrail_adapters::rules::unknown_kind(),
             observed: completed_attempt(index, 16 * 1024).attempt.observed,

@@ -9,7 +9,7 @@ use pushrail_api::v1::{ListAttemptsRequest, ListAttemptsResponse, Order};
 use pushrail_machine::query::recorded::{self, End};
 use pushrail_machine::query::{self, config, event};
 use pushrail_machine::store::{Read, StoreError};
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::{LogIndex, TenantId};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
@@ -64,7 +64,7 @@ pub(super) async fn list(
         let query = {
             let (filter, after) = (filter.clone(), after.clone());
             move |view: &dyn Read, tenant: &Tenant| {
-                let end = End::of(view, (Partition::of(&tenant.id), tenant.number))?;
+                let end = End::of(view, (Partition::for_tenant(&tenant.id), tenant.number))?;
                 let after = match from_now {
                     true => Some(end.place(LogIndex(u64::MAX))),
                     false => after.clone(),
@@ -75,9 +75,9 @@ pub(super) async fn list(
         };
         let answered = operations.query_tenant(freshness, &tenant, query).await?;
         let (format, end, found) = answered.value;
-        if follower.is_some() && format < SECOND {
+        if follower.is_some() && format < FORMAT_V2 {
             return Err(ApiError::FormatNeeded {
-                needed: SECOND,
+                needed: FORMAT_V2,
                 present: format,
             });
         }
@@ -122,7 +122,7 @@ fn find(
         filter.destination = Some(destination.number);
     }
     if let Some(id) = asked.event {
-        let is_own = id.partition == Partition::of(&tenant.id);
+        let is_own = id.partition == Partition::for_tenant(&tenant.id);
         let is_known = is_own
             && (event::event(view, tenant.number, id)?.is_some()
                 || event::may_have_gone(view, tenant.number, id)?);
@@ -131,7 +131,7 @@ fn find(
         }
         filter.event = Some(id.seq);
     }
-    let of = (Partition::of(&tenant.id), tenant.number);
+    let of = (Partition::for_tenant(&tenant.id), tenant.number);
     let page = read_page(rows, after, size, |from, budget| {
         recorded::list(view, of, &filter, from, budget)
     })?;

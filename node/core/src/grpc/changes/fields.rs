@@ -5,7 +5,7 @@ use pushrail_model::change::{Action, Change, ObjectState};
 use pushrail_model::job::{JobKind, JobState, JobWindow};
 use pushrail_model::outcome::Cause;
 use pushrail_model::time::{Span, Timestamp};
-use pushrail_model::units::show_duration;
+use pushrail_model::units::format_duration;
 
 use crate::convert::{self, destination, rfc3339};
 
@@ -272,7 +272,7 @@ fn span_of_job(window: &JobWindow) -> [(&'static str, String); 3] {
 
 /// Formats a duration in the largest unit that divides it evenly.
 fn span(span: Span) -> String {
-    show_duration(span.as_duration())
+    format_duration(span.as_duration())
 }
 
 #[cfg(test)]

@@ -43,7 +43,7 @@ pub(super) async fn count(
     // The time range excludes its end, so add one microsecond to include a dead letter that is created right now.
     let now = operations.replica().lease().state_now().plus(Span(1));
     let query = move |view: &dyn Read, tenant: &Tenant| {
-        let of = (Partition::of(&tenant.id), tenant.number);
+        let of = (Partition::for_tenant(&tenant.id), tenant.number);
         let Some(destination) = config::destination(view, tenant, &destination)? else {
             return Ok(None);
         };

@@ -65,7 +65,7 @@ pub(in crate::grpc) async fn causes(
             },
             None => None,
         };
-        let of = (Partition::of(&tenant.id), tenant.number);
+        let of = (Partition::for_tenant(&tenant.id), tenant.number);
         let page = dead_letters::causes(view, of, number, after.as_deref(), rows)?;
         let counting = dead_letters::counted_to(view)?.is_some();
         Ok(Some((with_names(view, of, &page.rows)?, page.next, counting)))
@@ -89,7 +89,7 @@ fn details(
     tenant: &Tenant,
     id: DeliveryId,
 ) -> Result<Option<GetDeadLetterResponse>, StoreError> {
-    if id.event.partition != Partition::of(&tenant.id) {
+    if id.event.partition != Partition::for_tenant(&tenant.id) {
         return Ok(None);
     }
     let Some(key) = delivery::key(view, tenant.number, id)? else {
@@ -168,7 +168,7 @@ pub(in crate::grpc) fn letter(
     };
     let id = DeliveryId {
         event: event_id,
-        place: letter.place,
+        destination_index: letter.destination_index,
     };
     let event_type = match &letter.event_type {
         Some(details) => Some(details.clone()),

@@ -12,7 +12,7 @@ use pushrail_machine::query::jobs;
 use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, JobId, TenantId};
-use pushrail_model::job::{JobKind, JobState, Skipped};
+use pushrail_model::job::{JobKind, JobState, SkipCounts};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
@@ -89,7 +89,7 @@ pub(in crate::grpc) async fn get(
     let JobId(number) = parse::id("job", &request.job)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let query = move |view: &dyn Read, tenant: &Tenant| {
-        let job = jobs::job(view, Partition::of(&tenant.id), tenant.number, number)?;
+        let job = jobs::job(view, Partition::for_tenant(&tenant.id), tenant.number, number)?;
         job.map(|job| NamedJob::of(view, tenant, job)).transpose()
     };
     let answered = operations.query_tenant(freshness, &tenant, query).await?;
@@ -112,7 +112,7 @@ pub(in crate::grpc) async fn list(
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
     let query = |view: &dyn Read, tenant: &Tenant| {
-        let jobs = jobs::list(view, Partition::of(&tenant.id), tenant.number)?;
+        let jobs = jobs::list(view, Partition::for_tenant(&tenant.id), tenant.number)?;
         let named = jobs.into_iter().map(|job| NamedJob::of(view, tenant, job));
         named.collect::<Result<Vec<_>, StoreError>>()
     };
@@ -277,7 +277,7 @@ pub(in crate::grpc) fn message(tenant: &TenantId, named: &NamedJob) -> DeadLette
 }
 
 /// Converts a backfill's counts of skipped events to the API's message type.
-pub(in crate::grpc) fn skipped(counts: Skipped) -> v1::BackfillSkipped {
+pub(in crate::grpc) fn skipped(counts: SkipCounts) -> v1::BackfillSkipped {
     v1::BackfillSkipped {
         already_routed: counts.already_routed,
         no_route: counts.no_route,

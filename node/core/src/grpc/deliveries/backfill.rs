@@ -158,7 +158,7 @@ fn window(
         cancelled_too: false,
         excluded_too: false,
     };
-    let window = replays::window(view, (Partition::of(&tenant.id), tenant.number), wanted)?;
+    let window = replays::window(view, (Partition::for_tenant(&tenant.id), tenant.number), wanted)?;
     Ok(Some((destination.number, window)))
 }
 

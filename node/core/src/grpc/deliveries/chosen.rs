@@ -13,7 +13,7 @@ use pushrail_machine::store::{Read, StoreError};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, TenantId};
-use pushrail_model::replay::{ReplayAnswer, ReplayOf};
+use pushrail_model::replay::{ReplayOutcome, ReplayScope};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
@@ -70,7 +70,7 @@ pub(in crate::grpc) async fn replay_event(
         }),
         actor: Some(actor),
         by_destination: true,
-        of: ReplayOf::Ended,
+        of: ReplayScope::Ended,
     };
     let (answers, token) = operations.start_replay(replay, deadline).await?;
     Ok(ReplayEventResponse {
@@ -109,7 +109,7 @@ pub(in crate::grpc) async fn retry(
         }),
         actor: Some(actor),
         by_destination: true,
-        of: ReplayOf::Waiting,
+        of: ReplayScope::Waiting,
         retransform: false,
         refilter: false,
         working_key: None,
@@ -130,15 +130,21 @@ async fn of_event(
     deadline: Instant,
 ) -> Result<Vec<Chosen>, ApiError> {
     let query = move |view: &dyn Read, tenant: &Tenant| {
-        if Partition::of(&tenant.id) != event.partition {
+        if Partition::for_tenant(&tenant.id) != event.partition {
             return Ok(None);
         }
         let Some(keys) = event::owed(view, tenant.number, event)? else {
             return Ok(None);
         };
-        let chosen = (0..)
-            .zip(keys)
-            .map(|(place, key)| (key, DeliveryId { event, place }));
+        let chosen = (0..).zip(keys).map(|(place, key)| {
+            (
+                key,
+                DeliveryId {
+                    event,
+                    destination_index: place,
+                },
+            )
+        });
         named(view, chosen.collect()).map(Some)
     };
     let local = operations.query_tenant_by(Freshness::Local, deadline, tenant, query);
@@ -183,7 +189,7 @@ fn named(view: &dyn Read, chosen: Vec<(DeliveryKey, DeliveryId)>) -> Result<Vec<
     Ok(with_names)
 }
 
-fn results(chosen: Vec<Chosen>, answers: Vec<ReplayAnswer>) -> Vec<DeliveryResult> {
+fn results(chosen: Vec<Chosen>, answers: Vec<ReplayOutcome>) -> Vec<DeliveryResult> {
     let results = chosen
         .into_iter()
         .zip(answers)
@@ -195,18 +201,18 @@ fn results(chosen: Vec<Chosen>, answers: Vec<ReplayAnswer>) -> Vec<DeliveryResul
     results.collect()
 }
 
-fn outcome(answer: ReplayAnswer) -> Outcome {
+fn outcome(answer: ReplayOutcome) -> Outcome {
     match answer {
-        ReplayAnswer::Started => Outcome::Started,
-        ReplayAnswer::Underway => Outcome::Underway,
+        ReplayOutcome::Started => Outcome::Started,
+        ReplayOutcome::Underway => Outcome::Underway,
         // Only a replay of dead letters returns `NotDead`.
-        ReplayAnswer::NotDead | ReplayAnswer::NotWaiting => Outcome::NotWaiting,
-        ReplayAnswer::Discarded => Outcome::Discarded,
-        ReplayAnswer::DestinationRemoved => Outcome::DestinationRemoved,
-        ReplayAnswer::PayloadGone => Outcome::PayloadGone,
-        ReplayAnswer::KeyNeeded => Outcome::KeyNeeded,
-        ReplayAnswer::Cancelled => Outcome::Cancelled,
-        ReplayAnswer::Excluded => Outcome::Excluded,
-        ReplayAnswer::Unknown => Outcome::Unknown,
+        ReplayOutcome::NotDead | ReplayOutcome::NotWaiting => Outcome::NotWaiting,
+        ReplayOutcome::Discarded => Outcome::Discarded,
+        ReplayOutcome::DestinationRemoved => Outcome::DestinationRemoved,
+        ReplayOutcome::PayloadGone => Outcome::PayloadGone,
+        ReplayOutcome::KeyNeeded => Outcome::KeyNeeded,
+        ReplayOutcome::Cancelled => Outcome::Cancelled,
+        ReplayOutcome::Excluded => Outcome::Excluded,
+        ReplayOutcome::Unknown => Outcome::Unknown,
     }
 }

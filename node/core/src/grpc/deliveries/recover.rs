@@ -83,7 +83,7 @@ pub(super) async fn start(
         .held_since
         .is_some_and(|since| since <= job.job.started);
     let mut resumed = false;
-    if destination.state.holds() && was_held {
+    if destination.state.is_on_hold() && was_held {
         let (tenant, active) = (tenant.as_str(), WantedState::Active);
         let resuming = operations.set_state(tenant, id.as_str(), active, request_id, actor, deadline);
         token = resuming.await.map_err(applied_but)?.1;

@@ -73,7 +73,7 @@ pub(super) async fn count(
         excluded_too: request.refilter && !request.failed_only,
     };
     let query = move |view: &dyn Read, tenant: &Tenant| {
-        let of = (Partition::of(&tenant.id), tenant.number);
+        let of = (Partition::for_tenant(&tenant.id), tenant.number);
         let Some(number) = number(view, tenant, destination.as_ref())? else {
             return Ok(None);
         };
@@ -256,7 +256,7 @@ fn window(
     destination: Option<&DestinationId>,
     wanted: Wanted,
 ) -> Result<Option<WindowAndTotal>, StoreError> {
-    let of = (Partition::of(&tenant.id), tenant.number);
+    let of = (Partition::for_tenant(&tenant.id), tenant.number);
     let Some(number) = number(view, tenant, destination)? else {
         return Ok(None);
     };

@@ -40,7 +40,7 @@ impl Destinations {
         let query = move |view: &dyn Read, tenant: &Tenant| match config::destination(view, tenant, &id)? {
             Some(destination) => {
                 let found = message(view, tenant, &destination, now)?;
-                let of = (Partition::of(&tenant.id), tenant.number);
+                let of = (Partition::for_tenant(&tenant.id), tenant.number);
                 let probing = attempts::only_fails(view, of, destination.number, FAILURES_MAX, FAILING_FOR)?;
                 Ok(Some(Destination { probing, ..found }))
             }
@@ -108,7 +108,7 @@ impl Destinations {
             let read = config::destinations(view, tenant, after.as_ref(), reads)?;
             let end = read.last().filter(|_| read.len() == reads);
             let end = end.map(|last| last.id.as_str().as_bytes().to_vec());
-            let partition = Partition::of(&tenant.id);
+            let partition = Partition::for_tenant(&tenant.id);
             let read = read.iter().map(|one| (partition, tenant.number, one));
             let mut found = Vec::new();
             for (_, _, one) in wanted(view, &filter, read, now)?.into_iter().take(rows + 1) {
@@ -192,7 +192,7 @@ pub(super) fn message(
     destination: &destination::Destination,
     now: Timestamp,
 ) -> Result<Destination, StoreError> {
-    let partition = Partition::of(&tenant.id);
+    let partition = Partition::for_tenant(&tenant.id);
     let counts = counts::destination(view, partition, tenant.number, destination.number)?;
     let owner = assignment::of(view, destination.shard)?.map(|ownership| ownership.owner);
     let signs = health::signs(view, partition, tenant.number, destination, now.max(clock(view)?))?;

@@ -7,7 +7,7 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::query::counts::DestinationCounts;
 use pushrail_machine::query::event::{self, Explained};
-use pushrail_model::delivery::{Delivery, DeliveryState, Filtering};
+use pushrail_model::delivery::{Delivery, DeliveryState, FilteringState};
 use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::ids::{DeliveryId, EventId, JobId, TenantId};
 use pushrail_model::limits;
@@ -129,7 +129,7 @@ pub(in crate::grpc) fn delivery(
 ) -> ExplainedDelivery {
     let id = DeliveryId {
         event,
-        place: one.delivery.place,
+        destination_index: one.delivery.destination_index,
     };
     let destination = one.destination.id.as_str();
     let share = EXCERPTS_BYTES_WANTED / attempts.max(1);
@@ -201,7 +201,7 @@ fn next(delivery: &Delivery, destination: &Destination, context: &DestinationCon
                 reason: i32::from(convert::death(reason)),
             });
         }
-        DeliveryState::Cancelled { at } if delivery.filtering == Filtering::Excluded => {
+        DeliveryState::Cancelled { at } if delivery.filtering == FilteringState::Excluded => {
             return Step::Cancelled(next_step::Cancelled {
                 at: convert::moment(at),
                 by_filter: true,
@@ -260,7 +260,7 @@ fn cancelled(at: Option<Timestamp>, removed: Timestamp, by: &str) -> Step {
 
 #[cfg(test)]
 mod tests {
-    use pushrail_model::delivery::Content;
+    use pushrail_model::delivery::PayloadState;
     use pushrail_model::destination::DestinationSpec;
     use pushrail_model::ids::{DestinationNo, Run};
     use pushrail_model::retry::RetryPolicy;
@@ -274,7 +274,7 @@ mod tests {
 
     fn scheduled(attempts_made: u32) -> Delivery {
         Delivery {
-            place: 0,
+            destination_index: 0,
             state: DeliveryState::Scheduled { due: DUE },
             run: Run(1),
             attempts_made,
@@ -285,10 +285,10 @@ mod tests {
             discarded_by: String::new(),
             order_group: None,
             cancelled_by_transform: false,
-            filtering: Filtering::AsPublished,
-            content: Content::Plain,
+            filtering: FilteringState::AsPublished,
+            content: PayloadState::Plain,
             transformed_by: None,
-            followed_by: None,
+            tracked_by: None,
         }
     }
 
@@ -305,7 +305,7 @@ mod tests {
                 concurrency: 1,
                 ..DestinationSpec::default()
             },
-            held_since: state.holds().then_some(Timestamp(1_000_000)),
+            held_since: state.is_on_hold().then_some(Timestamp(1_000_000)),
             state,
             held: Span::ZERO,
             version: 1,

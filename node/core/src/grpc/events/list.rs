@@ -14,7 +14,7 @@ use pushrail_model::event::Event;
 use pushrail_model::ids::{EventId, EventSeq, TenantId};
 use pushrail_model::limits;
 use pushrail_model::route::Pattern;
-use pushrail_model::search::Query;
+use pushrail_model::search::SearchQuery;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
@@ -138,13 +138,13 @@ fn selection(tenant: &TenantId, request: &ListEventsRequest, rows: usize) -> Res
     })
 }
 
-fn query(typed: &str) -> Result<Option<Query>, ApiError> {
+fn query(typed: &str) -> Result<Option<SearchQuery>, ApiError> {
     let max = limits::SEARCH_QUERY_BYTES_MAX;
     if typed.len() > max {
         let why = format!("must be at most {max} bytes, got {}", typed.len());
         return Err(ApiError::invalid("query", why));
     }
-    Ok(Query::parse(typed))
+    Ok(SearchQuery::parse(typed))
 }
 
 /// Parses the filter for the outcome of an event's deliveries. The outcome "unrouted" is handled by a separate filter,
@@ -199,7 +199,7 @@ fn idempotency_key(key: &str) -> Result<Option<String>, ApiError> {
 fn after(tenant: &TenantId, id: &str) -> Result<Option<EventSeq>, ApiError> {
     let after: Option<EventId> = filter::named("after", id)?;
     match after {
-        Some(id) if id.partition != Partition::of(tenant) => Err(ApiError::invalid(
+        Some(id) if id.partition != Partition::for_tenant(tenant) => Err(ApiError::invalid(
             "after",
             "must be the ID of an event of this tenant",
         )),
@@ -243,7 +243,7 @@ fn page(
     selection: &Selection,
     after: Option<&[u8]>,
 ) -> Result<Found, StoreError> {
-    let of = (Partition::of(&tenant.id), tenant.number);
+    let of = (Partition::for_tenant(&tenant.id), tenant.number);
     let mut budget = Budget {
         rows: selection.rows,
         reads: limits::LIST_READS_MAX,
@@ -263,7 +263,7 @@ fn page(
     };
     let is_slow = after.is_none() && page.next.is_some() && page.rows.len() < selection.rows;
     let indexed_queries = match &filter.query {
-        Some(Query::Text { text, .. }) if is_slow => find::indexed_queries(view, of, text)?,
+        Some(SearchQuery::Text { text, .. }) if is_slow => find::indexed_queries(view, of, text)?,
         Some(_) | None => Vec::new(),
     };
     Ok(Found {

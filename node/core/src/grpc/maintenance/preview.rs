@@ -34,7 +34,7 @@ pub(super) fn of(view: &dyn Read, now: Timestamp) -> Result<PreviewResumeRespons
         let (rows, next) = config::all_destinations(view, after.as_deref(), ROWS)?;
         for (partition, tenant, destination) in rows {
             let counts = counts::destination(view, partition, tenant, destination.number)?;
-            let paused = destination.state.holds();
+            let paused = destination.state.is_on_hold();
             preview.dead_letters += counts.dead;
             match paused {
                 true => preview.deliveries_paused += counts.scheduled,

@@ -17,7 +17,7 @@ fn at(node: u64) -> NodeAddresses {
 
 /// Returns a `Members` with nodes 1 to 3. `silent` lists the nodes that do not respond. `wishes` lists the membership
 /// changes that were requested earlier.
-fn three(silent: &[u64], wishes: &[(u64, Standing)]) -> Members {
+fn three(silent: &[u64], wishes: &[(u64, DesiredStatus)]) -> Members {
     let present = [1, 2, 3].map(|node| MemberStatus {
         node: NodeId(node),
         addresses: at(node),
@@ -29,9 +29,9 @@ fn three(silent: &[u64], wishes: &[(u64, Standing)]) -> Members {
         copying: None,
     });
     let wishes = wishes.iter().map(|(node, standing)| {
-        let wish = MemberWish {
+        let wish = DesiredMember {
             addresses: at(*node),
-            standing: *standing,
+            status: *standing,
             changed: LogIndex(1),
         };
         (NodeId(*node), wish)
@@ -86,7 +86,7 @@ fn a_change_that_would_lose_the_majority_names_the_silent_nodes() {
 
 #[test]
 fn numbers_and_addresses_are_those_of_one_node() {
-    let gone = Standing::Retired { successor: None };
+    let gone = DesiredStatus::Retired { successor: None };
     let members = three(&[], &[(5, gone)]);
 
     assert_eq!(errors(&members, &add(5, 4)), ["member.node"]);
@@ -103,10 +103,10 @@ fn numbers_and_addresses_are_those_of_one_node() {
 
 #[test]
 fn who_takes_a_members_place_is_not_removed_before_that_is_settled() {
-    let replaced = Standing::Retired {
+    let replaced = DesiredStatus::Retired {
         successor: Some(NodeId(4)),
     };
-    let members = three(&[], &[(2, replaced), (4, Standing::Wanted)]);
+    let members = three(&[], &[(2, replaced), (4, DesiredStatus::Active)]);
 
     assert_eq!(errors(&members, &remove(4)), ["node"]);
     assert_eq!(errors(&members, &remove(2)), [""; 0]);
@@ -116,7 +116,7 @@ fn who_takes_a_members_place_is_not_removed_before_that_is_settled() {
 
 #[test]
 fn the_last_member_stays() {
-    let gone = Standing::Retired { successor: None };
+    let gone = DesiredStatus::Retired { successor: None };
     let members = three(&[], &[(1, gone), (2, gone)]);
 
     assert_eq!(errors(&members, &remove(3)), ["node"]);

@@ -10,9 +10,9 @@ use pushrail_api::v1::{ImportEventTypesRequest, ImportEventTypesResponse, Import
 use pushrail_machine::command::{Command, PutEventType};
 use pushrail_machine::query::{self, event_types};
 use pushrail_model::change::Actor;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::limits::EVENT_TYPES_MAX;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::{Instant, timeout_at};
 
@@ -50,9 +50,9 @@ impl Operations {
         });
         let read = read.await?;
         let (present, catalogue) = read.value;
-        if present < THIRD {
+        if present < FORMAT_V3 {
             return Err(ApiError::FormatNeeded {
-                needed: THIRD,
+                needed: FORMAT_V3,
                 present,
             });
         }
@@ -100,9 +100,9 @@ impl Operations {
     async fn propose_imports(
         &self,
         commands: Vec<Command>,
-        mut token: Token,
+        mut token: ConsistencyToken,
         deadline: Instant,
-    ) -> Result<Token, ApiError> {
+    ) -> Result<ConsistencyToken, ApiError> {
         let (total, mut commands) = (commands.len(), commands.into_iter());
         while commands.len() > 0 {
             let saved = total - commands.len();

@@ -1,7 +1,7 @@
 //! Validates an event's optional fields: its attributes, ordering key and timestamps.
 
 use pushrail_api::v1::NewEvent;
-use pushrail_model::event::Details;
+use pushrail_model::event::EventDetails;
 use pushrail_model::limits::{DELIVER_AHEAD_MAX, ORDERING_KEY_BYTES_MAX};
 use pushrail_model::time::Timestamp;
 
@@ -13,7 +13,7 @@ use crate::operations::settings::validator::check_texts;
 const LAST: Timestamp = Timestamp(253_402_300_799_999_999);
 
 /// Validates and returns an event's optional fields. `now` is the time on the replicated state's clock.
-pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldError>) -> Details {
+pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldError>) -> EventDetails {
     check_texts("attributes", &event.attributes, errors);
     let key = &event.ordering_key;
     if key.len() > ORDERING_KEY_BYTES_MAX || key.chars().any(char::is_control) {
@@ -43,7 +43,7 @@ pub(super) fn details(event: &NewEvent, now: Timestamp, errors: &mut Vec<FieldEr
         let why = "must be in the future and later than `deliver_at`, or the event would never be sent";
         errors.push(FieldError::new("expires_at", why));
     }
-    Details {
+    EventDetails {
         attributes: event.attributes.clone(),
         ordering_key: event.ordering_key.clone(),
         time,

@@ -44,10 +44,11 @@ pub(super) async fn chosen(
         return Ok(filters::script_event(&prepared, now));
     }
     let id: EventId = parse::id("sample.event", &sample.event)?;
-    let query = move |view: &dyn Read, tenant: &Tenant| match Partition::of(&tenant.id) == id.partition {
-        true => event::event(view, tenant.number, id),
-        false => Ok(None),
-    };
+    let query =
+        move |view: &dyn Read, tenant: &Tenant| match Partition::for_tenant(&tenant.id) == id.partition {
+            true => event::event(view, tenant.number, id),
+            false => Ok(None),
+        };
     let found = operations.find_in_tenant(tenant, query).await?;
     let found = found.ok_or(ApiError::NotFound {
         object_type: ObjectType::Event,
@@ -76,7 +77,7 @@ pub(super) fn recent(
         bytes += event.new.payload.plain_bytes;
         (bytes <= RECENT_BYTES_MAX).then(|| readable(&event))
     };
-    let of = (Partition::of(&tenant.id), tenant.number);
+    let of = (Partition::for_tenant(&tenant.id), tenant.number);
     let page = events::list(
         view,
         of,

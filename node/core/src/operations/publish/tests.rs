@@ -148,7 +148,7 @@ impl Log for Cluster {
         Ok(Proposed {
             response,
             index,
-            token: Token {
+            token: ConsistencyToken {
                 group: 0,
                 term: 1,
                 index,
@@ -376,7 +376,7 @@ async fn a_trace_context_is_stored_from_format_3_on_and_is_not_content() {
     };
 
     let before = cluster.publish_in(trace(1), keyed("a")).await.remove(0).unwrap();
-    cluster.change(Command::RaiseFormat(RaiseFormat { format: THIRD }));
+    cluster.change(Command::RaiseFormat(RaiseFormat { format: FORMAT_V3 }));
     let after = cluster.publish_in(trace(2), keyed("b")).await.remove(0).unwrap();
     let repeats = [
         cluster.publish_in(trace(3), keyed("a")).await,

@@ -7,11 +7,11 @@ use pushrail_machine::command::{Command, PutApiKey, RemoveApiKey};
 use pushrail_machine::query::api_keys;
 use pushrail_model::api_key::{ApiKey, Role};
 use pushrail_model::change::Actor;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::ids::{ApiKeyId, LogIndex, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
@@ -33,7 +33,7 @@ impl Operations {
         request: CreateApiKeyRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(ApiKey, Secret, Token), ApiError> {
+    ) -> Result<(ApiKey, Secret, ConsistencyToken), ApiError> {
         let mut validator = Validator::default();
         let chance = format!("{:016x}", rand::random::<u64>());
         let id: Option<ApiKeyId> =
@@ -63,7 +63,7 @@ impl Operations {
             created: Timestamp::ZERO,
             expires: ttl.map(|ttl| now.plus(ttl)),
         };
-        if key.format() == THIRD {
+        if key.required_format() == FORMAT_V3 {
             let is_new_scope = matches!(role, Role::Publisher | Role::Reader);
             self.require_third_format(if is_new_scope { "all_tenants" } else { "role" })?;
         }
@@ -94,7 +94,7 @@ impl Operations {
         id: &str,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<Token, ApiError> {
+    ) -> Result<ConsistencyToken, ApiError> {
         let command = Command::RemoveApiKey(RemoveApiKey {
             id: parse::id("api_key", id)?,
             actor: Some(actor),

@@ -6,7 +6,7 @@ use pushrail_adapters::net::client_certificate;
 use pushrail_adapters::registry;
 use pushrail_machine::query;
 use pushrail_model::destination::{Destination, DestinationSpec};
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
@@ -77,9 +77,9 @@ impl Operations {
     /// format.
     pub(super) fn require_third_format(&self, field: &'static str) -> Result<(), ApiError> {
         match query::format(&self.replica().view())? {
-            present if present < THIRD => Err(ApiError::FieldNeedsFormat {
+            present if present < FORMAT_V3 => Err(ApiError::FieldNeedsFormat {
                 field,
-                needed: THIRD,
+                needed: FORMAT_V3,
                 present,
             }),
             _ => Ok(()),

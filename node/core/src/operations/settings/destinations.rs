@@ -17,7 +17,7 @@ use pushrail_model::ids::{DestinationId, RouteId, TenantId};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::tenant::Tenant;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::replica::Proposed;
 use pushrail_raft::state::view::Freshness;
 use pushrail_scripts::ScriptKind;
@@ -38,7 +38,7 @@ pub(crate) struct DestinationWithCredential {
     pub(crate) destination: Destination,
     /// The credential as a JSON object. It is empty if a later request has replaced the credential.
     pub(crate) credential: Bytes,
-    pub(crate) token: Token,
+    pub(crate) token: ConsistencyToken,
 }
 
 impl Operations {
@@ -138,7 +138,7 @@ impl Operations {
         mut console: Option<FromConsole>,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(Destination, Token), ApiError> {
+    ) -> Result<(Destination, ConsistencyToken), ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(request.request_id.clone());
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
@@ -249,7 +249,7 @@ impl Operations {
         request_id: String,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(Destination, Token), ApiError> {
+    ) -> Result<(Destination, ConsistencyToken), ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(request_id);
         let tenant: Option<TenantId> = validator.id("tenant", tenant);
@@ -275,7 +275,7 @@ impl Operations {
         &self,
         removal: Removal,
         deadline: Instant,
-    ) -> Result<Token, ApiError> {
+    ) -> Result<ConsistencyToken, ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(removal.request_id);
         let tenant: Option<TenantId> = validator.id("tenant", &removal.tenant);

@@ -11,7 +11,7 @@ use pushrail_model::change::Actor;
 use pushrail_model::issuer::{Issuer, OVERLAP_DEFAULT, OVERLAP_MAX, SigningKey};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::state::view::Freshness;
 use tokio::sync::Mutex;
@@ -50,7 +50,7 @@ impl Operations {
         request: SetIssuerRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(v1::IssuerSettings, Token), ApiError> {
+    ) -> Result<(v1::IssuerSettings, ConsistencyToken), ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(request.request_id);
         let url = public_url::parse(&request.url).map_err(|why| validator.reject("url", why));
@@ -61,7 +61,7 @@ impl Operations {
             request_id,
             actor: Some(actor),
         };
-        if !self.current_issuer(deadline).await?.is_on() {
+        if !self.current_issuer(deadline).await?.is_enabled() {
             check_format(&Command::SetIssuer(command.clone()), &self.replica().view())?;
             if !self.keyring().seals() {
                 let why = "the issuer requires the cluster to have an encryption key: set credentials.keys_file on \
@@ -79,7 +79,7 @@ impl Operations {
         request: RotateIssuerKeyRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(v1::IssuerSettings, Token), ApiError> {
+    ) -> Result<(v1::IssuerSettings, ConsistencyToken), ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(request.request_id);
         let overlap = validator.span("overlap", request.overlap.as_ref());
@@ -91,7 +91,7 @@ impl Operations {
             validator.reject("overlap", format!("must be at most 7 days, got {overlap}"));
         }
         validator.finish(Some(()))?;
-        if !self.current_issuer(deadline).await?.is_on() {
+        if !self.current_issuer(deadline).await?.is_enabled() {
             return Err(ApiError::IssuerOff);
         }
         let command = RotateIssuerKey {
@@ -111,7 +111,7 @@ impl Operations {
         request_id: String,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(v1::IssuerSettings, Token), ApiError> {
+    ) -> Result<(v1::IssuerSettings, ConsistencyToken), ApiError> {
         let mut validator = Validator::default();
         let command = SetIssuer {
             request_id: validator.request_id(request_id),
@@ -153,7 +153,7 @@ impl Operations {
         &self,
         command: Command,
         deadline: Instant,
-    ) -> Result<(v1::IssuerSettings, Token), ApiError> {
+    ) -> Result<(v1::IssuerSettings, ConsistencyToken), ApiError> {
         let proposed = self.propose(command, deadline).await?;
         if proposed.response != Response::Done {
             return Err(ApiError::unexpected(&proposed.response));
@@ -171,8 +171,8 @@ impl Operations {
 /// Reads the issuer as an API message.
 pub(crate) fn message(replica: &Replica, view: &dyn Read) -> Result<v1::IssuerSettings, StoreError> {
     let (issuer, now) = (query::issuer(view)?, key_time(replica, view)?);
-    let keys = issuer.published(now).map(|(key, until)| {
-        let state = if issuer.signing(now) == Some(key) {
+    let keys = issuer.published_keys(now).map(|(key, until)| {
+        let state = if issuer.signing_key(now) == Some(key) {
             IssuerKeyState::Active
         } else if key.signs_from > now {
             IssuerKeyState::Pending

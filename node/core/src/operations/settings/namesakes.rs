@@ -120,6 +120,6 @@ fn has_removals(view: &dyn Read, name: &TenantId) -> Result<bool, StoreError> {
         return Ok(false);
     };
     let steps = removals::steps(view, REMOVALS_READ_MAX)?;
-    let own = (Partition::of(name), tenant.number);
+    let own = (Partition::for_tenant(name), tenant.number);
     Ok(steps.iter().any(|step| (step.partition, step.tenant) == own))
 }

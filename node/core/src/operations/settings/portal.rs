@@ -10,7 +10,7 @@ use pushrail_machine::query::portal;
 use pushrail_model::change::Actor;
 use pushrail_model::portal::{NAME_CHARS_MAX, PortalSettings, Theme};
 use pushrail_model::response::Response;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
@@ -25,7 +25,7 @@ impl Operations {
         request: UpdatePortalSettingsRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(PortalSettings, Token), ApiError> {
+    ) -> Result<(PortalSettings, ConsistencyToken), ApiError> {
         let command = Command::UpdatePortal(command(request, actor)?);
         let proposed = self.propose(command, deadline).await?;
         if proposed.response != Response::Done {

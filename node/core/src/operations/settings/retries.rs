@@ -1,7 +1,7 @@
 //! Merges a caller's retry settings into the default policy or the current policy.
 
 use pushrail_api::v1::{self, retry_policy};
-use pushrail_model::retry::{RetryPolicy, Waits};
+use pushrail_model::retry::{RetryDelays, RetryPolicy};
 
 use crate::operations::settings::validator::Validator;
 
@@ -24,7 +24,7 @@ pub(super) fn over(
                         .span("retry.explicit.waits", Some(wait))
                         .unwrap_or_default()
                 });
-                Waits::Explicit(waits.collect())
+                RetryDelays::Explicit(waits.collect())
             }
             Some(retry_policy::Waits::Exponential(growing)) => grown(growing, present.waits, validator),
         },
@@ -37,13 +37,13 @@ pub(super) fn over(
     }
 }
 
-fn grown(asked: &v1::ExponentialWaits, present: Waits, validator: &mut Validator) -> Waits {
+fn grown(asked: &v1::ExponentialWaits, present: RetryDelays, validator: &mut Validator) -> RetryDelays {
     let first = validator.span("retry.exponential.first", asked.first.as_ref());
     let cap = validator.span("retry.exponential.cap", asked.cap.as_ref());
     let factor = Some(asked.factor).filter(|factor| *factor != 0);
     let (first, factor, cap, retries) = match (&present, first, factor, cap, asked.retries) {
         (
-            Waits::Exponential {
+            RetryDelays::Exponential {
                 first: present_first,
                 factor: present_factor,
                 cap: present_cap,
@@ -59,12 +59,12 @@ fn grown(asked: &v1::ExponentialWaits, present: Waits, validator: &mut Validator
             cap.unwrap_or(*present_cap),
             retries.unwrap_or(*present_retries),
         ),
-        (Waits::Explicit(_), Some(first), Some(factor), Some(cap), Some(retries)) => {
+        (RetryDelays::Explicit(_), Some(first), Some(factor), Some(cap), Some(retries)) => {
             (first, factor, cap, retries)
         }
         // The request omits some fields of the exponential backoff. They cannot be filled in from the current policy,
         // because that policy is an explicit list of delays.
-        (Waits::Explicit(_), ..) => {
+        (RetryDelays::Explicit(_), ..) => {
             validator.reject(
                 "retry.exponential",
                 "the current policy is an explicit list of waits: provide a new list, or switch to exponential \
@@ -73,7 +73,7 @@ fn grown(asked: &v1::ExponentialWaits, present: Waits, validator: &mut Validator
             return present;
         }
     };
-    Waits::Exponential {
+    RetryDelays::Exponential {
         first,
         factor,
         cap,
@@ -92,8 +92,8 @@ mod tests {
         Some(prost_types::Duration { seconds, nanos: 0 })
     }
 
-    fn growing(first: u64, factor: u32, cap: u64, retries: u32) -> Waits {
-        Waits::Exponential {
+    fn growing(first: u64, factor: u32, cap: u64, retries: u32) -> RetryDelays {
+        RetryDelays::Exponential {
             first: Span::from_secs(first),
             factor,
             cap: Span::from_secs(cap),
@@ -101,7 +101,7 @@ mod tests {
         }
     }
 
-    fn policy(waits: Waits) -> RetryPolicy {
+    fn policy(waits: RetryDelays) -> RetryPolicy {
         RetryPolicy {
             waits,
             window: Span::from_secs(700),
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn listed_waits_become_growing_ones_only_as_a_whole() {
-        let present = policy(Waits::Explicit(vec![Span::from_secs(1)]));
+        let present = policy(RetryDelays::Explicit(vec![Span::from_secs(1)]));
         let complete = waits(v1::ExponentialWaits {
             first: seconds(7),
             factor: 3,
@@ -171,7 +171,7 @@ mod tests {
         assert_eq!(changed(&present, complete).unwrap().waits, growing(7, 3, 70, 5));
         assert_eq!(
             changed(&present, listed(vec![])).unwrap().waits,
-            Waits::Explicit(vec![])
+            RetryDelays::Explicit(vec![])
         );
         for (errors, field) in [
             (retries(5), "retry.exponential"),

@@ -10,7 +10,7 @@ use pushrail_model::ids::{DestinationId, RouteId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::route::Route;
 use pushrail_model::tenant::Tenant;
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::state::view::Freshness;
 use pushrail_scripts::ScriptKind;
 use tokio::time::Instant;
@@ -30,7 +30,7 @@ impl Operations {
         request: CreateRouteRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(Route, Token), ApiError> {
+    ) -> Result<(Route, ConsistencyToken), ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(request.request_id);
         let tenant: Option<TenantId> = validator.id("tenant", &request.tenant);
@@ -60,7 +60,7 @@ impl Operations {
         request: UpdateRouteRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(Route, Token), ApiError> {
+    ) -> Result<(Route, ConsistencyToken), ApiError> {
         let content_hash = convert::content_hash(&UpdateRouteRequest {
             version: 0,
             request_id: String::new(),
@@ -124,7 +124,11 @@ impl Operations {
     }
 
     /// Removes a route.
-    pub(crate) async fn delete_route(&self, removal: Removal, deadline: Instant) -> Result<Token, ApiError> {
+    pub(crate) async fn delete_route(
+        &self,
+        removal: Removal,
+        deadline: Instant,
+    ) -> Result<ConsistencyToken, ApiError> {
         let mut validator = Validator::default();
         let request_id = validator.request_id(removal.request_id);
         let tenant: Option<TenantId> = validator.id("tenant", &removal.tenant);
@@ -150,7 +154,7 @@ impl Operations {
         tenant: &TenantId,
         id: RouteId,
         deadline: Instant,
-    ) -> Result<(Route, Token), ApiError> {
+    ) -> Result<(Route, ConsistencyToken), ApiError> {
         let proposed = self.propose(command, deadline).await?;
         let Response::Route { number, .. } = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));

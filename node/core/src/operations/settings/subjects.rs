@@ -73,7 +73,7 @@ impl Operations {
     /// Rejects a destination that uses keyless access while the issuer is off.
     pub(super) fn check_issuer(&self, spec: &DestinationSpec) -> Result<(), ApiError> {
         match registry::identity_field(spec) {
-            Some(field) if !query::issuer(&self.replica().view())?.is_on() => Err(not_enabled(field)),
+            Some(field) if !query::issuer(&self.replica().view())?.is_enabled() => Err(not_enabled(field)),
             Some(_) | None => Ok(()),
         }
     }

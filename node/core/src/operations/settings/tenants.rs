@@ -11,7 +11,7 @@ use pushrail_model::response::{Rejection, Response};
 use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::{Profile, Tenant};
-use pushrail_model::token::Token;
+use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::replica::Proposed;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
@@ -28,14 +28,14 @@ pub(crate) struct Created {
     pub(crate) tenant: Tenant,
     /// Whether another request had already created the tenant.
     pub(crate) existed: bool,
-    pub(crate) token: Token,
+    pub(crate) token: ConsistencyToken,
 }
 
 /// The result of a request to delete a tenant.
 pub(crate) struct Deleted {
     /// Whether the deletion continues in the background.
     pub(crate) running: bool,
-    pub(crate) token: Token,
+    pub(crate) token: ConsistencyToken,
 }
 
 impl Operations {
@@ -94,7 +94,7 @@ impl Operations {
         request: UpdateTenantRequest,
         actor: Actor,
         deadline: Instant,
-    ) -> Result<(Tenant, Token), ApiError> {
+    ) -> Result<(Tenant, ConsistencyToken), ApiError> {
         let content_hash = convert::content_hash(&UpdateTenantRequest {
             version: 0,
             request_id: String::new(),
@@ -137,7 +137,7 @@ impl Operations {
             id: id.clone(),
             description: request.description.unwrap_or(present.description),
             profile: self.profile(present.profile, display_name, request.labels)?,
-            retention: retention.over(current),
+            retention: retention.with_fallback(current),
             recipients: if seals_as_it_does {
                 present.recipients
             } else {
@@ -200,7 +200,7 @@ impl Operations {
         deadline: Instant,
     ) -> Result<Deleted, ApiError> {
         self.require_third_format("cascade")?;
-        let partition = Partition::of(&removal.id);
+        let partition = Partition::for_tenant(&removal.id);
         let proposed = self
             .propose(Command::StartTenantRemoval(removal), deadline)
             .await?;

@@ -9,9 +9,9 @@ use pushrail_model::ids::InvalidId;
 use pushrail_model::limits;
 use pushrail_model::limits::{TEXT_BYTES_MAX, TEXT_NAME_BYTES_MAX, TEXTS_BYTES_MAX, TEXTS_MAX};
 use pushrail_model::retention::Retention;
-use pushrail_model::retry::{RetryPolicy, Waits};
+use pushrail_model::retry::{RetryDelays, RetryPolicy};
 use pushrail_model::time::Span;
-use pushrail_model::units::show_duration;
+use pushrail_model::units::format_duration;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::convert;
@@ -121,7 +121,7 @@ impl Validator {
         if after > Span::ZERO && !(limits::DISABLE_AFTER_MIN..=limits::DISABLE_AFTER_MAX).contains(&after) {
             let why = format!(
                 "must be between 1h and 30d, or 0 to never disable the destination, got {}",
-                show_duration(after.as_duration())
+                format_duration(after.as_duration())
             );
             self.reject("disable_after", why);
         }
@@ -146,7 +146,7 @@ impl Validator {
     /// Checks a tenant's retention.
     pub(crate) fn retention(&mut self, retention: Option<&v1::Retention>) -> Retention {
         let retention = convert::retention_of(retention);
-        for error in retention.out_of_bounds() {
+        for error in retention.bounds_violations() {
             self.reject(&format!("retention.{}", error.field), error.to_string());
         }
         retention
@@ -176,7 +176,7 @@ impl Validator {
     fn retry(&mut self, policy: &RetryPolicy) {
         let bound = |span: Span| span <= limits::RETRY_WINDOW_MAX;
         match &policy.waits {
-            Waits::Exponential {
+            RetryDelays::Exponential {
                 first,
                 factor,
                 cap,
@@ -195,7 +195,7 @@ impl Validator {
                     self.reject("retry.exponential.retries", why);
                 }
             }
-            Waits::Explicit(waits) => {
+            RetryDelays::Explicit(waits) => {
                 let max = usize::try_from(limits::RETRIES_MAX).unwrap_or(usize::MAX);
                 if waits.len() > max {
                     self.reject(
@@ -323,7 +323,7 @@ mod tests {
         validator.description(&"x".repeat(2000));
         validator.concurrency(1000);
         validator.retry(&RetryPolicy {
-            waits: Waits::Exponential {
+            waits: RetryDelays::Exponential {
                 first: Span::ZERO,
                 factor: 0,
                 cap: Span(8 * Span::DAY.0),

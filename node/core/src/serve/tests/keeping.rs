@@ -20,7 +20,7 @@ impl World {
         };
         let page = query::attempts::list(
             &view,
-            (Partition::of(&tenant_id()), self.tenant.number),
+            (Partition::for_tenant(&tenant_id()), self.tenant.number),
             &filter,
             pushrail_machine::store::Direction::Ascending,
             None,

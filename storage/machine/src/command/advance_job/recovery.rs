@@ -106,7 +106,7 @@ fn follow_first(
         };
         if followed < wanted
             && let Some(mut delivery) = tables::get(context.txn, &key)?
-            && delivery.followed_by.is_none_or(|by| by.job < job.number)
+            && delivery.tracked_by.is_none_or(|by| by.job < job.number)
         {
             if job.retransform {
                 forget_transform(&mut delivery);

@@ -61,7 +61,7 @@ pub(super) fn look(
         };
         // Skip deliveries that this job has already sent. Job numbers only increase, so `>=` also skips those that a
         // later job has sent.
-        let is_sent = job.outcome.is_some() && found.followed_by.is_some_and(|by| by.job >= job.number);
+        let is_sent = job.outcome.is_some() && found.tracked_by.is_some_and(|by| by.job >= job.number);
         if !is_sent && waits_since_before(&found, job.started) {
             step.taken.push(delivery);
         } else {

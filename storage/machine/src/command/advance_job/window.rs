@@ -2,7 +2,7 @@
 //! replay handles one destination after another. It skips paused and disabled destinations, so that they do not block
 //! the tenant's other destinations.
 
-use pushrail_model::delivery::{Content, Delivery, DeliveryKey, DeliveryState, Filtering};
+use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, FilteringState, PayloadState};
 use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::ids::{DestinationNo, EventSeq};
 use pushrail_model::job::{Job, JobCursor, JobWindow};
@@ -50,16 +50,16 @@ pub(crate) fn is_served(destination: &Destination) -> bool {
 /// A private event's delivery is selected only if it is a dead letter. Once the delivery has finished, decrypting the
 /// payload needs a recipient's key, which the cluster does not have.
 pub(crate) fn takes(window: &JobWindow, delivery: &Delivery) -> bool {
-    let readable = delivery.content == Content::Plain;
+    let readable = delivery.content == PayloadState::Plain;
     match delivery.state {
         DeliveryState::Dead { .. } => true,
         DeliveryState::Expired { .. } => readable,
         DeliveryState::Delivered { .. } => readable && !window.failed_only,
         DeliveryState::Cancelled { .. } => {
-            let is_excluded = delivery.filtering == Filtering::Excluded;
+            let is_excluded = delivery.filtering == FilteringState::Excluded;
             readable
-                && ((window.cancelled_too && delivery.cancelled_by_transform)
-                    || (window.excluded_too && is_excluded))
+                && ((window.include_cancelled && delivery.cancelled_by_transform)
+                    || (window.include_excluded && is_excluded))
         }
         DeliveryState::Scheduled { .. } | DeliveryState::Discarded { .. } => false,
     }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use pushrail_model::event::Event;
 use pushrail_model::ids::{EventId, TenantId, TenantNo};
 use pushrail_model::limits;
-use pushrail_model::search::without_number_sign;
+use pushrail_model::search::strip_number_sign;
 use pushrail_model::shard::Partition;
 
 use crate::event_index::Term;
@@ -75,7 +75,7 @@ pub fn indexed_queries(
     let all = KeyRange::prefix(&prefix(&[&of.0, &of.1]));
     let lowercase = text.to_ascii_lowercase();
     let mut queries = Vec::new();
-    for value in BTreeSet::from([text, without_number_sign(text), lowercase.as_str()]) {
+    for value in BTreeSet::from([text, strip_number_sign(text), lowercase.as_str()]) {
         for name in &names {
             if first(read, of, Term::Attribute(name, value).hash(), &all)?.is_some() {
                 queries.push(format!("{name}={value}"));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::EventId;
 use pushrail_model::limits;
 use pushrail_model::time::Timestamp;
@@ -32,7 +32,7 @@ pub fn over(read: &dyn Read, keeper: &Keeper, now: Timestamp) -> Result<Option<D
     let mut events = Vec::new();
     let mut destinations = BTreeSet::new();
     let mut index = Vec::new();
-    let indexed = format::present(read)? >= SECOND;
+    let indexed = format::present(read)? >= FORMAT_V2;
     let (mut rows, mut bytes) = (0, 0);
     read.scan(EventKey::TABLE, range, &mut |key, value| {
         let place: EventKey = tables::key_of(key)?;

@@ -3,7 +3,7 @@
 use std::ops::ControlFlow;
 
 use pushrail_model::destination::{Destination, DestinationState};
-use pushrail_model::health::{LastFailure, Latest};
+use pushrail_model::health::{LastFailure, LatestAttempts};
 use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
@@ -43,7 +43,7 @@ pub fn too_long(read: &dyn Read, now: Timestamp) -> Result<Vec<Failing>, StoreEr
         read,
         KeyRange::prefix(&[]),
         |key: DestinationCountsKey, counts| {
-            let Latest {
+            let LatestAttempts {
                 failing,
                 failing_since,
                 ..
@@ -66,7 +66,7 @@ pub fn too_long(read: &dyn Read, now: Timestamp) -> Result<Vec<Failing>, StoreEr
         let destination: Option<Destination> = tables::get(read, &place)?;
         let after = destination
             .filter(|destination| destination.state == DestinationState::Active)
-            .and_then(|destination| destination.spec.disabled_after());
+            .and_then(|destination| destination.spec.effective_disable_after());
         if let Some(after) = after.filter(|after| since <= now.minus(*after))
             && failed_throughout(read, &place, now.minus(after), now)?
         {

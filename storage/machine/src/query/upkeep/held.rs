@@ -65,14 +65,14 @@ pub fn over(
             };
             attempts.push(Attempt {
                 delivery: due::delivery_key(queue, seq),
-                place: Some(due.delivery.place),
+                destination_index: Some(due.delivery.destination_index),
                 event_type: Some(due.event.new.event_type),
                 run: due.delivery.run,
                 number: AttemptNumber(due.delivery.attempts_made.saturating_add(1)),
                 epoch: ownership.epoch,
                 node,
                 start: now,
-                took: Span::ZERO,
+                duration: Span::ZERO,
                 outcome: Outcome::Failed(Failure {
                     class: FailureClass::Permanent,
                     cause: Cause::Expired,
@@ -86,7 +86,7 @@ pub fn over(
                 },
                 verdict: Verdict::DeadLetter(DeathReason::WindowExhausted),
                 exchange: None,
-                refusals: Vec::new(),
+                rejections: Vec::new(),
                 transformed_by: None,
                 sent: None,
                 transformed: None,

@@ -1,6 +1,6 @@
 //! Plans the backfill of the index of failed attempts.
 
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::limits;
 
 use crate::command::IndexAttempts;
@@ -22,7 +22,7 @@ pub enum Indexing {
 
 /// Returns the state of the backfill, with its next step if there is one.
 pub fn next_step(read: &dyn Read) -> Result<Indexing, StoreError> {
-    if format::present(read)? < SECOND {
+    if format::present(read)? < FORMAT_V2 {
         return Ok(Indexing::NotYet);
     }
     let reach = tables::get(read, &IndexReachKey {})?.unwrap_or_default();

@@ -15,7 +15,7 @@ use crate::store::{KeyRange, Read, StoreError, prefix_end};
 use crate::tables;
 
 /// Scans the expiry index and returns commands that expire dead letters, one per partition. The commands cover at most
-/// [`limits::UPKEEP_LETTERS_MAX`] dead letters in total, so more may remain.
+/// [`limits::UPKEEP_DEAD_LETTERS_MAX`] dead letters in total, so more may remain.
 ///
 /// The index is keyed by the day on which the default retention would end. The scan therefore also reaches unexpired
 /// rows of tenants with a longer retention, and every call skips those rows with one seek per tenant and day. On a day
@@ -50,10 +50,10 @@ pub fn over(
                     }
                     letters.push(letter(&key));
                     count += 1;
-                    Ok(tables::more(count < limits::UPKEEP_LETTERS_MAX))
+                    Ok(tables::more(count < limits::UPKEEP_DEAD_LETTERS_MAX))
                 })?;
             }
-            if count >= limits::UPKEEP_LETTERS_MAX {
+            if count >= limits::UPKEEP_DEAD_LETTERS_MAX {
                 break;
             }
         }

@@ -1,7 +1,7 @@
 //! Finds events that were kept past their retention, and that are no longer needed or no longer need their payload.
 
 use pushrail_model::delivery::DeliveryKey;
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::{EventId, EventSeq, TenantNo};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
@@ -109,7 +109,7 @@ pub fn again(
     events: Vec<EventSeq>,
 ) -> Result<DropRetained, StoreError> {
     let mut index = Vec::new();
-    if format::present(read)? >= SECOND {
+    if format::present(read)? >= FORMAT_V2 {
         for (place, &seq) in events.iter().enumerate() {
             if let Some(event) = tables::events::get(read, tenant, EventId { partition, seq })? {
                 index.extend(EventIndexRow::of(place, &event.new));

@@ -109,7 +109,7 @@ pub(super) fn dead(world: &mut World, number: usize) -> DeliveryKey {
 
 fn advance(world: &mut World, job: u64, taken_max: u32) {
     let acme = acme(world);
-    let partition = Partition::of(&acme.id);
+    let partition = Partition::for_tenant(&acme.id);
     let stands = query::jobs::job(&world.store, partition, acme.number, JobNo(job)).unwrap();
     world.run(Command::AdvanceJob(AdvanceJob {
         partition,

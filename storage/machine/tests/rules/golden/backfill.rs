@@ -3,7 +3,7 @@
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::Command;
 use pushrail_machine::digest::digest;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::job::JobKind;
 
 use crate::backfill::{begin, start};
@@ -12,7 +12,7 @@ use crate::health::{publish, world};
 
 #[test]
 fn the_commands_and_rows_of_backfills_and_recoveries_keep_their_encoding() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     publish(&mut world);
     publish(&mut world);
     let mut step = begin(&mut world, 9);
@@ -23,7 +23,7 @@ fn the_commands_and_rows_of_backfills_and_recoveries_keep_their_encoding() {
         ("advance_backfill-0", Command::AdvanceBackfill(step)),
         ("start_recovery-0", Command::StartJob(recovery)),
     ] {
-        assert_eq!(command.format(), THIRD);
+        assert_eq!(command.format(), FORMAT_V3);
         world.run(command.clone());
         let batch = batch_of(command);
 

@@ -15,7 +15,7 @@ fn the_commands_and_rows_of_event_types_keep_their_encoding() {
         ("put_event_type-1", put("order.sent", "2", None, "r2")),
         ("remove_event_type-0", remove("order.paid", 1, "r3")),
     ] {
-        assert_eq!(command.format(), format::THIRD);
+        assert_eq!(command.format(), format::FORMAT_V3);
         world.run(command.clone());
         let batch = batch_of(command);
 

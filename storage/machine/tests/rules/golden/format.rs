@@ -8,7 +8,7 @@ use pushrail_machine::command::{
 use pushrail_machine::digest::digest;
 use pushrail_machine::memory::MemoryStore;
 use pushrail_machine::store::{Change, Changes, Table};
-use pushrail_model::api_key::{ApiKey, Denied, Role};
+use pushrail_model::api_key::{ApiKey, DenialSummary, Role};
 use pushrail_model::change::Actor;
 use pushrail_model::format;
 use pushrail_model::ids::{ApiKeyId, LogIndex, NodeId, TenantId};
@@ -32,13 +32,13 @@ fn api_key(role: Role, tenant: Option<TenantId>) -> Command {
     })
 }
 
-fn denied(key: Option<ApiKeyId>) -> Denied {
-    Denied {
+fn denied(key: Option<ApiKeyId>) -> DenialSummary {
+    DenialSummary {
         key,
         count: 12,
         method: "pushrail.v1.Events/Get".to_owned(),
         address: "192.0.2.7:40000".to_owned(),
-        why: "it is for another tenant".to_owned(),
+        reason: "it is for another tenant".to_owned(),
     }
 }
 
@@ -52,7 +52,7 @@ fn commands_of_the_second_format_are_written_as_they_were() {
         })
     };
     let raise = Command::RaiseFormat(RaiseFormat {
-        format: format::SECOND,
+        format: format::FORMAT_V2,
     });
     let change = |change| {
         Command::ChangeMembers(ChangeMembers {
@@ -92,8 +92,8 @@ fn commands_of_the_second_format_are_written_as_they_were() {
             change(MemberChange::Remove { node }),
         ),
         ("command-change_members-3.bin", change(replace)),
-        ("command-init_cluster-0.bin", cluster(format::FIRST)),
-        ("command-found_cluster-0.bin", cluster(format::SECOND)),
+        ("command-init_cluster-0.bin", cluster(format::FORMAT_V1)),
+        ("command-found_cluster-0.bin", cluster(format::FORMAT_V2)),
         ("command-raise_format-0.bin", raise),
         ("command-put_api_key-0.bin", api_key(Role::Admin, None)),
         (
@@ -125,7 +125,7 @@ fn commands_of_the_second_format_are_written_as_they_were() {
 #[test]
 fn an_update_of_the_portal_is_written_as_it_was() {
     let command = Command::UpdatePortal(crate::portal::branding());
-    assert_eq!(command.format(), format::THIRD);
+    assert_eq!(command.format(), format::FORMAT_V3);
     let batch = batch_of(command);
 
     let kept = golden("command-update_portal.bin", &encode_batch(&batch));
@@ -143,7 +143,7 @@ fn the_commands_for_client_certificates_are_written_as_they_were() {
         ("rotate_credential", rotation("secure", Some(expires))),
         ("record_certificate_warning", warning(3, expires)),
     ] {
-        assert_eq!(command.format(), format::THIRD);
+        assert_eq!(command.format(), format::FORMAT_V3);
         let batch = batch_of(command);
 
         let kept = golden(&format!("certificates-{name}.bin"), &encode_batch(&batch));
@@ -175,7 +175,7 @@ fn commands_of_maintenance_are_written_as_they_were() {
         ("resume_cluster", resume),
         ("verify_state", Command::VerifyState(VerifyState)),
     ] {
-        assert_eq!(command.format(), format::SECOND);
+        assert_eq!(command.format(), format::FORMAT_V2);
         let batch = batch_of(command);
 
         let kept = golden(&format!("command-{name}.bin"), &encode_batch(&batch));

@@ -8,7 +8,7 @@ use pushrail_machine::command::{
 use pushrail_machine::query;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
-use pushrail_model::retry::Waits;
+use pushrail_model::retry::RetryDelays;
 use pushrail_model::shard::ShardId;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Span;
@@ -29,7 +29,7 @@ pub(crate) fn full_world() -> World {
     for (place, name) in ["hook", "bill", "lake"].into_iter().enumerate() {
         let mut command = samples::destination("acme", name, &format!("d{place}"));
         if let (Command::PutDestination(put), 1) = (&mut command, place) {
-            put.spec.retry.waits = Waits::Explicit(vec![Span::from_secs(1), Span::from_secs(60)]);
+            put.spec.retry.waits = RetryDelays::Explicit(vec![Span::from_secs(1), Span::from_secs(60)]);
         }
         world.run(command);
         world.run(samples::route(

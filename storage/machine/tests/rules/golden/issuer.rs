@@ -27,7 +27,7 @@ fn the_commands_and_rows_of_the_issuer_are_written_as_they_were() {
     .into_iter()
     .enumerate()
     {
-        assert_eq!(command.format(), format::THIRD);
+        assert_eq!(command.format(), format::FORMAT_V3);
         let name = format!("issuer-{index}-{}.bin", name_of(&command));
         world.run(command.clone());
         let batch = batch_of(command);

@@ -87,7 +87,7 @@ fn record(world: &mut World, key: DeliveryKey, verdict: Verdict) {
         }
     };
     let mut attempt = samples::attempt(&world.store, key, world.time, outcome, verdict);
-    attempt.place = Some(0);
+    attempt.destination_index = Some(0);
     attempt.event_type = Some("order.paid".parse().unwrap());
     let command: Command = samples::record(vec![attempt]);
     world.run(command);

@@ -3,7 +3,7 @@
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{Batch, Command, PutDestination, PutRoute, Subscription};
 use pushrail_machine::digest::digest;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 
 use crate::golden::{batch_of, golden};
 use crate::health::publish;
@@ -34,7 +34,7 @@ fn pattern_lists_subscriptions_and_refiltered_replays_keep_their_encoding() {
         ..destination
     });
     for command in [list.clone(), disabled, subscribed] {
-        assert_eq!(command.format(), THIRD, "{command:?}");
+        assert_eq!(command.format(), FORMAT_V3, "{command:?}");
         world.run(command);
     }
     // Publish an event, so that a routing decision for the disabled route is stored.

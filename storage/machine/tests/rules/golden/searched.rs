@@ -5,7 +5,7 @@ use pushrail_machine::command::{Command, RaiseFormat};
 use pushrail_machine::query;
 use pushrail_machine::query::upkeep::index::{self, Indexing};
 use pushrail_machine::store::Table;
-use pushrail_model::format::SECOND;
+use pushrail_model::format::FORMAT_V2;
 use pushrail_model::outcome::{Cause, FailureClass};
 use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
@@ -22,7 +22,7 @@ pub(super) const TABLES: [Table; 2] = [Table::EventIndex, Table::FailedAttempts]
 /// attempt.
 fn searched_world() -> World {
     let mut world = World::new();
-    world.run(Command::RaiseFormat(RaiseFormat { format: SECOND }));
+    world.run(Command::RaiseFormat(RaiseFormat { format: FORMAT_V2 }));
     world.run(samples::tenant("acme", "r1"));
     world.run(samples::destination("acme", "hook", "r1"));
     world.run(samples::route("acme", "all", "order.*", "hook", "r1"));

@@ -14,7 +14,7 @@ pub(super) fn second_world() -> World {
     world.run(Command::InitCluster(InitCluster {
         cluster: 7,
         hash_key: 8,
-        format: format::SECOND,
+        format: format::FORMAT_V2,
     }));
     for command in [
         samples::tenant("acme", "r1"),

@@ -11,7 +11,7 @@ use pushrail_machine::{Answers, query};
 use pushrail_model::format;
 use pushrail_model::ids::{DestinationNo, EventSeq, JobNo, LogIndex};
 use pushrail_model::job::{JobCursor, JobKind, JobState, JobWindow};
-use pushrail_model::replay::{ReplayAnswer, ReplayOf};
+use pushrail_model::replay::{ReplayOutcome, ReplayScope};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
@@ -67,8 +67,8 @@ fn commands(world: &mut World) -> Vec<Command> {
             index: 900,
             position: 2,
         },
-        cancelled_too: false,
-        excluded_too: false,
+        include_cancelled: false,
+        include_excluded: false,
     };
     let paused = Command::SetJobState(SetJobState {
         tenant: "acme".parse().unwrap(),
@@ -78,13 +78,13 @@ fn commands(world: &mut World) -> Vec<Command> {
         actor: None,
     });
     vec![
-        chosen(ReplayOf::Ended, "again"),
-        chosen(ReplayOf::Waiting, "now"),
+        chosen(ReplayScope::Ended, "again"),
+        chosen(ReplayScope::Waiting, "now"),
         job(world, JobKind::Replay, Some(window), "span"),
         job(world, JobKind::Retry, None, "all"),
         paused,
         Command::AdvanceJob(AdvanceJob {
-            partition: Partition::of(&acme(world).id),
+            partition: Partition::for_tenant(&acme(world).id),
             tenant: acme(world).number,
             job: JobNo(6),
             from: JobCursor::default(),
@@ -104,7 +104,7 @@ fn commands(world: &mut World) -> Vec<Command> {
 
 fn disabled(world: &World) -> Command {
     Command::DisableDestination(DisableDestination {
-        partition: Partition::of(&acme(world).id),
+        partition: Partition::for_tenant(&acme(world).id),
         tenant: acme(world).number,
         destination: DestinationNo(1),
         failing_since: Timestamp(7),
@@ -118,7 +118,7 @@ fn what_is_sent_again_is_asked_for_and_kept_as_it_was() {
     let mut world = asking_world();
     for (place, command) in commands(&mut world).into_iter().enumerate() {
         let command = samples::by(command, "eve");
-        assert_eq!(command.format(), format::SECOND, "{command:?}");
+        assert_eq!(command.format(), format::FORMAT_V2, "{command:?}");
         let batch = batch_of(command.clone());
         let name = format!("again-{}-{place}.bin", name_of(&command));
 
@@ -151,11 +151,11 @@ fn every_answer_about_what_is_sent_again_is_written_as_it_was() {
         index: LogIndex(9),
         responses: vec![
             Response::Replay(vec![
-                ReplayAnswer::Underway,
-                ReplayAnswer::NotWaiting,
-                ReplayAnswer::Discarded,
-                ReplayAnswer::DestinationRemoved,
-                ReplayAnswer::PayloadGone,
+                ReplayOutcome::Underway,
+                ReplayOutcome::NotWaiting,
+                ReplayOutcome::Discarded,
+                ReplayOutcome::DestinationRemoved,
+                ReplayOutcome::PayloadGone,
             ]),
             Response::Job {
                 number: JobNo(7),

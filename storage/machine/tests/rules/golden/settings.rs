@@ -164,7 +164,7 @@ fn rotate_and_rewrap(world: &mut World, run: impl Fn(&mut World, Command)) {
         world,
         Command::RewrapCredentials(RewrapCredentials {
             credentials: vec![Rewrap {
-                partition: Partition::of(&acme(world).id),
+                partition: Partition::for_tenant(&acme(world).id),
                 tenant: acme(world).number,
                 destination: hook.number,
                 revision: hook.credential_revision,
@@ -280,7 +280,7 @@ fn the_answers_on_settings_are_written_as_they_were() {
             Response::Rejected(Rejection::NotEmpty {
                 kind,
                 id,
-                holds: "2 destinations and 1 routes".to_owned(),
+                contents: "2 destinations and 1 routes".to_owned(),
             }),
             Response::Rejected(Rejection::RemovedSince {
                 kind: "route".to_owned(),

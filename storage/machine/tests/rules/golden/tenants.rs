@@ -73,7 +73,7 @@ fn commands_for_tenants_and_keys_need_the_third_format_and_keep_their_encoding()
         ("start_tenant_removal", removal()),
         ("advance_tenant_removal", step),
     ] {
-        assert_eq!(command.format(), format::THIRD, "{name}");
+        assert_eq!(command.format(), format::FORMAT_V3, "{name}");
         let batch = batch_of(command);
 
         let kept = golden(&format!("tenants-{name}.bin"), &encode_batch(&batch));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::query;
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::trace::TraceContext;
 
 use crate::golden::batch_of;
@@ -13,7 +13,7 @@ use crate::samples;
 
 #[test]
 fn a_trace_context_needs_format_3_and_keeps_its_encoding() {
-    let mut world = world(THIRD);
+    let mut world = world(FORMAT_V3);
     let tenant = tenant(&world);
     let trace = Some(Arc::new(TraceContext {
         trace_id: (1 << 64) | 2,
@@ -29,7 +29,7 @@ fn a_trace_context_needs_format_3_and_keeps_its_encoding() {
     let encoded = encode_batch(&batch);
     world.run(command.clone());
 
-    assert_eq!(command.format(), THIRD);
+    assert_eq!(command.format(), FORMAT_V3);
     let field =
         b"\x9a\x01\x22\x09\x01\0\0\0\0\0\0\0\x11\x02\0\0\0\0\0\0\0\x19\x03\0\0\0\0\0\0\0\x20\x01\x2a\x03a=b";
     assert!(encoded.windows(field.len()).any(|bytes| bytes == field));

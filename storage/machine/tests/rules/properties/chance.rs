@@ -15,14 +15,14 @@ use pushrail_machine::{Applied, query};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::Destination;
-use pushrail_model::format::{SECOND, THIRD};
+use pushrail_model::format::{FORMAT_V2, FORMAT_V3};
 use pushrail_model::ids::{
     AttemptNumber, BatchNumber, BootId, Epoch, EventSeq, JobNo, LogIndex, NodeId, Run,
 };
 use pushrail_model::job::{JobCursor, JobKind, JobWindow};
 use pushrail_model::limits;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
-use pushrail_model::replay::ReplayOf;
+use pushrail_model::replay::ReplayScope;
 use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
@@ -231,7 +231,7 @@ impl Game {
         if op.b > 128 {
             of(&["", "o1", "o2"], op.c).clone_into(&mut event.details.ordering_key);
         }
-        if query::format(&self.world.store).unwrap() >= SECOND {
+        if query::format(&self.world.store).unwrap() >= FORMAT_V2 {
             let order = ("order".to_owned(), (op.d % 4).to_string());
             event.details.attributes.extend((op.a > 99).then_some(order));
         }
@@ -258,7 +258,7 @@ impl Game {
         let permanent = || samples::failed(FailureClass::Permanent, Cause::Auth);
         let (outcome, verdict) = match op.c % 8 {
             0 | 1 => (Outcome::Delivered, Verdict::Settle),
-            3 | 5 if op.d > 160 && query::format(&self.world.store).unwrap() >= THIRD => {
+            3 | 5 if op.d > 160 && query::format(&self.world.store).unwrap() >= FORMAT_V3 => {
                 (permanent(), Verdict::Exclude)
             }
             2 | 3 => (transient(), retry(Span::from_secs(5), Span::DAY)),
@@ -334,7 +334,10 @@ impl Game {
             content_hash: u128::from(op.d % 64 / 32),
             actor: None,
             by_destination: op.d.is_multiple_of(3),
-            of: of(&[ReplayOf::DeadLetters, ReplayOf::Ended, ReplayOf::Waiting], op.b),
+            of: of(
+                &[ReplayScope::DeadLetters, ReplayScope::Ended, ReplayScope::Waiting],
+                op.b,
+            ),
             retransform: false,
             refilter: false,
             working_key: None,
@@ -364,8 +367,8 @@ impl Game {
                 index: u64::MAX,
                 position: 0,
             },
-            cancelled_too: false,
-            excluded_too: false,
+            include_cancelled: false,
+            include_excluded: false,
         };
         // Some replay jobs cover the whole tenant.
         let whole = op.b % 5 == 1 && op.c.is_multiple_of(3);
@@ -417,10 +420,15 @@ impl Game {
     fn cancel_job(&mut self, op: Op) {
         // Prefer an unfinished job, if there is one.
         let jobs = self.tenant(op.a).map(|tenant| {
-            query::jobs::list(&self.world.store, Partition::of(&tenant.id), tenant.number).unwrap()
+            query::jobs::list(
+                &self.world.store,
+                Partition::for_tenant(&tenant.id),
+                tenant.number,
+            )
+            .unwrap()
         });
         let mut jobs = jobs.unwrap_or_default().into_iter();
-        let running = jobs.find(|job| !job.state.is_over());
+        let running = jobs.find(|job| !job.state.is_finished());
         if op.d.is_multiple_of(3) {
             let command = SetJobState {
                 tenant: of(&TENANTS, op.a).parse().unwrap(),
@@ -458,7 +466,7 @@ impl Game {
             })),
             Indexing::NotYet | Indexing::Done => {
                 self.gathered
-                    .push(Command::RaiseFormat(RaiseFormat { format: SECOND }));
+                    .push(Command::RaiseFormat(RaiseFormat { format: FORMAT_V2 }));
             }
         }
     }

@@ -42,7 +42,7 @@ pub(super) fn command(world: &World, words: &Words<'_>) -> Command {
             let (tenant, destination) = named(world, name);
             Command::RewrapCredentials(RewrapCredentials {
                 credentials: vec![Rewrap {
-                    partition: Partition::of(&tenant.id),
+                    partition: Partition::for_tenant(&tenant.id),
                     tenant: tenant.number,
                     destination: destination.number,
                     revision: words.needed("from"),
@@ -56,7 +56,7 @@ pub(super) fn command(world: &World, words: &Words<'_>) -> Command {
                 .unwrap()
                 .unwrap();
             Command::CancelDeliveries(CancelDeliveries {
-                partition: Partition::of(&tenant.id),
+                partition: Partition::for_tenant(&tenant.id),
                 tenant: tenant.number,
                 destination: DestinationNo(u32::try_from(words.needed("destination")).unwrap()),
             })

@@ -1,7 +1,7 @@
 //! Tests batching: rows wait for a batch to fill, are not started twice, and are resent in smaller batches after a
 //! rejection.
 
-use pushrail_model::attempt::Refusal;
+use pushrail_model::attempt::BatchRejection;
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed};
 use pushrail_model::time::Span;
 
@@ -76,11 +76,11 @@ fn what_was_refused_with_its_batch_goes_with_fewer_until_it_is_recorded() {
     let seq = row(900, 1).1;
 
     world.queue.ended(queue, 1, ExchangeResult::Works, world.now);
-    let refusal = Refusal {
+    let refusal = BatchRejection {
         first: seq,
-        place: 0,
+        destination_index: 0,
         start: world.now,
-        took: Span::ZERO,
+        duration: Span::ZERO,
         events: 50,
         failure: Failure {
             class: FailureClass::Permanent,

@@ -120,8 +120,8 @@ fn a_position_is_an_event_of_the_same_tenant_and_a_type_a_pattern() {
             position: 1,
         },
     };
-    let own = id(Partition::of(&acme));
-    let foreign = id(Partition::of(&"globex".parse().unwrap()));
+    let own = id(Partition::for_tenant(&acme));
+    let foreign = id(Partition::for_tenant(&"globex".parse().unwrap()));
 
     assert_eq!(after(&acme, ""), Ok(None));
     assert_eq!(after(&acme, &own.to_string()), Ok(Some(own.seq)));

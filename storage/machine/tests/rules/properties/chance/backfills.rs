@@ -2,7 +2,7 @@
 
 use pushrail_machine::command::{Command, RaiseFormat, StartJob};
 use pushrail_machine::{Applied, query};
-use pushrail_model::format::THIRD;
+use pushrail_model::format::FORMAT_V3;
 use pushrail_model::job::JobKind;
 
 use crate::backfill::{start, step};
@@ -15,7 +15,7 @@ use crate::{samples, upkeep};
 pub(crate) fn play(ops: &[Op]) -> (World, Vec<Applied>) {
     let mut game = Game::new();
     game.gathered
-        .push(Command::RaiseFormat(RaiseFormat { format: THIRD }));
+        .push(Command::RaiseFormat(RaiseFormat { format: FORMAT_V3 }));
     for tenant in &TENANTS[..2] {
         game.gathered.push(samples::destination(tenant, "lake", "r1"));
     }

@@ -197,7 +197,7 @@ impl Game {
         previous.truncate(1);
         self.gathered.push(Command::RewrapCredentials(RewrapCredentials {
             credentials: vec![Rewrap {
-                partition: Partition::of(&tenant.id),
+                partition: Partition::for_tenant(&tenant.id),
                 tenant: tenant.number,
                 destination: number,
                 revision: credential_revision.saturating_sub(u64::from(op.d > 200)),

@@ -11,7 +11,7 @@ const ADDRESS: &str = "expected a path, not a URL: remove file://";
 
 /// Checks a path, name, address or number for stray quotes, whitespace, comments, variables and the like. Returns a
 /// message that explains the problem, or `None` if there is none.
-pub fn reason(text: &str) -> Option<&'static str> {
+pub fn find_problem(text: &str) -> Option<&'static str> {
     let trimmed = text.trim_matches(is_blank);
     let variable = text.starts_with('$') || text.contains("${") || text.contains("$(");
     if trimmed.starts_with(is_quote) || trimmed.ends_with(is_quote) {
@@ -32,17 +32,17 @@ pub fn reason(text: &str) -> Option<&'static str> {
 }
 
 /// Returns an error message if free text is enclosed in quotes. A quote at only one end is legitimate in free text.
-pub fn enclosed(text: &str) -> Option<&'static str> {
+pub fn check_enclosing_quotes(text: &str) -> Option<&'static str> {
     let inner = text.trim_matches(is_blank).strip_prefix(is_quote);
     inner.filter(|inner| inner.ends_with(is_quote)).map(|_| QUOTED)
 }
 
-fn is_quote(letter: char) -> bool {
-    matches!(letter, '"' | '\'' | '\u{2018}'..='\u{201f}')
+fn is_quote(character: char) -> bool {
+    matches!(character, '"' | '\'' | '\u{2018}'..='\u{201f}')
 }
 
-fn is_blank(letter: char) -> bool {
-    letter.is_whitespace() || letter.is_control() || letter == '\u{feff}'
+fn is_blank(character: char) -> bool {
+    character.is_whitespace() || character.is_control() || character == '\u{feff}'
 }
 
 #[cfg(test)]
@@ -50,7 +50,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_shell_would_have_removed_or_replaced_is_named() {
+    fn reports_unexpanded_shell_syntax() {
         for (text, expected) in [
             ("/data", None),
             ("/data/my \"own\" $1 ~/files #1", None),
@@ -70,10 +70,10 @@ mod tests {
             ("$HOME/data", Some(UNEXPANDED)),
             ("/srv/${NODE}", Some(UNEXPANDED)),
         ] {
-            assert_eq!(reason(text), expected, "{text:?}");
+            assert_eq!(find_problem(text), expected, "{text:?}");
         }
-        assert_eq!(enclosed("\"ann\""), Some(QUOTED));
-        assert_eq!(enclosed("Bob \"the Builder\""), None);
-        assert_eq!(enclosed("\""), None);
+        assert_eq!(check_enclosing_quotes("\"ann\""), Some(QUOTED));
+        assert_eq!(check_enclosing_quotes("Bob \"the Builder\""), None);
+        assert_eq!(check_enclosing_quotes("\""), None);
     }
 }
