@@ -195,7 +195,10 @@ pub(crate) fn in_full(error: &dyn std::error::Error) -> String {
 
 /// Wraps an I/O error. `what` describes the operation that failed.
 pub(crate) fn io_error(what: String, source: io::Error) -> StoreError {
-    StoreError::Io { what, source }
+    StoreError::Io {
+        operation: what,
+        source,
+    }
 }
 
 /// The cluster could not be formed.

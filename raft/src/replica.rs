@@ -346,7 +346,7 @@ impl Replica {
         let membership = membership::present(self.parts.state.raft());
         let voters: Vec<u64> = membership.voter_ids().collect();
         // If the state is unreadable, the error is reported elsewhere.
-        let wishes = query::members::wishes(&self.parts.state.view()).unwrap_or_default();
+        let wishes = query::members::desired_members(&self.parts.state.view()).unwrap_or_default();
         let retiring = steward::retiring(&wishes, &known, now);
         let members = membership.nodes().map(|(&id, _)| {
             let node = NodeId(id);

@@ -6,7 +6,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use pushrail_machine::erasure::Erased;
+use pushrail_machine::erasure::ErasureKind;
 use pushrail_machine::query;
 use pushrail_model::ids::{BootId, NodeId};
 use tokio::net::TcpListener;
@@ -247,7 +247,7 @@ impl Parts {
             dir: Arc::clone(&dir),
             stop: stop.clone(),
         };
-        for what in Erased::ALL {
+        for what in ErasureKind::ALL {
             let eraser = Eraser {
                 what,
                 within: config.erase_within,
@@ -366,7 +366,7 @@ impl Parts {
             return false;
         }
         let view = self.state.view();
-        let awaits = !matches!(query::restored(&view), Ok(None));
+        let awaits = !matches!(query::restore_origin(&view), Ok(None));
         // Cache the result only once this node belongs to a cluster, because an empty node may still join a cluster
         // that was restored.
         if !awaits && matches!(query::cluster(&view), Ok(Some(_))) {

@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use arc_swap::ArcSwap;
 use bytes::Bytes;
-use pushrail_machine::store::{KeyRange, Read, StoreError, Table, Visit};
+use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::ids::LogIndex;
 use pushrail_rocks::{Properties, RocksOptions, RocksStore};
 use tokio::sync::{Notify, watch};
@@ -331,12 +331,12 @@ struct Watched {
     state: State,
 }
 
-impl Read for Watched {
+impl StoreReader for Watched {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.state.watch(self.rows.get(table, key))
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         self.state.watch(self.rows.scan(table, range, visit))
     }
 
@@ -344,7 +344,7 @@ impl Read for Watched {
         &self,
         table: Table,
         ranges: &[KeyRange],
-        visit: &mut Visit<'_>,
+        visit: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
         self.state.watch(self.rows.scan_ranges(table, ranges, visit))
     }

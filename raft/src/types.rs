@@ -9,7 +9,7 @@ use openraft::EntryPayload;
 use openraft::errors::RPCError;
 use openraft::impls::leader_id_adv;
 use openraft::raft::StreamAppendResult;
-use pushrail_machine::answers::BatchAnswer;
+use pushrail_machine::responses::BatchResult;
 pub use pushrail_model::member::NodeAddresses;
 
 openraft::declare_raft_types!(
@@ -59,4 +59,4 @@ impl fmt::Display for Payload {
 
 /// The result of applying an entry: one response per batch, in order. It is empty for an entry without batches.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct EntryAnswers(pub Vec<BatchAnswer>);
+pub struct EntryAnswers(pub Vec<BatchResult>);

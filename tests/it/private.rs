@@ -8,7 +8,7 @@ use harness::behaviour::{Answer, Behaviour};
 use harness::cluster::Shape;
 use harness::eventually::eventually;
 use harness::http;
-use pushrail_machine::store::{KeyRange, Read as _, Table};
+use pushrail_machine::store::{KeyRange, StoreReader as _, Table};
 use pushrail_rocks::{RocksOptions, RocksStore};
 
 use crate::replicas::state_of;

@@ -3,7 +3,7 @@
 use harness::behaviour::Behaviour;
 use harness::cluster::{Cluster, Shape};
 use harness::load::{Load, Plan};
-use pushrail_machine::store::{Change, Changes, Table};
+use pushrail_machine::store::{Table, WriteOp, WriteSet};
 use pushrail_rocks::{RocksOptions, RocksStore};
 
 use crate::replicas::state_of;
@@ -15,12 +15,12 @@ use crate::world::{SOON, World, metric_rises};
 async fn diverge(cluster: &mut Cluster, id: u64) {
     cluster.node(id).terminate(SOON).await;
     let store = RocksStore::open(&state_of(&cluster.node(id).data_dir()), &RocksOptions::default()).unwrap();
-    let row = Change::Put {
+    let row = WriteOp::Put {
         table: Table::Meta,
         key: vec![250],
         value: id.to_string().into(),
     };
-    store.commit(&Changes(vec![row]), &[]).unwrap();
+    store.commit(&WriteSet(vec![row]), &[]).unwrap();
     store.flush().unwrap();
     drop(store);
     cluster.restart(id);

@@ -64,7 +64,7 @@ impl Backend for ConsoleBackend {
 
     fn portal_logo(&self) -> Result<Option<(PortalLogo, Bytes)>, Status> {
         let view = self.replica.view();
-        let found = portal::settings(&view).and_then(|settings| Ok((settings, portal::image(&view)?)));
+        let found = portal::settings(&view).and_then(|settings| Ok((settings, portal::logo_image(&view)?)));
         let (settings, image) = found.map_err(|error| status::read(error.into()))?;
         Ok(message(settings).logo.zip(image))
     }

@@ -10,7 +10,7 @@ use ::metrics::gauge;
 use metrics_exporter_prometheus::PrometheusHandle;
 use pushrail_adapters::registry;
 use pushrail_machine::query;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::{DestinationRef, Hint};
 use pushrail_model::time::Timestamp;
@@ -158,8 +158,10 @@ impl Totals {
         Ok(())
     }
 
-    fn read_all(&mut self, view: &dyn Read, keyring: &Keyring) -> Result<(), StoreError> {
-        self.dead_letters = query::counts::dead_letters(view)?.into_iter().collect();
+    fn read_all(&mut self, view: &dyn StoreReader, keyring: &Keyring) -> Result<(), StoreError> {
+        self.dead_letters = query::counts::dead_letters_by_destination(view)?
+            .into_iter()
+            .collect();
         self.credentials.clear();
         let mut after = None;
         loop {
@@ -175,10 +177,15 @@ impl Totals {
         }
     }
 
-    fn read_changed(&mut self, view: &dyn Read, keyring: &Keyring, hint: Hint) -> Result<(), StoreError> {
+    fn read_changed(
+        &mut self,
+        view: &dyn StoreReader,
+        keyring: &Keyring,
+        hint: Hint,
+    ) -> Result<(), StoreError> {
         match hint {
             Hint::Health { destination: of, .. } => {
-                match query::counts::destination(view, of.0, of.1, of.2)?.dead {
+                match query::counts::for_destination(view, of.0, of.1, of.2)?.dead {
                     0 => drop(self.dead_letters.remove(&of)),
                     dead => drop(self.dead_letters.insert(of, dead)),
                 }
@@ -201,7 +208,7 @@ impl Totals {
 
     fn read_destination(
         &mut self,
-        view: &dyn Read,
+        view: &dyn StoreReader,
         keyring: &Keyring,
         of: DestinationRef,
         destination: &Destination,
@@ -231,7 +238,7 @@ fn credentials(keyring: &Keyring, destination: &Destination) -> (SealState, bool
 /// Counts the private events whose keys are still encrypted with a retiring key. A retiring key is any key in the
 /// keyring except the first. Counting stops after the first page that has such an event, so the result is a lower
 /// bound. Zero means that no private event needs a retiring key.
-fn retiring_event_keys(view: &dyn Read, keyring: &Keyring) -> Result<u64, StoreError> {
+fn retiring_event_keys(view: &dyn StoreReader, keyring: &Keyring) -> Result<u64, StoreError> {
     if !keyring.is_rotating() {
         return Ok(0);
     }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use pushrail_adapters::identity::{Identity, signing};
 use pushrail_adapters::net::Net;
 use pushrail_machine::query::{self, config};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::ids::TenantNo;
 use pushrail_model::issuer::TOKEN_LIFETIME;
 use pushrail_model::shard::Partition;
@@ -38,7 +38,7 @@ pub(crate) fn net_for(
 
 /// Returns the cluster time that decides which keys sign and are published. It is never earlier than the last change in
 /// `view`, even if this node has not heard from the leader since.
-pub(crate) fn key_time(replica: &Replica, view: &dyn Read) -> Result<Timestamp, StoreError> {
+pub(crate) fn key_time(replica: &Replica, view: &dyn StoreReader) -> Result<Timestamp, StoreError> {
     Ok(query::clock(view)?.max(replica.lease().state_now()))
 }
 

@@ -8,7 +8,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use pushrail_api::v1;
 use pushrail_machine::command::{Command, RecordCertificateWarning};
-use pushrail_machine::query::notices::{Candidates, Happened, Notice, expiring_certificates, find};
+use pushrail_machine::query::notices::{
+    Notice, NoticeCandidates, NoticeDetails, expiring_certificates, find,
+};
 use pushrail_machine::query::{self};
 use pushrail_machine::store::StoreError;
 use pushrail_model::hint::Hint;
@@ -42,7 +44,7 @@ const TOGETHER_MAX: usize = 100;
 struct Watch {
     term: u64,
     since: Timestamp,
-    candidates: Candidates,
+    candidates: NoticeCandidates,
     /// Whether `candidates` includes every destination that has changed after the time `since`. This is false for a new
     /// leader, and after hints were missed.
     has_all_candidates: bool,
@@ -67,7 +69,7 @@ pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> S
         let mut present = begun.unwrap_or_else(|| Watch {
             term: leadership.term,
             since: now.minus(LOOKS_BACK),
-            candidates: Candidates::default(),
+            candidates: NoticeCandidates::default(),
             has_all_candidates: false,
             told: HashSet::new(),
         });
@@ -114,7 +116,7 @@ async fn look(
         notices.extend(expiring_certificates(&view, now, TOGETHER_MAX)?);
         Ok((notices, candidates, query::clock(&view)?))
     });
-    let found: Result<(Vec<Notice>, Candidates, Timestamp), StoreError> =
+    let found: Result<(Vec<Notice>, NoticeCandidates, Timestamp), StoreError> =
         joined(found.await).ok_or(Interrupted::Refused)?;
     let (notices, mut candidates, clock) = found.map_err(Interrupted::Store)?;
     let mut events = Vec::new();
@@ -155,7 +157,7 @@ async fn look(
     if watch.told.len() > TOLD_MAX {
         watch.told.clear();
     }
-    candidates.remove_found(minutes_until);
+    candidates.remove_checked(minutes_until);
     (watch.since, watch.candidates, watch.has_all_candidates) = (clock, candidates, true);
     record_warnings(operations, &notices).await
 }
@@ -167,7 +169,11 @@ async fn look(
 async fn record_warnings(operations: &Operations, notices: &[Notice]) -> Result<(), Interrupted> {
     let deadline = Instant::now() + ANSWER_WITHIN;
     let proposals = notices.iter().filter_map(|notice| {
-        let Happened::CertificateExpiring { of, expires } = notice.happened else {
+        let NoticeDetails::CertificateExpiring {
+            destination_ref: of,
+            expires,
+        } = notice.details
+        else {
             return None;
         };
         let (partition, tenant, destination) = of;
@@ -194,15 +200,15 @@ fn key(notice: &Notice) -> String {
         tenant,
         destination,
         at,
-        happened,
+        details: happened,
         ..
     } = notice;
     match happened {
-        Happened::Failing { .. } => format!("pushrail/failing/{tenant}/{destination}/{}", at.0),
-        Happened::Recovered => format!("pushrail/recovered/{tenant}/{destination}/{}", at.0),
+        NoticeDetails::Failing { .. } => format!("pushrail/failing/{tenant}/{destination}/{}", at.0),
+        NoticeDetails::Recovered => format!("pushrail/recovered/{tenant}/{destination}/{}", at.0),
         // The numbers distinguish the destination from a deleted one that had the same id.
-        Happened::CertificateExpiring {
-            of: (_, owner, number),
+        NoticeDetails::CertificateExpiring {
+            destination_ref: (_, owner, number),
             expires,
         } => {
             format!(
@@ -210,37 +216,39 @@ fn key(notice: &Notice) -> String {
                 owner.0, number.0, expires.0
             )
         }
-        Happened::DeadLetters { cause, .. } => {
+        NoticeDetails::DeadLetters { cause, .. } => {
             format!("pushrail/dead/{tenant}/{destination}/{cause:?}/{}", at.0)
         }
-        Happened::Disabled { change } | Happened::Replayed { change, .. } => format!("pushrail/{change}"),
+        NoticeDetails::Disabled { change } | NoticeDetails::Replayed { change, .. } => {
+            format!("pushrail/{change}")
+        }
     }
 }
 
 fn event(tenant: &TenantId, key: &str, notice: &Notice) -> v1::NewEvent {
-    let (event_type, more) = match &notice.happened {
-        Happened::Failing { failures, last } => {
+    let (event_type, more) = match &notice.details {
+        NoticeDetails::Failing { failures, last } => {
             let why = last.map(convert::health::failure).unwrap_or_default();
             (
                 "pushrail.destination.failing",
                 json!({ "failures": failures, "why": why }),
             )
         }
-        Happened::Recovered => ("pushrail.destination.recovered", json!({})),
-        Happened::Disabled { .. } => ("pushrail.destination.disabled", json!({})),
-        Happened::CertificateExpiring { expires, .. } => {
+        NoticeDetails::Recovered => ("pushrail.destination.recovered", json!({})),
+        NoticeDetails::Disabled { .. } => ("pushrail.destination.disabled", json!({})),
+        NoticeDetails::CertificateExpiring { expires, .. } => {
             let expires = convert::rfc3339(*expires);
             (
                 "pushrail.destination.certificate_expiring",
                 json!({ "expires": expires }),
             )
         }
-        Happened::DeadLetters { cause, count } => {
+        NoticeDetails::DeadLetters { cause, count } => {
             let cause = convert::cause(*cause).as_str_name().trim_start_matches("CAUSE_");
             let more = json!({ "cause": cause.to_lowercase(), "count": count });
             ("pushrail.dead_letter.created", more)
         }
-        Happened::Replayed { job, count, .. } => {
+        NoticeDetails::Replayed { job, count, .. } => {
             let job = job.map(|job| job.to_string());
             ("pushrail.replay.finished", json!({ "job": job, "count": count }))
         }
@@ -284,19 +292,19 @@ mod tests {
 
     use super::*;
 
-    fn notice(destination: &str, happened: Happened) -> Notice {
+    fn notice(destination: &str, happened: NoticeDetails) -> Notice {
         Notice {
             tenant: "acme".parse().unwrap(),
             destination: destination.to_owned(),
             kind: "webhook".to_owned(),
             at: Timestamp(1_000_000),
-            happened,
+            details: happened,
         }
     }
 
     #[test]
     fn a_notice_says_what_happened_to_what() {
-        let dead = Happened::DeadLetters {
+        let dead = NoticeDetails::DeadLetters {
             cause: Cause::TooLarge,
             count: 7,
         };
@@ -317,7 +325,7 @@ mod tests {
     #[test]
     fn long_ids_have_a_key_that_fits() {
         let long = "d".repeat(128);
-        let notice = notice(&long, Happened::Recovered);
+        let notice = notice(&long, NoticeDetails::Recovered);
         let mut other = notice.clone();
         other.tenant = "t".repeat(128).parse().unwrap();
 

@@ -26,8 +26,8 @@ use std::time::{Duration, Instant};
 
 use ::metrics::counter;
 use pushrail_machine::command::Command;
-use pushrail_machine::query::upkeep::{Keeper, keepers};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::query::upkeep::{TenantRetention, tenant_retentions};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
@@ -149,7 +149,7 @@ async fn apply_retention(
         now,
         keepers: Arc::new(Vec::new()),
     };
-    retention.keepers = Arc::new(retention.query(|_, read, _| keepers(read)).await?);
+    retention.keepers = Arc::new(retention.query(|_, read, _| tenant_retentions(read)).await?);
     disabled::disable(&retention).await?;
     disabled::give_up_held(&retention).await?;
     let dead_letters = dead_letters::expire(&retention).await?;
@@ -184,14 +184,16 @@ struct RetentionRun {
     /// The time on the state's clock when the run started. A row that had expired by then is still expired when the
     /// command that deletes it is applied.
     now: Timestamp,
-    keepers: Arc<Vec<Keeper>>,
+    keepers: Arc<Vec<TenantRetention>>,
 }
 
 impl RetentionRun {
     /// Queries this node's state on a thread that may block.
     async fn query<T: Send + 'static>(
         &self,
-        query: impl FnOnce(&[Keeper], &dyn Read, Timestamp) -> Result<T, StoreError> + Send + 'static,
+        query: impl FnOnce(&[TenantRetention], &dyn StoreReader, Timestamp) -> Result<T, StoreError>
+        + Send
+        + 'static,
     ) -> Result<T, Interrupted> {
         let (view, keepers, now) = (self.replica.view(), Arc::clone(&self.keepers), self.now);
         let asked = tokio::task::spawn_blocking(move || query(&keepers, &view, now)).await;

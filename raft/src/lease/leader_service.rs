@@ -205,7 +205,7 @@ impl LeaderService {
         if is_member || !applied {
             return Ok(false);
         }
-        let wishes = query::members::wishes(&self.state.view()).map_err(unreadable)?;
+        let wishes = query::members::desired_members(&self.state.view()).map_err(unreadable)?;
         Ok(wishes.get(&node).is_some_and(DesiredMember::is_retired))
     }
 
@@ -298,7 +298,7 @@ impl LeaderService {
     }
 
     fn owner(&self, shard: ShardId) -> Result<Option<Owned>, LeaderError> {
-        let ownership = query::assignment::of(&self.state.view(), shard).map_err(unreadable)?;
+        let ownership = query::assignment::for_shard(&self.state.view(), shard).map_err(unreadable)?;
         Ok(ownership.map(|Ownership { owner, epoch, .. }| Owned {
             owner,
             epoch: epoch.0,

@@ -102,13 +102,13 @@ impl Steward {
         let view = self.state.view();
         let now = self.clock.monotonic();
         let nodes: BTreeMap<_, _> = membership::members(self.state.raft()).into_iter().collect();
-        let wishes = query::members::wishes(&view)?;
+        let wishes = query::members::desired_members(&view)?;
         // Shard ownership only matters for members that are leaving.
         let leaving = wishes
             .iter()
             .any(|(node, wish)| wish.is_retired() && nodes.contains_key(node));
         let assignment = if leaving {
-            query::assignment::all(&view)?
+            query::assignment::list_all(&view)?
         } else {
             Vec::new()
         };

@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-use pushrail_machine::answers::Answers;
 use pushrail_machine::command::Batch;
+use pushrail_machine::responses::BatchResponses;
 use pushrail_model::ids::{BatchNumber, BootId, NodeId};
 use pushrail_model::limits;
 use pushrail_model::token::ConsistencyToken;
@@ -337,7 +337,7 @@ impl Batcher {
         }
     }
 
-    fn settle(&mut self, number: BatchNumber, answers: Answers, term: u64) {
+    fn settle(&mut self, number: BatchNumber, answers: BatchResponses, term: u64) {
         self.pause = PAUSE_MIN;
         let Some(open) = self.open.remove(&number) else {
             return;

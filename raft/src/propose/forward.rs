@@ -237,7 +237,7 @@ pub(crate) fn outcome_to(outcome: Outcome) -> proto::forward_answer::Outcome {
     match outcome {
         Outcome::Answered { answers, term } => Message::Answered(proto::Answered {
             term,
-            answers: codec::encode_answers(&answers),
+            answers: codec::encode_responses(&answers),
         }),
         Outcome::Retired => Message::Retired(proto::Retired {}),
         Outcome::Refused { leader, why } => Message::Refused(proto::Refused {
@@ -252,7 +252,7 @@ pub(crate) fn outcome_to(outcome: Outcome) -> proto::forward_answer::Outcome {
 fn outcome_from(outcome: Option<proto::forward_answer::Outcome>) -> Outcome {
     use proto::forward_answer::Outcome as Message;
     match outcome {
-        Some(Message::Answered(message)) => match codec::decode_answers(message.answers) {
+        Some(Message::Answered(message)) => match codec::decode_responses(message.answers) {
             Ok(answers) => Outcome::Answered {
                 answers,
                 term: message.term,

@@ -14,8 +14,8 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::{ClientWriteError, Fatal};
 use openraft::impls::ProgressResponder;
 use openraft::raft::ClientWriteResult;
-use pushrail_machine::answers::{Answers, BatchAnswer};
 use pushrail_machine::codec;
+use pushrail_machine::responses::{BatchResponses, BatchResult};
 use pushrail_model::ids::{BatchNumber, NodeId};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc};
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -47,7 +47,7 @@ pub(crate) enum Outcome {
     /// The batch was applied, either when it was sent this time or when it was sent earlier.
     Answered {
         /// The responses to its commands.
-        answers: Answers,
+        answers: BatchResponses,
         /// The term of the entry.
         term: u64,
     },
@@ -347,10 +347,10 @@ fn answer_all(gathered: Vec<Arrival>, result: Result<ClientWriteResult<TypeConfi
     }
 }
 
-fn answered(batch: BatchAnswer, term: u64) -> Outcome {
+fn answered(batch: BatchResult, term: u64) -> Outcome {
     match batch {
-        BatchAnswer::Answered(answers) => Outcome::Answered { answers, term },
-        BatchAnswer::Retired => Outcome::Retired,
+        BatchResult::Applied(answers) => Outcome::Answered { answers, term },
+        BatchResult::Retired => Outcome::Retired,
     }
 }
 

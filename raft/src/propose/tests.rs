@@ -8,8 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use pushrail_machine::answers::Answers;
 use pushrail_machine::command::{AdvanceJob, PutTenant};
+use pushrail_machine::responses::BatchResponses;
 use pushrail_model::ids::{JobNo, LogIndex, TenantNo};
 use pushrail_model::job::JobCursor;
 use pushrail_model::response::Response;
@@ -275,7 +275,7 @@ async fn commands_that_are_much_work_share_a_batch_only_as_far_as_an_entry_shoul
             from: JobCursor::default(),
             taken_max: 256,
             read_max: 1024,
-            passed_by: None,
+            skipped_range: None,
         })
     };
     for _ in 0..40 {

@@ -152,7 +152,7 @@ fn apply_next(
         last = Some(entry.log_id);
         let answers = apply_entry(&mut txn, entry, &mut membership, &mut hints, &mut verifies)?;
         answered.extend(responder.map(|responder| (responder, answers)));
-        if verifies || txn.rows() >= WRITE_ROWS || txn.ranges() >= WRITE_RANGES {
+        if verifies || txn.row_count() >= WRITE_ROWS || txn.range_count() >= WRITE_RANGES {
             break;
         }
     }
@@ -192,9 +192,9 @@ fn apply_entry(
             let mut commands = entry.batches.iter().flat_map(|batch| &batch.commands);
             // A duplicate batch leaves the verification row unchanged, so it starts no new comparison.
             *verifies = commands.any(|command| matches!(command, Command::VerifyState(_)))
-                && query::verification(txn)?.is_some_and(|row| row.index == index);
+                && query::last_verification(txn)?.is_some_and(|row| row.index == index);
             hints.extend(applied.hints);
-            Ok(EntryAnswers(applied.answers))
+            Ok(EntryAnswers(applied.results))
         }
         EntryPayload::Membership(new) => {
             *membership = Some(StoredMembership::new(Some(entry.log_id), new));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pushrail_machine::store::{KeyRange, Read, StoreError, Table, Visit};
+use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::ids::LogIndex;
 use pushrail_rocks::Properties;
 use tokio::sync::watch;
@@ -102,18 +102,18 @@ struct Unreadable {
 impl Unreadable {
     fn error(&self) -> StoreError {
         StoreError::Io {
-            what: "read the state".to_owned(),
+            operation: "read the state".to_owned(),
             source: std::io::Error::other(self.why.clone()),
         }
     }
 }
 
-impl Read for Unreadable {
+impl StoreReader for Unreadable {
     fn get(&self, _table: Table, _key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         Err(self.error())
     }
 
-    fn scan(&self, _table: Table, _range: KeyRange, _visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, _table: Table, _range: KeyRange, _visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         Err(self.error())
     }
 }

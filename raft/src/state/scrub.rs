@@ -140,7 +140,7 @@ fn show_progress(state: &State, round: &Round, expected: Option<u64>) {
 mod tests {
     use std::fs;
 
-    use pushrail_machine::store::{Change, Changes, Table};
+    use pushrail_machine::store::{Table, WriteOp, WriteSet};
     use pushrail_rocks::RocksOptions;
 
     use super::*;
@@ -156,13 +156,13 @@ mod tests {
     fn damage_that_nobody_reads_is_found_in_the_background() {
         let dir = tempfile::tempdir().unwrap();
         let state = open(dir.path(), Standing::Fresh);
-        let rows = (0..2000_u32).map(|row| Change::Put {
+        let rows = (0..2000_u32).map(|row| WriteOp::Put {
             table: Table::Deliveries,
             key: row.to_be_bytes().to_vec(),
             value: row.to_string().repeat(50).into(),
         });
         let current = state.current();
-        current.store.commit(&Changes(rows.collect()), &[]).unwrap();
+        current.store.commit(&WriteSet(rows.collect()), &[]).unwrap();
         current.store.flush().unwrap();
         drop((current, state));
         let table = fs::read_dir(dir.path().join("db-1"))
@@ -200,7 +200,7 @@ mod tests {
     fn a_whole_state_is_read_to_its_end_and_ends_when_it_is_told() {
         let dir = tempfile::tempdir().unwrap();
         let state = open(dir.path(), Standing::Fresh);
-        let rows = Table::ALL.map(|table| Change::Put {
+        let rows = Table::ALL.map(|table| WriteOp::Put {
             table,
             key: b"key".to_vec(),
             value: vec![7; 3000].into(),
@@ -208,7 +208,7 @@ mod tests {
         state
             .current()
             .store
-            .commit(&Changes(rows.to_vec()), &[])
+            .commit(&WriteSet(rows.to_vec()), &[])
             .unwrap();
         let mut round = Round::begin(&state);
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use pushrail_machine::digest::Digest;
+use pushrail_machine::digest::StateDigest;
 use pushrail_model::ids::{LogIndex, NodeId};
 
 /// What one node knows about a comparison of the nodes' states.
@@ -13,7 +13,7 @@ pub struct Comparison {
     /// The voters at that entry.
     pub voters: BTreeSet<NodeId>,
     /// All members at that entry, each with its digest once that is known.
-    pub digests: BTreeMap<NodeId, Option<Digest>>,
+    pub digests: BTreeMap<NodeId, Option<StateDigest>>,
     /// Whether this node has stopped waiting for digests.
     pub finished: bool,
 }
@@ -52,12 +52,12 @@ impl Comparison {
             .is_some_and(|(own, agreed)| own != agreed)
     }
 
-    pub(crate) fn digest(&self, node: NodeId) -> Option<Digest> {
+    pub(crate) fn digest(&self, node: NodeId) -> Option<StateDigest> {
         self.digests.get(&node).copied().flatten()
     }
 
     /// Returns the digest that more than half of all voters share. "All voters" includes those that have not responded.
-    pub(crate) fn majority(&self) -> Option<Digest> {
+    pub(crate) fn majority(&self) -> Option<StateDigest> {
         let votes = || self.voters.iter().filter_map(|voter| self.digest(*voter));
         votes().find(|digest| votes().filter(|other| other == digest).count() > self.voters.len() / 2)
     }
@@ -82,7 +82,7 @@ mod tests {
             ([7, 8, 0, 7], Outcome::NoMajority, None),
             ([7, 8, 9, 7], Outcome::NoMajority, None),
         ] {
-            let digests = digests.map(|digest| (digest > 0).then_some(Digest(digest)));
+            let digests = digests.map(|digest| (digest > 0).then_some(StateDigest(digest)));
             let comparison = Comparison {
                 index: LogIndex(1),
                 voters: (1..=3).map(NodeId).collect(),

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use pushrail_machine::store::{KeyRange, Read, StoreError, Table, Visit};
+use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::ids::LogIndex;
 use pushrail_model::token::ConsistencyToken;
 
@@ -22,14 +22,14 @@ pub enum Freshness {
 /// A consistent view of the state at one index. It is cheap to clone, and keeps old files on disk until it is dropped.
 #[derive(Clone)]
 pub struct View {
-    rows: Arc<dyn Read + Send + Sync>,
+    rows: Arc<dyn StoreReader + Send + Sync>,
     term: u64,
     applied: LogIndex,
 }
 
 impl View {
     /// Creates a view of `rows`, which reflect all entries up to `applied`.
-    pub(crate) fn new(rows: Arc<dyn Read + Send + Sync>, term: u64, applied: LogIndex) -> Self {
+    pub(crate) fn new(rows: Arc<dyn StoreReader + Send + Sync>, term: u64, applied: LogIndex) -> Self {
         Self { rows, term, applied }
     }
 
@@ -48,12 +48,12 @@ impl View {
     }
 }
 
-impl Read for View {
+impl StoreReader for View {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.rows.get(table, key)
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         self.rows.scan(table, range, visit)
     }
 
@@ -61,7 +61,7 @@ impl Read for View {
         &self,
         table: Table,
         ranges: &[KeyRange],
-        visit: &mut Visit<'_>,
+        visit: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
         self.rows.scan_ranges(table, ranges, visit)
     }

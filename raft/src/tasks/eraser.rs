@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use pushrail_machine::erasure::{self, Erased};
+use pushrail_machine::erasure::{self, ErasureKind};
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
 use pushrail_model::time::Timestamp;
@@ -40,7 +40,7 @@ const RETRY_MIN: Duration = Duration::from_secs(10);
 
 /// The task that removes one kind of erased data, payloads or keys, from this node's disk. Each removal is a *pass*.
 pub(crate) struct Eraser {
-    pub(crate) what: Erased,
+    pub(crate) what: ErasureKind,
     pub(crate) within: Duration,
     pub(crate) state: State,
     pub(crate) trimmer: Trimmer,
@@ -74,7 +74,7 @@ impl Eraser {
                 return Ok(());
             }
             let pending = last.index > record.clean.index;
-            if self.what == Erased::Payloads {
+            if self.what == ErasureKind::Payloads {
                 metrics::gauge!(ERASURE_PENDING).set(u8::from(pending));
             }
             if !pending {
@@ -109,7 +109,7 @@ impl Eraser {
         let view = self.state.view()?;
         let (state_time, wall) = (query::clock(&view)?, self.clock.wall());
         let position = Position {
-            index: erasure::last(&view, self.what)?.map_or(0, |last| last.index.0),
+            index: erasure::last_erasure(&view, self.what)?.map_or(0, |last| last.index.0),
             time_micros: state_time.min(wall).0,
         };
         Ok((position, state_time.max(wall)))

@@ -13,8 +13,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::join_all;
 use metrics::gauge;
-use pushrail_machine::digest::{Digest, digest};
-use pushrail_machine::store::{KeyRange, Read, StoreError, Table, Visit};
+use pushrail_machine::digest::{StateDigest, digest};
+use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::ids::{LogIndex, NodeId};
 use pushrail_rocks::View;
 use tokio::time::{Instant, sleep, timeout};
@@ -145,7 +145,7 @@ impl Verifier {
         Ok(())
     }
 
-    async fn exchange(&self, node: NodeId, index: LogIndex, own: Digest) {
+    async fn exchange(&self, node: NodeId, index: LogIndex, own: StateDigest) {
         let mut until = Instant::now() + PATIENCE;
         while Instant::now() < until {
             let answer = self.ask(node, index, own).await.unwrap_or_default();
@@ -159,7 +159,7 @@ impl Verifier {
         }
     }
 
-    async fn ask(&self, node: NodeId, index: LogIndex, own: Digest) -> Option<proto::DigestResponse> {
+    async fn ask(&self, node: NodeId, index: LogIndex, own: StateDigest) -> Option<proto::DigestResponse> {
         let mut client = self
             .peers
             .client(node, &self.peers.place(node)?, Purpose::Batcher)
@@ -173,7 +173,7 @@ impl Verifier {
     }
 
     /// Records a member's digest, updates the metrics, and stops this node if it has diverged.
-    fn record(&self, index: LogIndex, node: NodeId, digest: Digest) {
+    fn record(&self, index: LogIndex, node: NodeId, digest: StateDigest) {
         let mut latest = self.lock();
         let Some(comparison) = latest.as_mut().filter(|latest| latest.index == index) else {
             return;
@@ -229,12 +229,12 @@ struct Paced {
     abandoned: CancellationToken,
 }
 
-impl Read for Paced {
+impl StoreReader for Paced {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.view.get(table, key)
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         self.view.scan(table, range, &mut |key, value| {
             self.bytes.set(self.bytes.get() + key.len() + value.len());
             if self.bytes.get() >= PIECE_BYTES {
@@ -249,10 +249,10 @@ impl Read for Paced {
     }
 }
 
-fn to_wire(digest: Digest) -> Bytes {
+fn to_wire(digest: StateDigest) -> Bytes {
     Bytes::copy_from_slice(&digest.0.to_be_bytes())
 }
 
-fn from_wire(bytes: &[u8]) -> Option<Digest> {
-    Some(Digest(u128::from_be_bytes(bytes.try_into().ok()?)))
+fn from_wire(bytes: &[u8]) -> Option<StateDigest> {
+    Some(StateDigest(u128::from_be_bytes(bytes.try_into().ok()?)))
 }

@@ -26,7 +26,7 @@ async fn give(replica: &Replica, to: u64, from_epoch: u64) -> LogIndex {
                 shard: shard(),
                 from_epoch: Epoch(from_epoch),
                 to: NodeId(to),
-                how: MoveKind::Give,
+                kind: MoveKind::Give,
             }],
         }))
         .await

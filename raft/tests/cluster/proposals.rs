@@ -175,11 +175,11 @@ fn batch(boot: u64, number: u64, lowest_open: u64, id: &str) -> proto::ForwardBa
     }
 }
 
-fn answers(outcome: &Outcome) -> pushrail_machine::answers::Answers {
+fn answers(outcome: &Outcome) -> pushrail_machine::responses::BatchResponses {
     let Outcome::Answered(answered) = outcome else {
         panic!("{outcome:?}");
     };
-    codec::decode_answers(answered.answers.clone()).unwrap()
+    codec::decode_responses(answered.answers.clone()).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -17,7 +17,7 @@ use bytes::Bytes;
 use pushrail_machine::apply;
 use pushrail_machine::codec::{decode_entry, encode_batch, encode_entry_payload};
 use pushrail_machine::command::{
-    AcceptEvents, Batch, Bucketed, Command, PutDestination, PutRoute, PutTenant, RecordAttempts,
+    AcceptEvents, Batch, BucketKind, Command, PutDestination, PutRoute, PutTenant, RecordAttempts,
 };
 use pushrail_machine::query::{self, upkeep};
 use pushrail_machine::txn::Txn;
@@ -42,11 +42,11 @@ use pushrail_rocks::{RocksOptions, RocksStore};
 /// The number of days that the data is spread over. The tenants' retention has the same length.
 const DAYS: u64 = 10;
 const TENANTS: usize = 8;
-const IN_ENTRY: usize = 250;
+const EVENTS_PER_ENTRY: usize = 250;
 /// One in this many deliveries becomes a dead letter.
-const DEATHS: u64 = 50;
+const DEAD_LETTER_INTERVAL: u64 = 50;
 const PAYLOAD_BYTES: usize = 512;
-const BEGINNING: Timestamp = Timestamp(20_000 * Span::DAY.0);
+const START_TIME: Timestamp = Timestamp(20_000 * Span::DAY.0);
 
 fn main() {
     if std::env::args().any(|argument| argument == "--list") {
@@ -56,11 +56,11 @@ fn main() {
     let attempts = std::env::args().find_map(|argument| argument.parse::<u64>().ok());
     let attempts = attempts.unwrap_or(1_000_000);
     let folder = tempfile::tempdir().unwrap();
-    let mut log = Log::new(RocksStore::open(folder.path(), &RocksOptions::default()).unwrap());
+    let mut log = TimedMachine::new(RocksStore::open(folder.path(), &RocksOptions::default()).unwrap());
     let tenants = set_up(&mut log);
     let built = Instant::now();
-    fill(&mut log, &tenants, attempts);
-    log.rest();
+    populate_store(&mut log, &tenants, attempts);
+    log.wait_for_compactions();
     println!(
         "{attempts} attempts over {DAYS} days, built in {:?}",
         built.elapsed()
@@ -68,18 +68,24 @@ fn main() {
 
     // Idempotency keys are kept for at most a week, so a real cluster would already have deleted the oldest keys.
     // Delete them before the measurement starts.
-    log.time = BEGINNING.plus(Span(DAYS * Span::DAY.0));
-    keys(&mut log);
-    log.rest();
+    log.time = START_TIME.plus(Span(DAYS * Span::DAY.0));
+    bench_idempotency_keys(&mut log);
+    log.wait_for_compactions();
     log.time = log.time.plus(Span::DAY);
     println!("a day later:");
-    for job in [letters, keys, days, events, retained] {
+    for job in [
+        bench_dead_letters,
+        bench_idempotency_keys,
+        bench_attempts,
+        bench_events,
+        bench_retained_events,
+    ] {
         job(&mut log);
     }
 }
 
 /// Returns this thread's CPU time, which other processes on the machine do not affect.
-fn on_cpu() -> Duration {
+fn thread_cpu_time() -> Duration {
     let spent = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     let nanos = spent.split(' ').next().and_then(|nanos| nanos.parse().ok());
     Duration::from_nanos(nanos.unwrap_or_default())
@@ -93,7 +99,7 @@ fn bytes_read() -> u64 {
 }
 
 /// Decodes, applies and commits entries, which is all the work of the apply thread.
-struct Log {
+struct TimedMachine {
     store: RocksStore,
     index: u64,
     time: Timestamp,
@@ -103,12 +109,12 @@ struct Log {
     read: u64,
 }
 
-impl Log {
+impl TimedMachine {
     fn new(store: RocksStore) -> Self {
         Self {
             store,
             index: 0,
-            time: BEGINNING,
+            time: START_TIME,
             steps: Vec::new(),
             read: 0,
         }
@@ -126,18 +132,18 @@ impl Log {
         let payload = encode_entry_payload(self.time, &[encode_batch(&batch)]);
 
         let read = bytes_read();
-        let (start, before) = (Instant::now(), on_cpu());
+        let (start, before) = (Instant::now(), thread_cpu_time());
         let entry = decode_entry(1, LogIndex(self.index), &payload).unwrap();
         let view = self.store.view();
         let mut txn = Txn::new(&view);
         apply(&mut txn, &entry).unwrap();
         self.store.commit(&txn.into_changes(), &[]).unwrap();
-        self.steps.push((start.elapsed(), on_cpu() - before));
+        self.steps.push((start.elapsed(), thread_cpu_time() - before));
         self.read += bytes_read() - read;
     }
 
     /// Resets the measurements, flushes, and waits until no compaction is running.
-    fn rest(&mut self) {
+    fn wait_for_compactions(&mut self) {
         self.steps.clear();
         self.read = 0;
         self.store.flush().unwrap();
@@ -147,34 +153,34 @@ impl Log {
     }
 
     /// Prints a task's measurements and resets them.
-    fn lap(&mut self, job: &str, rows: u64, looked: Duration) {
+    fn report_and_reset(&mut self, job: &str, rows: u64, scan_time: Duration) {
         let steps = std::mem::take(&mut self.steps);
         let read = std::mem::take(&mut self.read) / 1024;
-        let whole: Duration = steps.iter().map(|(_, on_cpu)| on_cpu).sum();
+        let cpu_time: Duration = steps.iter().map(|(_, on_cpu)| on_cpu).sum();
         let longest = steps.iter().map(|(_, on_cpu)| *on_cpu).max().unwrap_or_default();
-        let by_the_clock: Duration = steps.iter().map(|(clock, _)| clock).sum();
+        let wall_time: Duration = steps.iter().map(|(clock, _)| clock).sum();
         println!(
-            "{job}: {rows} in {} steps, {whole:.1?} of apply in all ({by_the_clock:.1?} by the clock), the longest \
-             {longest:.2?}, {read} KiB read; {looked:.1?} of looking",
+            "{job}: {rows} in {} steps, {cpu_time:.1?} of apply in all ({wall_time:.1?} by the clock), the longest \
+             {longest:.2?}, {read} KiB read; {scan_time:.1?} of looking",
             steps.len(),
         );
     }
 }
 
-fn looked<T>(spent: &mut Duration, look: impl FnOnce() -> T) -> T {
+fn time_scan<T>(spent: &mut Duration, scan: impl FnOnce() -> T) -> T {
     let start = Instant::now();
-    let found = look();
+    let found = scan();
     *spent += start.elapsed();
     found
 }
 
-fn letters(log: &mut Log) {
+fn bench_dead_letters(log: &mut TimedMachine) {
     let (mut rows, mut spent) = (0, Duration::ZERO);
     loop {
         let view = log.store.view();
-        let found = looked(&mut spent, || {
-            let keepers = upkeep::keepers(&view).unwrap();
-            upkeep::letters::over(&view, &keepers, log.time).unwrap()
+        let found = time_scan(&mut spent, || {
+            let retentions = upkeep::tenant_retentions(&view).unwrap();
+            upkeep::expired_dead_letters::find_expired(&view, &retentions, log.time).unwrap()
         });
         if found.is_empty() {
             break;
@@ -184,24 +190,24 @@ fn letters(log: &mut Log) {
             log.apply(Command::ExpireDeadLetters(command));
         }
     }
-    log.lap("dead letters", rows, spent);
+    log.report_and_reset("dead letters", rows, spent);
 }
 
-fn keys(log: &mut Log) {
-    buckets(log, Bucketed::IdempotencyKeys, "hours of idempotency keys");
+fn bench_idempotency_keys(log: &mut TimedMachine) {
+    bench_buckets(log, BucketKind::IdempotencyKeys, "hours of idempotency keys");
 }
 
-fn days(log: &mut Log) {
-    buckets(log, Bucketed::Attempts, "days of attempts");
+fn bench_attempts(log: &mut TimedMachine) {
+    bench_buckets(log, BucketKind::Attempts, "days of attempts");
 }
 
-fn buckets(log: &mut Log, rows: Bucketed, job: &str) {
+fn bench_buckets(log: &mut TimedMachine, rows: BucketKind, job: &str) {
     let (mut count, mut spent) = (0, Duration::ZERO);
     loop {
         let view = log.store.view();
-        let found = looked(&mut spent, || {
-            let keepers = upkeep::keepers(&view).unwrap();
-            upkeep::buckets::over(&view, rows, &keepers, log.time, 256).unwrap()
+        let found = time_scan(&mut spent, || {
+            let retentions = upkeep::tenant_retentions(&view).unwrap();
+            upkeep::buckets::find_expired(&view, rows, &retentions, log.time, 256).unwrap()
         });
         if found.is_empty() {
             break;
@@ -211,19 +217,19 @@ fn buckets(log: &mut Log, rows: Bucketed, job: &str) {
             log.apply(Command::DropBuckets(command));
         }
     }
-    log.lap(job, count, spent);
+    log.report_and_reset(job, count, spent);
 }
 
-fn events(log: &mut Log) {
+fn bench_events(log: &mut TimedMachine) {
     let (mut rows, mut spent) = (0, Duration::ZERO);
     loop {
         let view = log.store.view();
-        let found = looked(&mut spent, || {
-            let keepers = upkeep::keepers(&view).unwrap();
-            let over = keepers
+        let found = time_scan(&mut spent, || {
+            let retentions = upkeep::tenant_retentions(&view).unwrap();
+            let expired = retentions
                 .iter()
-                .map(|keeper| upkeep::events::over(&view, keeper, log.time));
-            over.filter_map(Result::unwrap).collect::<Vec<_>>()
+                .map(|tenant_retention| upkeep::events::find_expired(&view, tenant_retention, log.time));
+            expired.filter_map(Result::unwrap).collect::<Vec<_>>()
         });
         if found.is_empty() {
             break;
@@ -233,30 +239,30 @@ fn events(log: &mut Log) {
             log.apply(Command::DropEvents(command));
         }
     }
-    log.lap("events with their deliveries", rows, spent);
+    log.report_and_reset("events with their deliveries", rows, spent);
 }
 
-fn retained(log: &mut Log) {
+fn bench_retained_events(log: &mut TimedMachine) {
     let (mut rows, mut spent) = (0, Duration::ZERO);
     let view = log.store.view();
-    for keeper in upkeep::keepers(&view).unwrap() {
-        let found = looked(&mut spent, || {
-            upkeep::retained::look(&view, &keeper, None, usize::MAX, log.time).unwrap()
+    for tenant_retention in upkeep::tenant_retentions(&view).unwrap() {
+        let found = time_scan(&mut spent, || {
+            upkeep::retained::scan_retained(&view, &tenant_retention, None, usize::MAX, log.time).unwrap()
         });
         if let Some(command) = found.command {
             rows += u64::try_from(command.events.len()).unwrap();
             log.apply(Command::DropRetained(command));
         }
     }
-    log.lap("carried events", rows, spent);
+    log.report_and_reset("carried events", rows, spent);
 }
 
 /// Creates tenants whose retention equals the age of the oldest data. Advancing the clock by a day then makes exactly
 /// one day's data expire.
-fn set_up(log: &mut Log) -> Vec<Tenant> {
+fn set_up(log: &mut TimedMachine) -> Vec<Tenant> {
     let kept = Some(Span(DAYS * Span::DAY.0));
-    for place in 0..TENANTS {
-        let id = format!("tenant-{place}");
+    for position in 0..TENANTS {
+        let id = format!("tenant-{position}");
         log.apply(Command::PutTenant(PutTenant {
             quota: Default::default(),
             id: id.parse().unwrap(),
@@ -301,24 +307,26 @@ fn set_up(log: &mut Log) -> Vec<Tenant> {
     query::config::tenants(&log.store.view(), None, TENANTS).unwrap()
 }
 
-fn fill(log: &mut Log, tenants: &[Tenant], attempts: u64) {
-    let entries = attempts.div_ceil(IN_ENTRY as u64);
+fn populate_store(log: &mut TimedMachine, tenants: &[Tenant], attempts: u64) {
+    let entries = attempts.div_ceil(EVENTS_PER_ENTRY as u64);
     for entry in 0..entries {
-        log.time = BEGINNING.plus(Span(DAYS * Span::DAY.0 / entries * entry));
+        log.time = START_TIME.plus(Span(DAYS * Span::DAY.0 / entries * entry));
         let tenant = &tenants[usize::try_from(entry).unwrap() % tenants.len()];
         let partition = Partition::for_tenant(&tenant.id);
-        let events = (0..IN_ENTRY).map(|place| event(tenant, entry, place)).collect();
+        let events = (0..EVENTS_PER_ENTRY)
+            .map(|position| event(tenant, entry, position))
+            .collect();
         log.apply(Command::AcceptEvents(AcceptEvents { partition, events }));
         let index = log.index;
-        let attempts = (0..u32::try_from(IN_ENTRY).unwrap())
+        let attempts = (0..u32::try_from(EVENTS_PER_ENTRY).unwrap())
             .map(|position| attempt(partition, tenant, EventSeq { index, position }, log.time))
             .collect();
         log.apply(Command::RecordAttempts(RecordAttempts { partition, attempts }));
     }
 }
 
-fn event(tenant: &Tenant, entry: u64, place: usize) -> NewEvent {
-    let key = format!("{entry}-{place}");
+fn event(tenant: &Tenant, entry: u64, position: usize) -> NewEvent {
+    let key = format!("{entry}-{position}");
     NewEvent {
         tenant: tenant.number,
         event_type: "order.paid".parse().unwrap(),
@@ -344,8 +352,8 @@ fn event(tenant: &Tenant, entry: u64, place: usize) -> NewEvent {
 }
 
 fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, start: Timestamp) -> Attempt {
-    let dies = u64::from(seq.position) % DEATHS == 0;
-    let outcome = match dies {
+    let is_dead_letter = u64::from(seq.position) % DEAD_LETTER_INTERVAL == 0;
+    let outcome = match is_dead_letter {
         false => Outcome::Delivered,
         true => Outcome::Failed(Failure {
             class: FailureClass::Permanent,
@@ -375,7 +383,7 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, start: Timestam
         node: NodeId(1),
         start,
         duration: Span::from_millis(20),
-        verdict: match dies {
+        verdict: match is_dead_letter {
             false => Verdict::Settle,
             true => Verdict::DeadLetter(DeathReason::Permanent),
         },

@@ -8,16 +8,20 @@ use pushrail_model::limits;
 use pushrail_model::time::Timestamp;
 
 use crate::codec::encode_attempt_record;
-use crate::context::Context;
-use crate::keys::{AttemptKey, FailedAttemptKey, Key, TransformedKey};
-use crate::store::{Read, StoreError};
+use crate::context::ApplyContext;
+use crate::keys::{AttemptKey, FailedAttemptKey, TableKey, TransformResultKey};
+use crate::store::{StoreError, StoreReader};
 use crate::tables;
 
 /// Whether this attempt is already recorded.
 ///
 /// The delivery's row lists its latest attempts, so that list is checked first. The attempt log is read only if the
 /// list is full, because only a full list may have dropped older attempts.
-pub(crate) fn on_record(read: &dyn Read, delivery: &Delivery, attempt: &Attempt) -> Result<bool, StoreError> {
+pub(crate) fn is_recorded(
+    read: &dyn StoreReader,
+    delivery: &Delivery,
+    attempt: &Attempt,
+) -> Result<bool, StoreError> {
     let same = |mark: &AttemptMark| {
         mark.number == attempt.number && mark.epoch == attempt.epoch && mark.run == attempt.run
     };
@@ -27,24 +31,24 @@ pub(crate) fn on_record(read: &dyn Read, delivery: &Delivery, attempt: &Attempt)
     if delivery.marks.len() < limits::ATTEMPT_MARKS_MAX {
         return Ok(false);
     }
-    tables::exists(read, &AttemptKey::of(attempt))
+    tables::exists(read, &AttemptKey::for_attempt(attempt))
 }
 
 /// Records an attempt and adds it to the delivery's list of attempts.
 pub(crate) fn record(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     delivery: &mut Delivery,
     attempt: &Attempt,
     effective: bool,
     next_due: Option<Timestamp>,
 ) {
-    let key = AttemptKey::of(attempt);
+    let key = AttemptKey::for_attempt(attempt);
     let row = encode_attempt_record(attempt, context.now, effective, next_due);
     context.txn.put(AttemptKey::TABLE, key.encode(), row);
-    tables::mark(context.txn, &key.by_tenant());
+    tables::put_marker(context.txn, &key.tenant_index_key());
     if context.format >= FORMAT_V2 {
-        if let Some(failed) = FailedAttemptKey::of(attempt) {
-            tables::mark(context.txn, &failed);
+        if let Some(failed) = FailedAttemptKey::for_attempt(attempt) {
+            tables::put_marker(context.txn, &failed);
         }
         context.record_order.add(&key);
     }
@@ -55,7 +59,7 @@ pub(crate) fn record(
     if let Some(transformed) = &attempt.transformed {
         tables::put(
             context.txn,
-            &TransformedKey::of(&attempt.delivery, &attempt.to_mark()),
+            &TransformResultKey::for_attempt(&attempt.delivery, &attempt.to_mark()),
             transformed,
         );
         if attempt.run == delivery.run {

@@ -11,12 +11,12 @@ use pushrail_model::time::Timestamp;
 
 use crate::keys::{EventCursorKey, ExpungeKey};
 use crate::retention;
-use crate::store::{Read, StoreError};
+use crate::store::{StoreError, StoreReader};
 use crate::tables;
 use crate::tables::retained::EventCursor;
 
 /// The parts of a tenant's state that determine which of its events can be backfilled.
-pub(crate) struct Rules {
+pub(crate) struct BackfillRules {
     retention: Retention,
     now: Timestamp,
     /// The deletion cursor. Events before this position have already expired and cannot be backfilled, even if the
@@ -26,9 +26,9 @@ pub(crate) struct Rules {
     erased_until: Option<Timestamp>,
 }
 
-impl Rules {
+impl BackfillRules {
     pub(crate) fn read(
-        read: &dyn Read,
+        read: &dyn StoreReader,
         (partition, tenant): (Partition, TenantNo),
         retention: Retention,
         now: Timestamp,
@@ -45,12 +45,12 @@ impl Rules {
     }
 
     /// Returns why an event cannot be backfilled to `destination`, regardless of the routes.
-    pub(crate) fn obstacle(&self, event: &Event, destination: DestinationNo) -> Option<SkipReason> {
+    pub(crate) fn skip_reason(&self, event: &Event, destination: DestinationNo) -> Option<SkipReason> {
         let new = &event.new;
         if new.destinations.contains(&destination) {
             Some(SkipReason::AlreadyRouted)
         } else if event.id.seq < self.deleted_before
-            || retention::event_over(event.accepted, &self.retention, self.now)
+            || retention::is_event_expired(event.accepted, &self.retention, self.now)
             || new.details.expires_at.is_some_and(|at| at <= self.now)
         {
             Some(SkipReason::Expired)

@@ -32,16 +32,16 @@ impl ChangeChain {
     pub(crate) fn write(self, txn: &mut Txn<'_>, format: u32) -> Result<(), StoreError> {
         for (key, mut change) in self.changes {
             if format >= format::FORMAT_V2 {
-                link(txn, &key, &mut change)?;
+                link_to_chain(txn, &key, &mut change)?;
             }
-            tables::mark(txn, &key.by_time());
+            tables::put_marker(txn, &key.time_index_key());
             tables::put(txn, &key, &change);
         }
         Ok(())
     }
 }
 
-fn link(txn: &mut Txn<'_>, key: &ChangeKey, change: &mut Change) -> Result<(), StoreError> {
+fn link_to_chain(txn: &mut Txn<'_>, key: &ChangeKey, change: &mut Change) -> Result<(), StoreError> {
     let head_key = ChangeHeadKey {
         partition: key.partition,
         tenant: key.tenant.0.clone(),
@@ -64,6 +64,6 @@ fn link(txn: &mut Txn<'_>, key: &ChangeKey, change: &mut Change) -> Result<(), S
 /// Computes the SHA-256 of a change log entry. The caller must first set the sequence number and the previous entry's
 /// hash in `change.link`, because the hash covers both.
 pub(crate) fn hash(id: ChangeId, change: &Change) -> Bytes {
-    let text = change_record::text(id, change);
+    let text = change_record::to_json(id, change);
     Bytes::copy_from_slice(&Sha256::digest(text.as_bytes()))
 }

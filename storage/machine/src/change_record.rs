@@ -21,12 +21,12 @@ use pushrail_model::tenant::Profile;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::units::format_duration;
 
-use crate::change_record::object::Object;
+use crate::change_record::object::JsonObjectWriter;
 use crate::codec::proto;
-use crate::codec::wire::Field as _;
+use crate::codec::wire::WireField as _;
 
 /// Serializes a change log entry as JSON. The entry's own hash is omitted, because the hash is computed from this text.
-pub fn text(id: ChangeId, change: &Change) -> String {
+pub fn to_json(id: ChangeId, change: &Change) -> String {
     let Change {
         at,
         actor,
@@ -50,46 +50,46 @@ pub fn text(id: ChangeId, change: &Change) -> String {
         job,
         refilter,
     } = details;
-    let mut record = Object::default();
-    record.text("change", &id.to_string());
+    let mut record = JsonObjectWriter::default();
+    record.add_string("change", &id.to_string());
     if let Some(link) = link {
-        record.number("number", link.number);
-        record.text("previous", &hex(&link.previous));
+        record.add_number("number", link.number);
+        record.add_string("previous", &to_hex(&link.previous));
     }
-    record.text("at", &moment(*at));
-    record.text("tenant", tenant.as_str());
-    record.text("object", object);
-    record.text(
+    record.add_string("at", &format_timestamp(*at));
+    record.add_string("tenant", tenant.as_str());
+    record.add_string("object", object);
+    record.add_string(
         "fact",
-        &name::<proto::ChangeAction>(action.to_field(), "CHANGE_ACTION_"),
+        &enum_name::<proto::ChangeAction>(action.to_field(), "CHANGE_ACTION_"),
     );
-    record.number("version", *version);
-    let mut by = Object::default();
-    by.text("name", &actor.name);
-    by.text("address", &actor.address);
-    by.number("node", actor.received_by.0);
-    record.object("by", by);
-    record.object("before", before.as_ref().map(state).unwrap_or_default());
-    record.object("after", after.as_ref().map(state).unwrap_or_default());
-    record.number("deliveries_touched", *count);
-    record.texts("deliveries", deliveries.iter().map(ToString::to_string));
-    record.text("job", &job.map(|job| JobId(job).to_string()).unwrap_or_default());
-    record.text(
+    record.add_number("version", *version);
+    let mut by = JsonObjectWriter::default();
+    by.add_string("name", &actor.name);
+    by.add_string("address", &actor.address);
+    by.add_number("node", actor.received_by.0);
+    record.add_object("by", by);
+    record.add_object("before", before.as_ref().map(serialize_state).unwrap_or_default());
+    record.add_object("after", after.as_ref().map(serialize_state).unwrap_or_default());
+    record.add_number("deliveries_touched", *count);
+    record.add_strings("deliveries", deliveries.iter().map(ToString::to_string));
+    record.add_string("job", &job.map(|job| JobId(job).to_string()).unwrap_or_default());
+    record.add_string(
         "credential_overlap_before",
-        &overlap_before.map(moment).unwrap_or_default(),
+        &overlap_before.map(format_timestamp).unwrap_or_default(),
     );
-    record.text(
+    record.add_string(
         "credential_overlap_until",
-        &overlap_until.map(moment).unwrap_or_default(),
+        &overlap_until.map(format_timestamp).unwrap_or_default(),
     );
     if *refilter {
-        record.text("refilter", "true");
+        record.add_string("refilter", "true");
     }
-    record.close()
+    record.finish()
 }
 
 /// Formats bytes as lower-case hex.
-pub fn hex(bytes: &[u8]) -> String {
+pub fn to_hex(bytes: &[u8]) -> String {
     let mut text = String::with_capacity(bytes.len() * 2);
     for byte in bytes {
         write!(text, "{byte:02x}").expect("writing to a String cannot fail");
@@ -97,8 +97,8 @@ pub fn hex(bytes: &[u8]) -> String {
     text
 }
 
-fn state(state: &ObjectState) -> Object {
-    let mut object = Object::default();
+fn serialize_state(state: &ObjectState) -> JsonObjectWriter {
+    let mut object = JsonObjectWriter::default();
     match state {
         ObjectState::Tenant {
             description,
@@ -113,34 +113,34 @@ fn state(state: &ObjectState) -> Object {
                 dead_letters,
                 idempotency_keys,
             } = retention;
-            object.text("description", description);
-            let mut kept = Object::default();
-            kept.length("attempts", *attempts);
-            kept.length("events", *events);
-            kept.length("dead_letters", *dead_letters);
-            kept.length("idempotency_keys", *idempotency_keys);
-            object.object("retention", kept);
-            let mut limits = Object::default();
-            limits.number("events_per_second", quota.events_per_second.into());
-            limits.number("bytes_per_second", quota.bytes_per_second);
-            limits.number("deliveries_waiting", quota.deliveries_waiting);
-            object.object("quota", limits);
-            object.texts("recipients", recipients.iter().cloned());
-            object.text("display_name", display_name);
-            object.map("labels", labels);
+            object.add_string("description", description);
+            let mut kept = JsonObjectWriter::default();
+            kept.add_duration("attempts", *attempts);
+            kept.add_duration("events", *events);
+            kept.add_duration("dead_letters", *dead_letters);
+            kept.add_duration("idempotency_keys", *idempotency_keys);
+            object.add_object("retention", kept);
+            let mut limits = JsonObjectWriter::default();
+            limits.add_number("events_per_second", quota.events_per_second.into());
+            limits.add_number("bytes_per_second", quota.bytes_per_second);
+            limits.add_number("deliveries_waiting", quota.deliveries_waiting);
+            object.add_object("quota", limits);
+            object.add_strings("recipients", recipients.iter().cloned());
+            object.add_string("display_name", display_name);
+            object.add_map("labels", labels);
         }
-        ObjectState::Destination { spec, state } => destination(&mut object, spec, state),
+        ObjectState::Destination { spec, state } => write_destination(&mut object, spec, state),
         ObjectState::Route {
             patterns,
             disabled,
             destination,
             filter,
         } => {
-            object.text("pattern", &patterns.to_string());
-            object.text("destination", destination.as_str());
-            object.text("filter", filter);
+            object.add_string("pattern", &patterns.to_string());
+            object.add_string("destination", destination.as_str());
+            object.add_string("filter", filter);
             if *disabled {
-                object.text("disabled", "true");
+                object.add_string("disabled", "true");
             }
         }
         ObjectState::Job {
@@ -153,24 +153,27 @@ fn state(state: &ObjectState) -> Object {
             window,
             retransform,
         } => {
-            object.text("kind", &name::<proto::JobKind>(kind.to_field(), "JOB_KIND_"));
+            object.add_string("kind", &enum_name::<proto::JobKind>(kind.to_field(), "JOB_KIND_"));
             if let Some(cause) = cause {
-                object.text("cause", &name::<proto::Cause>(cause.to_field(), "CAUSE_"));
+                object.add_string("cause", &enum_name::<proto::Cause>(cause.to_field(), "CAUSE_"));
             }
-            object.text("state", &name::<proto::JobState>(state.to_field(), "JOB_STATE_"));
-            object.number("total", total.unwrap_or_default());
-            object.number("taken", *taken);
-            object.number("passed", *passed);
+            object.add_string(
+                "state",
+                &enum_name::<proto::JobState>(state.to_field(), "JOB_STATE_"),
+            );
+            object.add_number("total", total.unwrap_or_default());
+            object.add_number("taken", *taken);
+            object.add_number("passed", *passed);
             if *retransform {
-                object.text("retransform", "true");
+                object.add_string("retransform", "true");
             }
             if let Some(window) = window {
-                object.text("since", &moment(window.since));
+                object.add_string("since", &format_timestamp(window.since));
                 if window.until < Timestamp::MAX {
-                    object.text("until", &moment(window.until));
+                    object.add_string("until", &format_timestamp(window.until));
                 }
                 if window.failed_only {
-                    object.text("failed_only", "true");
+                    object.add_string("failed_only", "true");
                 }
             }
         }
@@ -183,23 +186,23 @@ fn state(state: &ObjectState) -> Object {
             first_version: _,
             created: _,
         }) => {
-            object.text("description", description);
+            object.add_string("description", description);
             if *deprecated {
-                object.text("deprecated", "true");
+                object.add_string("deprecated", "true");
             }
-            object.text("schema_sha256", schema_hash);
-            object.text("example_sha256", example_hash);
+            object.add_string("schema_sha256", schema_hash);
+            object.add_string("example_sha256", example_hash);
         }
-        ObjectState::Portal(settings) => portal(&mut object, settings),
+        ObjectState::Portal(settings) => write_portal(&mut object, settings),
         ObjectState::Issuer { url, keys } => {
-            object.text("url", url);
-            object.texts("keys", keys.iter().cloned());
+            object.add_string("url", url);
+            object.add_strings("keys", keys.iter().cloned());
         }
         ObjectState::Member { addresses } => {
             let NodeAddresses { peer, client, http } = addresses;
-            object.text("peer", peer);
-            object.text("client", client);
-            object.text("http", http);
+            object.add_string("peer", peer);
+            object.add_string("client", client);
+            object.add_string("http", http);
         }
         ObjectState::ApiKey(key) => {
             let ApiKey {
@@ -211,19 +214,19 @@ fn state(state: &ObjectState) -> Object {
                 created: _,
                 expires,
             } = key.as_ref();
-            object.text("role", &name::<proto::Role>(role.to_field(), "ROLE_"));
-            object.text(
+            object.add_string("role", &enum_name::<proto::Role>(role.to_field(), "ROLE_"));
+            object.add_string(
                 "tenant",
                 tenant.as_ref().map(|id| id.as_str()).unwrap_or_default(),
             );
-            object.text("description", description);
-            object.text("expires", &expires.map(moment).unwrap_or_default());
+            object.add_string("description", description);
+            object.add_string("expires", &expires.map(format_timestamp).unwrap_or_default());
         }
     }
     object
 }
 
-fn portal(object: &mut Object, settings: &PortalSettings) {
+fn write_portal(object: &mut JsonObjectWriter, settings: &PortalSettings) {
     let PortalSettings {
         name: product,
         logo,
@@ -235,30 +238,30 @@ fn portal(object: &mut Object, settings: &PortalSettings) {
         // The change log entry records the version in a separate field.
         version: _,
     } = settings;
-    object.text("name", product);
+    object.add_string("name", product);
     if let Some(Logo {
         content_type,
         size,
         digest,
     }) = logo
     {
-        let mut logo = Object::default();
-        logo.text("content_type", content_type);
-        logo.number("size", (*size).into());
-        logo.text("digest", digest);
-        object.object("logo", logo);
+        let mut logo = JsonObjectWriter::default();
+        logo.add_string("content_type", content_type);
+        logo.add_number("size", (*size).into());
+        logo.add_string("digest", digest);
+        object.add_object("logo", logo);
     }
-    object.text("accent", accent);
-    object.text(
+    object.add_string("accent", accent);
+    object.add_string(
         "theme",
-        &name::<proto::PortalTheme>(theme.to_field(), "PORTAL_THEME_"),
+        &enum_name::<proto::PortalTheme>(theme.to_field(), "PORTAL_THEME_"),
     );
-    object.texts("kinds", kinds.iter().cloned());
-    object.text("filters", &filters.to_string());
-    object.text("transforms", &transforms.to_string());
+    object.add_strings("kinds", kinds.iter().cloned());
+    object.add_string("filters", &filters.to_string());
+    object.add_string("transforms", &transforms.to_string());
 }
 
-fn destination(object: &mut Object, spec: &DestinationSpec, state: &DestinationState) {
+fn write_destination(object: &mut JsonObjectWriter, spec: &DestinationSpec, state: &DestinationState) {
     let DestinationSpec {
         kind,
         settings,
@@ -273,38 +276,38 @@ fn destination(object: &mut Object, spec: &DestinationSpec, state: &DestinationS
         description,
         labels,
     } = spec;
-    object.text("kind", kind);
-    object.text("settings", &String::from_utf8_lossy(settings));
-    object.object("retry", policy(retry));
-    object.number("concurrency", (*concurrency).into());
-    object.number("rate_limit", (*rate_limit).into());
+    object.add_string("kind", kind);
+    object.add_string("settings", &String::from_utf8_lossy(settings));
+    object.add_object("retry", serialize_retry_policy(retry));
+    object.add_number("concurrency", (*concurrency).into());
+    object.add_number("rate_limit", (*rate_limit).into());
     if *hold_behind_dead {
-        object.text("hold_behind_dead", "true");
+        object.add_string("hold_behind_dead", "true");
     }
     if let Some(disable_after) = disable_after {
-        object.number("disable_after", disable_after.0);
+        object.add_number("disable_after", disable_after.0);
     }
-    object.text("description", description);
-    object.text("transform", transform);
-    object.map("labels", labels);
+    object.add_string("description", description);
+    object.add_string("transform", transform);
+    object.add_map("labels", labels);
     match state {
-        DestinationState::Active => object.text("state", "active"),
-        DestinationState::Paused => object.text("state", "paused"),
-        DestinationState::Disabled { why } => {
-            object.text("state", "disabled");
-            object.text("why", why);
+        DestinationState::Active => object.add_string("state", "active"),
+        DestinationState::Paused => object.add_string("state", "paused"),
+        DestinationState::Disabled { why: reason } => {
+            object.add_string("state", "disabled");
+            object.add_string("why", reason);
         }
-        DestinationState::Removed { .. } => object.text("state", "removed"),
+        DestinationState::Removed { .. } => object.add_string("state", "removed"),
     }
 }
 
-fn policy(policy: &RetryPolicy) -> Object {
+fn serialize_retry_policy(policy: &RetryPolicy) -> JsonObjectWriter {
     let RetryPolicy {
         waits,
         window,
         min_delay,
     } = policy;
-    let mut object = Object::default();
+    let mut object = JsonObjectWriter::default();
     match waits {
         RetryDelays::Exponential {
             first,
@@ -312,35 +315,35 @@ fn policy(policy: &RetryPolicy) -> Object {
             cap,
             retries,
         } => {
-            object.length("first", Some(*first));
-            object.number("factor", (*factor).into());
-            object.length("cap", Some(*cap));
-            object.number("retries", (*retries).into());
+            object.add_duration("first", Some(*first));
+            object.add_number("factor", (*factor).into());
+            object.add_duration("cap", Some(*cap));
+            object.add_number("retries", (*retries).into());
         }
         RetryDelays::Explicit(waits) => {
             let waits = waits.iter().map(|wait| format_duration(wait.as_duration()));
-            object.texts("waits", waits);
+            object.add_strings("waits", waits);
         }
     }
-    object.length("window", Some(*window));
-    object.length("min_delay", Some(*min_delay));
+    object.add_duration("window", Some(*window));
+    object.add_duration("min_delay", Some(*min_delay));
     object
 }
 
 /// Returns the protobuf name of an enum value, in lower case and without `prefix`.
 /// Invariant: the values of these protobuf enums are never renamed, because their names are hashed.
-fn name<E: Named>(number: i32, prefix: &str) -> String {
+fn enum_name<E: ProtoEnumName>(number: i32, prefix: &str) -> String {
     let name = E::name(number);
     name.strip_prefix(prefix).unwrap_or(name).to_lowercase()
 }
 
-trait Named {
+trait ProtoEnumName {
     fn name(number: i32) -> &'static str;
 }
 
 macro_rules! named {
     ($($choice:ident),+) => {$(
-        impl Named for proto::$choice {
+        impl ProtoEnumName for proto::$choice {
             fn name(number: i32) -> &'static str {
                 Self::try_from(number).unwrap_or_default().as_str_name()
             }
@@ -351,9 +354,9 @@ macro_rules! named {
 named!(ChangeAction, Cause, JobKind, JobState, PortalTheme, Role);
 
 /// Formats a timestamp as RFC 3339 in UTC, with six fractional digits.
-fn moment(at: Timestamp) -> String {
+fn format_timestamp(at: Timestamp) -> String {
     let (days, micros) = (at.0 / Span::DAY.0, at.0 % Span::DAY.0);
-    let (year, month, day) = date(days);
+    let (year, month, day) = date_from_days(days);
     let seconds = micros / 1_000_000;
     format!(
         "{year:04}-{month:02}-{day:02}T{:02}:{:02}:{:02}.{:06}Z",
@@ -366,7 +369,7 @@ fn moment(at: Timestamp) -> String {
 
 /// Converts days since 1970 to year, month and day. The calculation starts each year in March, so that a leap day is
 /// the last day of its year. It counts in eras of 400 years, because all such eras have the same number of days.
-fn date(days: u64) -> (u64, u64, u64) {
+fn date_from_days(days: u64) -> (u64, u64, u64) {
     let days = days + 719_468;
     let (era, day) = (days / 146_097, days % 146_097);
     let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
@@ -389,7 +392,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_change_is_one_line_of_json_that_stays_as_it_is() {
+    fn change_serializes_to_stable_json_line() {
         let change = Change {
             at: Timestamp(1_790_000_000_123_456),
             actor: Actor {
@@ -415,7 +418,7 @@ mod tests {
             }),
         };
 
-        let text = text(ChangeId(EventSeq::ZERO), &change);
+        let text = to_json(ChangeId(EventSeq::ZERO), &change);
 
         assert_eq!(
             text,
@@ -428,7 +431,7 @@ mod tests {
     }
 
     #[test]
-    fn days_have_their_dates() {
+    fn converts_epoch_days_to_dates() {
         for (days, expected) in [
             (0, (1970, 1, 1)),
             (59, (1970, 3, 1)),
@@ -438,7 +441,7 @@ mod tests {
             (47_540, (2100, 2, 28)),
             (47_541, (2100, 3, 1)),
         ] {
-            assert_eq!(date(days), expected, "{days}");
+            assert_eq!(date_from_days(days), expected, "{days}");
         }
     }
 }

@@ -12,14 +12,14 @@ use pushrail_model::route::Route;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 
-use crate::context::Context;
-use crate::keys::{ChangeKey, Ended};
+use crate::context::ApplyContext;
+use crate::keys::{ChangeKey, TerminatedString};
 use crate::store::StoreError;
 use crate::tables::names;
 
 /// Records a change in the change log. Does nothing if the command has no actor.
 pub(crate) fn record(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     actor: Option<&Actor>,
     request_id: &str,
     details: ChangeDetails,
@@ -29,9 +29,9 @@ pub(crate) fn record(
     };
     let key = ChangeKey {
         partition: Partition::for_tenant(&details.tenant),
-        tenant: Ended(details.tenant.clone()),
+        tenant: TerminatedString(details.tenant.clone()),
         at: context.now,
-        seq: context.next_change(),
+        seq: context.next_change_seq(),
     };
     let change = Change {
         at: context.now,
@@ -44,17 +44,17 @@ pub(crate) fn record(
 }
 
 /// A delivery that the caller selected for a replay, retry or discard.
-pub(crate) struct Chosen {
+pub(crate) struct SelectedDelivery {
     /// The storage key.
     pub(crate) key: DeliveryKey,
     /// The public id.
     pub(crate) id: DeliveryId,
 }
 
-impl Chosen {
-    /// Derives the public id of the delivery at `key`. `place` is the delivery's index in its event's list of
+impl SelectedDelivery {
+    /// Derives the public id of the delivery at `key`. `index` is the delivery's index in its event's list of
     /// destinations.
-    pub(crate) fn of(key: &DeliveryKey, place: u16) -> Self {
+    pub(crate) fn from_key(key: &DeliveryKey, index: u16) -> Self {
         let event = EventId {
             partition: key.partition,
             seq: key.seq,
@@ -63,7 +63,7 @@ impl Chosen {
             key: *key,
             id: DeliveryId {
                 event,
-                destination_index: place,
+                destination_index: index,
             },
         }
     }
@@ -72,20 +72,20 @@ impl Chosen {
 /// Records a replay, retry or discard of selected deliveries in the change log. Each destination gets its own entry, so
 /// that the action is found when the change log is filtered by destination.
 pub(crate) fn record_by_destination(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     actor: Option<&Actor>,
     request_id: &str,
     (tenant, action): (&TenantId, Action),
-    chosen: &[Chosen],
+    selected: &[SelectedDelivery],
     refilter: bool,
 ) -> Result<(), StoreError> {
     let mut groups: BTreeMap<(TenantNo, DestinationNo), Vec<DeliveryId>> = BTreeMap::new();
-    for Chosen { key, id } in chosen {
+    for SelectedDelivery { key, id } in selected {
         groups.entry((key.tenant, key.destination)).or_default().push(*id);
     }
     for ((number, destination), deliveries) in groups {
         let partition = Partition::for_tenant(tenant);
-        let object = names::of_destination(context.txn, partition, number, destination)?;
+        let object = names::destination_id(context.txn, partition, number, destination)?;
         let details = ChangeDetails {
             count: u64::try_from(deliveries.len()).unwrap_or(u64::MAX),
             deliveries,
@@ -97,14 +97,14 @@ pub(crate) fn record_by_destination(
     Ok(())
 }
 
-/// Returns the actor's name, or `former` if there is no actor. Commands from older versions carry only a name instead
-/// of an actor, and the caller passes that name as `former`.
-pub(crate) fn name_of<'c>(actor: Option<&'c Actor>, former: &'c str) -> &'c str {
-    actor.map_or(former, |actor| actor.name.as_str())
+/// Returns the actor's name, or `fallback` if there is no actor. Commands from older versions carry only a name instead
+/// of an actor, and the caller passes that name as `fallback`.
+pub(crate) fn actor_name_or<'c>(actor: Option<&'c Actor>, fallback: &'c str) -> &'c str {
+    actor.map_or(fallback, |actor| actor.name.as_str())
 }
 
 /// Returns a snapshot of a tenant for the change log.
-pub(crate) fn tenant(tenant: &Tenant) -> Option<ObjectState> {
+pub(crate) fn tenant_snapshot(tenant: &Tenant) -> Option<ObjectState> {
     Some(ObjectState::Tenant {
         description: tenant.description.clone(),
         retention: tenant.retention,
@@ -115,7 +115,7 @@ pub(crate) fn tenant(tenant: &Tenant) -> Option<ObjectState> {
 }
 
 /// Returns a snapshot of a destination, without its credential.
-pub(crate) fn destination(destination: &Destination) -> Option<ObjectState> {
+pub(crate) fn destination_snapshot(destination: &Destination) -> Option<ObjectState> {
     Some(ObjectState::Destination {
         spec: Box::new(DestinationSpec {
             credential: bytes::Bytes::new(),
@@ -127,7 +127,7 @@ pub(crate) fn destination(destination: &Destination) -> Option<ObjectState> {
 }
 
 /// Returns a snapshot of an API key, without the hash of its secret.
-pub(crate) fn api_key(key: &ApiKey) -> Option<ObjectState> {
+pub(crate) fn api_key_snapshot(key: &ApiKey) -> Option<ObjectState> {
     Some(ObjectState::ApiKey(Box::new(ApiKey {
         secret_hash: 0,
         ..key.clone()
@@ -135,7 +135,7 @@ pub(crate) fn api_key(key: &ApiKey) -> Option<ObjectState> {
 }
 
 /// Returns a snapshot of a route for the change log.
-pub(crate) fn route(route: &Route) -> Option<ObjectState> {
+pub(crate) fn route_snapshot(route: &Route) -> Option<ObjectState> {
     Some(ObjectState::Route {
         patterns: route.patterns.clone(),
         disabled: route.disabled,

@@ -64,26 +64,26 @@ mod weight;
 
 use pushrail_model::response::Response;
 
-use crate::codec::wire::Wire;
+use crate::codec::wire::WireMessage;
 use crate::codec::{DecodeError, proto};
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::store::StoreError;
 
 pub use crate::command::advance_backfill::SelectedEvent;
-pub use crate::command::advance_job::PassedBy;
-pub(crate) use crate::command::advance_job::waiting::waits_since_before;
-pub(crate) use crate::command::advance_job::window::{is_served, range, takes};
+pub use crate::command::advance_job::SkippedRange;
+pub(crate) use crate::command::advance_job::waiting::was_waiting_before;
+pub(crate) use crate::command::advance_job::window::{delivery_range, is_included, is_selected};
 pub use crate::command::assign_shards::{MoveKind, ShardMove};
 pub use crate::command::batch::{Batch, Entry};
 pub use crate::command::change_members::MemberChange;
-pub use crate::command::drop_buckets::Bucketed;
-pub use crate::command::drop_requests::{Left, RequestRow};
-pub use crate::command::expire_dead_letters::LetterRef;
+pub use crate::command::drop_buckets::BucketKind;
+pub use crate::command::drop_requests::{RequestRow, RequestRowId};
+pub use crate::command::expire_dead_letters::DeadLetterRef;
 pub use crate::command::init_cluster::InitCluster;
 pub use crate::command::put_destination::Subscription;
-pub use crate::command::rewrap_credentials::Rewrap;
+pub use crate::command::rewrap_credentials::RewrappedCredential;
 pub use crate::command::rewrap_keys::SealedKey;
-pub use crate::command::set_destination_state::WantedState;
+pub use crate::command::set_destination_state::DesiredState;
 pub use crate::event_index::EventIndexRow;
 
 /// Declares the `Command` enum, its protobuf conversions and the dispatch to each command's handler.
@@ -112,17 +112,17 @@ macro_rules! commands {
             fn from_kind(kind: proto::command::Command) -> Result<Self, DecodeError> {
                 use proto::command::Command as Kind;
                 Ok(match kind {
-                    Kind::InitCluster(message) => Self::InitCluster(InitCluster::of_first_format(&message)),
+                    Kind::InitCluster(message) => Self::InitCluster(InitCluster::from_format_v1(&message)),
                     Kind::FoundCluster(message) => {
-                        Self::InitCluster(InitCluster::of_later_format(&message)?)
+                        Self::InitCluster(InitCluster::from_later_format(&message)?)
                     },
-                    $(Kind::$name(message) => Self::$name(Wire::from_wire(message)?),)+
+                    $(Kind::$name(message) => Self::$name(WireMessage::from_wire(message)?),)+
                 })
             }
         }
 
         /// Executes a command.
-        pub(crate) fn handle(context: &mut Context<'_, '_>, command: &Command) -> Result<Response, StoreError> {
+        pub(crate) fn handle(context: &mut ApplyContext<'_, '_>, command: &Command) -> Result<Response, StoreError> {
             match command {
                 Command::InitCluster(command) => init_cluster::handle(context, command),
                 $(Command::$name(command) => $module::handle(context, command),)+

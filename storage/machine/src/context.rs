@@ -18,13 +18,15 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::change_chain::ChangeChain;
 use crate::command::Entry;
-use crate::keys::{AssignmentKey, CauseCountingKey, ClockKey, DestinationKey, Key, OrderedKey, TenantKey};
-use crate::record_order::RecordOrder;
+use crate::keys::{
+    AssignmentKey, CauseCountingKey, ClockKey, DestinationKey, OrderingGroupKey, TableKey, TenantKey,
+};
+use crate::record_order::RecordOrderWriter;
 use crate::store::StoreError;
-use crate::tables::cluster::Clock;
-use crate::tables::counts::CauseCounting;
-use crate::tables::{self, damaged};
-use crate::tally::Tally;
+use crate::tables::cluster::ClockRow;
+use crate::tables::counts::CauseCountProgress;
+use crate::tables::{self, damaged_error};
+use crate::tally::PendingCounters;
 use crate::txn::Txn;
 
 /// The fields of a destination that are needed to update its deliveries. They are cached while one log entry is
@@ -58,7 +60,7 @@ pub(crate) struct TenantContext {
 }
 
 impl TenantContext {
-    fn of(tenant: &Tenant) -> Self {
+    fn from_tenant(tenant: &Tenant) -> Self {
         Self {
             routing_revision: tenant.routing_revision,
             retention: tenant.retention,
@@ -69,7 +71,7 @@ impl TenantContext {
 }
 
 /// The context that the handlers of one entry share.
-pub(crate) struct Context<'t, 'b> {
+pub(crate) struct ApplyContext<'t, 'b> {
     /// The pending writes.
     pub(crate) txn: &'t mut Txn<'b>,
     /// The entry's index in the log.
@@ -83,18 +85,18 @@ pub(crate) struct Context<'t, 'b> {
     /// The current data format.
     pub(crate) format: u32,
     /// The entry's changes to counters. Only `lifecycle` changes the counts of deliveries.
-    pub(crate) tally: Tally,
+    pub(crate) tally: PendingCounters,
     /// The attempts that this log entry records. Only the `attempts` module adds attempts here.
-    pub(crate) record_order: RecordOrder,
+    pub(crate) record_order: RecordOrderWriter,
     /// The change log entries that this log entry produces. Only the `changes` module adds entries here.
     pub(crate) change_chain: ChangeChain,
     /// For each ordering group that this log entry has read, the position at which the next scan of the group can
     /// start. The group has no delivery before that position. The `ordering` module fills this map.
-    pub(crate) group_starts: BTreeMap<OrderedKey, EventSeq>,
+    pub(crate) group_starts: BTreeMap<OrderingGroupKey, EventSeq>,
     /// The cluster time at the start of this log entry, before any of its commands advanced the clock.
-    began: Timestamp,
+    started_at: Timestamp,
     events: u32,
-    counting: Option<CauseCounting>,
+    counting: Option<CauseCountProgress>,
     tenant_context: BTreeMap<(Partition, TenantNo), Option<TenantContext>>,
     changes: u32,
     targets: BTreeMap<(Partition, TenantNo, DestinationNo), Option<DestinationContext>>,
@@ -104,7 +106,7 @@ pub(crate) struct Context<'t, 'b> {
     moved: BTreeSet<ShardId>,
 }
 
-impl<'t, 'b> Context<'t, 'b> {
+impl<'t, 'b> ApplyContext<'t, 'b> {
     /// Creates the context for `entry` at the cluster time `now`.
     pub(crate) fn new(
         txn: &'t mut Txn<'b>,
@@ -120,11 +122,11 @@ impl<'t, 'b> Context<'t, 'b> {
             id_offset,
             format,
             now,
-            tally: Tally::default(),
-            record_order: RecordOrder::default(),
+            tally: PendingCounters::default(),
+            record_order: RecordOrderWriter::default(),
             change_chain: ChangeChain::default(),
             group_starts: BTreeMap::new(),
-            began: now,
+            started_at: now,
             events: 0,
             counting: None,
             tenant_context: BTreeMap::new(),
@@ -139,22 +141,22 @@ impl<'t, 'b> Context<'t, 'b> {
 
     /// Advances cluster time by one microsecond, so that rows written after this call have a later timestamp than rows
     /// written before it.
-    pub(crate) fn tick(&mut self) {
+    pub(crate) fn advance_clock(&mut self) {
         self.now = self.now.plus(Span(1));
-        tables::put(self.txn, &ClockKey {}, &Clock(self.now));
+        tables::put(self.txn, &ClockKey {}, &ClockRow(self.now));
     }
 
     /// Returns the progress of counting dead letters by cause.
-    pub(crate) fn counting(&mut self) -> Result<&CauseCounting, StoreError> {
-        let known = match self.counting.take() {
-            Some(known) => known,
+    pub(crate) fn cause_counting(&mut self) -> Result<&CauseCountProgress, StoreError> {
+        let cached = match self.counting.take() {
+            Some(cached) => cached,
             None => tables::get(self.txn, &CauseCountingKey {})?.unwrap_or_default(),
         };
-        Ok(self.counting.insert(known))
+        Ok(self.counting.insert(cached))
     }
 
     /// Writes the progress of counting dead letters by cause.
-    pub(crate) fn put_counting(&mut self, counting: CauseCounting) {
+    pub(crate) fn put_cause_counting(&mut self, counting: CauseCountProgress) {
         tables::put(self.txn, &CauseCountingKey {}, &counting);
         self.counting = Some(counting);
     }
@@ -170,7 +172,7 @@ impl<'t, 'b> Context<'t, 'b> {
     }
 
     /// Allocates the position of this entry's next change log entry.
-    pub(crate) fn next_change(&mut self) -> EventSeq {
+    pub(crate) fn next_change_seq(&mut self) -> EventSeq {
         let seq = EventSeq {
             index: self.index.0 + self.id_offset,
             position: self.changes,
@@ -185,11 +187,11 @@ impl<'t, 'b> Context<'t, 'b> {
         partition: Partition,
         tenant: TenantNo,
     ) -> Result<Option<TenantContext>, StoreError> {
-        if let Some(known) = self.tenant_context.get(&(partition, tenant)) {
-            return Ok(*known);
+        if let Some(cached) = self.tenant_context.get(&(partition, tenant)) {
+            return Ok(*cached);
         }
         let row = tables::get(self.txn, &TenantKey { partition, tenant })?;
-        let tenant_context = row.as_ref().map(TenantContext::of);
+        let tenant_context = row.as_ref().map(TenantContext::from_tenant);
         self.tenant_context.insert((partition, tenant), tenant_context);
         Ok(tenant_context)
     }
@@ -207,14 +209,14 @@ impl<'t, 'b> Context<'t, 'b> {
     }
 
     /// Returns a destination's cached fields, or `None` if there is no such destination.
-    pub(crate) fn target(
+    pub(crate) fn destination_context(
         &mut self,
         partition: Partition,
         tenant: TenantNo,
         destination: DestinationNo,
     ) -> Result<Option<DestinationContext>, StoreError> {
-        if let Some(known) = self.targets.get(&(partition, tenant, destination)) {
-            return Ok(*known);
+        if let Some(cached) = self.targets.get(&(partition, tenant, destination)) {
+            return Ok(*cached);
         }
         let key = DestinationKey {
             partition,
@@ -222,30 +224,33 @@ impl<'t, 'b> Context<'t, 'b> {
             destination,
         };
         let row = tables::get(self.txn, &key)?;
-        let target = row.map(|destination| self.target_of(tenant, &destination));
+        let target = row.map(|destination| self.build_destination_context(tenant, &destination));
         self.targets.insert((partition, tenant, destination), target);
         Ok(target)
     }
 
     /// Returns the cached fields of a stored delivery's destination. A missing destination means that the state is
     /// corrupt.
-    pub(crate) fn target_of_delivery(&mut self, key: &DeliveryKey) -> Result<DestinationContext, StoreError> {
-        let target = self.target(key.partition, key.tenant, key.destination)?;
+    pub(crate) fn delivery_destination(
+        &mut self,
+        key: &DeliveryKey,
+    ) -> Result<DestinationContext, StoreError> {
+        let target = self.destination_context(key.partition, key.tenant, key.destination)?;
         target.ok_or_else(|| {
-            let place = DestinationKey {
+            let destination_key = DestinationKey {
                 partition: key.partition,
                 tenant: key.tenant,
                 destination: key.destination,
             };
-            let what = "the destination of a delivery is missing";
-            damaged(DestinationKey::TABLE, &place.encode(), what)
+            let detail = "the destination of a delivery is missing";
+            damaged_error(DestinationKey::TABLE, &destination_key.encode(), detail)
         })
     }
 
     /// Returns a shard's current epoch, or 0 if it never had an owner.
     pub(crate) fn epoch(&mut self, shard: ShardId) -> Result<Epoch, StoreError> {
-        if let Some(known) = self.epochs.get(&shard) {
-            return Ok(*known);
+        if let Some(cached) = self.epochs.get(&shard) {
+            return Ok(*cached);
         }
         let row = tables::get(self.txn, &AssignmentKey { shard })?;
         let epoch = row.map_or(Epoch(0), |ownership| ownership.epoch);
@@ -260,8 +265,10 @@ impl<'t, 'b> Context<'t, 'b> {
             tenant: tenant.number,
         };
         tables::put(self.txn, &key, tenant);
-        self.tenant_context
-            .insert((partition, tenant.number), Some(TenantContext::of(tenant)));
+        self.tenant_context.insert(
+            (partition, tenant.number),
+            Some(TenantContext::from_tenant(tenant)),
+        );
     }
 
     /// Writes a destination, and adds a hint for its shard's owner.
@@ -277,7 +284,7 @@ impl<'t, 'b> Context<'t, 'b> {
             destination: destination.number,
         };
         tables::put(self.txn, &key, destination);
-        let target = self.target_of(tenant, destination);
+        let target = self.build_destination_context(tenant, destination);
         self.targets
             .insert((partition, tenant, destination.number), Some(target));
         self.changed.insert(target.queue);
@@ -299,7 +306,7 @@ impl<'t, 'b> Context<'t, 'b> {
 
     /// Adds a hint that the destination of `queue` has changed. If the shard's owner has backed off after failures, the
     /// hint makes it try the destination again.
-    pub(crate) fn hint_again(&mut self, queue: QueueKey) {
+    pub(crate) fn hint_destination_changed(&mut self, queue: QueueKey) {
         self.changed.insert(queue);
     }
 
@@ -308,9 +315,9 @@ impl<'t, 'b> Context<'t, 'b> {
     /// earliest due time for each queue.
     pub(crate) fn finish(self) -> Result<Vec<Hint>, StoreError> {
         let health = self.tally.write(self.txn)?;
-        let health = health.into_iter().map(|of| Hint::Health {
-            destination: of,
-            at: self.began,
+        let health = health.into_iter().map(|destination| Hint::Health {
+            destination,
+            at: self.started_at,
         });
         self.change_chain.write(self.txn, self.format)?;
         let index = self.index.0 + self.id_offset;
@@ -324,7 +331,7 @@ impl<'t, 'b> Context<'t, 'b> {
         Ok(moved.chain(changed).chain(due).chain(health).collect())
     }
 
-    fn target_of(&self, tenant: TenantNo, destination: &Destination) -> DestinationContext {
+    fn build_destination_context(&self, tenant: TenantNo, destination: &Destination) -> DestinationContext {
         DestinationContext {
             queue: QueueKey {
                 shard: destination.shard,

@@ -5,21 +5,21 @@ use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::ErasureKey;
-use crate::store::{Read, StoreError, Table};
-use crate::tables::{self, Row};
+use crate::store::{StoreError, StoreReader, Table};
+use crate::tables::{self, RowKey};
 
 /// The kind of erased data. The discriminants are stored in keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Erased {
+pub enum ErasureKind {
     /// Payloads and responses, erased on request.
     Payloads = 1,
     /// Keys of private events, erased when their deliveries end.
     Keys = 2,
 }
 
-impl Erased {
+impl ErasureKind {
     /// All variants.
     pub const ALL: [Self; 2] = [Self::Payloads, Self::Keys];
 
@@ -39,29 +39,29 @@ impl Erased {
 
 /// The last log entry that erased one kind of data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Erasure {
+pub struct ErasureRecord {
     /// The entry's log index. Log entries up to this index may still contain the erased data.
     pub index: LogIndex,
     /// The entry's time.
     pub at: Timestamp,
 }
 
-message!(Erasure = Erasure { index, at });
+message!(ErasureRecord = Erasure { index, at });
 
-impl Row for ErasureKey {
-    type Value = Erasure;
+impl RowKey for ErasureKey {
+    type Value = ErasureRecord;
 }
 
 /// Returns the last entry that erased this kind of data, if any.
-pub fn last(read: &dyn Read, what: Erased) -> Result<Option<Erasure>, StoreError> {
-    tables::get(read, &ErasureKey { what: what as u8 })
+pub fn last_erasure(read: &dyn StoreReader, kind: ErasureKind) -> Result<Option<ErasureRecord>, StoreError> {
+    tables::get(read, &ErasureKey { what: kind as u8 })
 }
 
 /// Records that the current log entry erases this kind of data, so that the nodes remove the data from their files.
-pub(crate) fn note(context: &mut Context<'_, '_>, what: Erased) {
-    let erasure = Erasure {
+pub(crate) fn record_erasure(context: &mut ApplyContext<'_, '_>, kind: ErasureKind) {
+    let erasure = ErasureRecord {
         index: context.index,
         at: context.now,
     };
-    tables::put(context.txn, &ErasureKey { what: what as u8 }, &erasure);
+    tables::put(context.txn, &ErasureKey { what: kind as u8 }, &erasure);
 }

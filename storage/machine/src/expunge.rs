@@ -5,8 +5,8 @@ use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::{DeliveryKey, PayloadState};
 use pushrail_model::event::Event;
 
-use crate::context::Context;
-use crate::erasure::{self, Erased};
+use crate::context::ApplyContext;
+use crate::erasure::{self, ErasureKind};
 use crate::keys::AttemptKey;
 use crate::lifecycle;
 use crate::query::{self, attempts};
@@ -14,84 +14,103 @@ use crate::store::StoreError;
 use crate::tables::{self, events};
 
 /// Erases an event's payload and discards its open deliveries. Returns the number of discarded deliveries.
-pub(crate) fn payload(context: &mut Context<'_, '_>, event: &Event, actor: &str) -> Result<u64, StoreError> {
+pub(crate) fn erase_payload(
+    context: &mut ApplyContext<'_, '_>,
+    event: &Event,
+    actor: &str,
+) -> Result<u64, StoreError> {
     let mut discarded = 0;
     for key in query::event::delivery_keys(event) {
         if let Some(open) = tables::get(context.txn, &key)?.filter(|delivery| delivery.state.is_open()) {
-            let target = context.target_of_delivery(&key)?;
+            let target = context.delivery_destination(&key)?;
             lifecycle::discard(context, target, &key, open, actor)?;
             discarded += 1;
         }
         if let Some(mut delivery) = tables::get(context.txn, &key)? {
             (delivery.content, delivery.transformed_by) = (PayloadState::Expunged, None);
-            lifecycle::remember(context, &key, &delivery);
+            lifecycle::put_delivery(context, &key, &delivery);
         }
     }
-    events::strip(context.txn, event.new.tenant, event.id, context.now)?;
-    erasure::note(context, Erased::Payloads);
+    events::strip_payload(context.txn, event.new.tenant, event.id, context.now)?;
+    erasure::record_erasure(context, ErasureKind::Payloads);
     Ok(discarded)
 }
 
 /// Erases the receivers' responses from the records of a delivery's attempts. If an attempt was part of a batch, this
 /// also erases the response that it shares with the batch's other events.
-pub(crate) fn answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<(), StoreError> {
-    for attempt in own_answers(context, key)? {
-        shared_answers(context, &attempt)?;
+pub(crate) fn erase_responses(
+    context: &mut ApplyContext<'_, '_>,
+    key: &DeliveryKey,
+) -> Result<(), StoreError> {
+    for attempt in erase_own_responses(context, key)? {
+        erase_batch_responses(context, &attempt)?;
     }
     Ok(())
 }
 
 /// Handles an attempt that was in flight when its event's payload was erased. Returns a copy of the attempt without the
 /// transform result and the responses, because they may quote the payload.
-pub(crate) fn late_attempt(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<Attempt, StoreError> {
+pub(crate) fn erase_late_attempt(
+    context: &mut ApplyContext<'_, '_>,
+    attempt: &Attempt,
+) -> Result<Attempt, StoreError> {
     let mut attempt = Attempt {
         transformed: None,
         ..attempt.clone()
     };
-    erase(&mut attempt);
-    shared_answers(context, &attempt)?;
-    erasure::note(context, Erased::Payloads);
+    clear_responses(&mut attempt);
+    erase_batch_responses(context, &attempt)?;
+    erasure::record_erasure(context, ErasureKind::Payloads);
     Ok(attempt)
 }
 
 /// Erases the receiver's response from the attempt record at `key`. Returns the attempt without its response, or `None`
 /// if there is no such record.
-pub(crate) fn answer(context: &mut Context<'_, '_>, key: &AttemptKey) -> Result<Option<Attempt>, StoreError> {
+pub(crate) fn erase_recorded_response(
+    context: &mut ApplyContext<'_, '_>,
+    key: &AttemptKey,
+) -> Result<Option<Attempt>, StoreError> {
     let Some(mut record) = tables::get(context.txn, key)? else {
         return Ok(None);
     };
-    if erase(&mut record.attempt) {
+    if clear_responses(&mut record.attempt) {
         tables::put(context.txn, key, &record);
     }
     Ok(Some(record.attempt))
 }
 
-fn own_answers(context: &mut Context<'_, '_>, key: &DeliveryKey) -> Result<Vec<Attempt>, StoreError> {
+fn erase_own_responses(
+    context: &mut ApplyContext<'_, '_>,
+    key: &DeliveryKey,
+) -> Result<Vec<Attempt>, StoreError> {
     let marks = tables::get(context.txn, key)?.map(|delivery| delivery.marks);
     let mut erased = Vec::new();
     for mark in marks.unwrap_or_default() {
-        erased.extend(answer(context, &attempts::row(key, &mark))?);
+        erased.extend(erase_recorded_response(
+            context,
+            &attempts::attempt_key(key, &mark),
+        )?);
     }
     Ok(erased)
 }
 
 /// Erases the responses to the batch requests that this attempt was part of. Such a response is stored only in the
 /// attempt record of the batch's first event, but it may quote any event in the batch.
-fn shared_answers(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
+fn erase_batch_responses(context: &mut ApplyContext<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
     if let Some(exchange) = attempt.exchange {
         let first = AttemptKey {
             seq: exchange.first,
             run: exchange.run,
             number: exchange.number,
-            ..AttemptKey::of(attempt)
+            ..AttemptKey::for_attempt(attempt)
         };
-        answer(context, &first)?;
+        erase_recorded_response(context, &first)?;
     }
-    for refusal in &attempt.rejections {
-        own_answers(
+    for rejection in &attempt.rejections {
+        erase_own_responses(
             context,
             &DeliveryKey {
-                seq: refusal.first,
+                seq: rejection.first,
                 ..attempt.delivery
             },
         )?;
@@ -100,7 +119,7 @@ fn shared_answers(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<()
 }
 
 /// Erases an attempt's responses. Returns whether there was anything to erase.
-fn erase(attempt: &mut Attempt) -> bool {
+fn clear_responses(attempt: &mut Attempt) -> bool {
     attempt
         .responses_mut()
         .fold(false, |any, observed| observed.erase() | any)

@@ -2,29 +2,29 @@
 
 use pushrail_model::format;
 
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::id_offset;
 use crate::keys::FormatKey;
 use crate::record_order;
-use crate::store::{Read, StoreError};
+use crate::store::{StoreError, StoreReader};
 use crate::tables;
-use crate::tables::cluster::Format;
+use crate::tables::cluster::FormatRow;
 
 /// Returns the current data format.
-pub(crate) fn present(read: &dyn Read) -> Result<u32, StoreError> {
+pub(crate) fn current(read: &dyn StoreReader) -> Result<u32, StoreError> {
     Ok(tables::get(read, &FormatKey {})?.map_or(format::FORMAT_V1, |row| row.format))
 }
 
 /// Raises the data format to `format`, unless the state has already reached it.
-pub(crate) fn raise(context: &mut Context<'_, '_>, format: u32) -> Result<(), StoreError> {
+pub(crate) fn raise(context: &mut ApplyContext<'_, '_>, format: u32) -> Result<(), StoreError> {
     if format > context.format {
         if context.format < format::FORMAT_V2 {
-            record_order::begin(context);
+            record_order::start_indexing(context);
         }
-        let row = Format {
+        let row = FormatRow {
             format,
             term: context.term,
-            id_offset: id_offset::lifted(context.id_offset, context.index, context.now),
+            id_offset: id_offset::raise_to_clock(context.id_offset, context.index, context.now),
         };
         tables::put(context.txn, &FormatKey {}, &row);
         context.id_offset = row.id_offset;

@@ -11,21 +11,26 @@ use pushrail_model::time::Timestamp;
 use crate::keys::FormatKey;
 use crate::store::StoreError;
 use crate::tables;
-use crate::tables::cluster::Format;
+use crate::tables::cluster::FormatRow;
 use crate::txn::Txn;
 
 /// Returns the offset that is added to the entry's `index` to form ids. The first entry of a new term raises and stores
 /// the offset.
-pub(crate) fn at(txn: &mut Txn<'_>, term: u64, index: LogIndex, now: Timestamp) -> Result<u64, StoreError> {
+pub(crate) fn for_entry(
+    txn: &mut Txn<'_>,
+    term: u64,
+    index: LogIndex,
+    now: Timestamp,
+) -> Result<u64, StoreError> {
     let Some(row) = tables::get(txn, &FormatKey {})? else {
         return Ok(0);
     };
     if row.term == term {
         return Ok(row.id_offset);
     }
-    let row = Format {
+    let row = FormatRow {
         term,
-        id_offset: lifted(row.id_offset, index, now),
+        id_offset: raise_to_clock(row.id_offset, index, now),
         ..row
     };
     tables::put(txn, &FormatKey {}, &row);
@@ -34,6 +39,6 @@ pub(crate) fn at(txn: &mut Txn<'_>, term: u64, index: LogIndex, now: Timestamp) 
 
 /// Returns the offset for which `index + offset` equals `now` in microseconds. The result is never less than the
 /// previous offset, `before`.
-pub(crate) fn lifted(before: u64, index: LogIndex, now: Timestamp) -> u64 {
+pub(crate) fn raise_to_clock(before: u64, index: LogIndex, now: Timestamp) -> u64 {
     before.max(now.0.saturating_sub(index.0))
 }

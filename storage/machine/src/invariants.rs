@@ -26,97 +26,108 @@ use pushrail_model::time::Timestamp;
 
 use crate::keys::{
     AssignmentKey, AttemptByTenantKey, AttemptKey, AttemptsByRecordKey, DeadLetterExpiryKey, DeadLetterKey,
-    DestinationCountsKey, DueKey, EventCursorKey, EventKey, KeptKeyExpiryKey, KeptKeyKey, Key,
-    RecordOrderKey, RetainedKey, SessionBatchKey, SessionKey, ShardCountKey,
+    DestinationCountsKey, DueKey, EventCursorKey, EventKey, IdempotencyExpiryKey, IdempotencyRecordKey,
+    RecordOrderKey, RetainedEventKey, SessionBatchKey, SessionKey, ShardCountKey, TableKey,
 };
 use crate::retention;
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::cluster::clock;
 use crate::tables::counts::{DestinationCounts, ShardCount};
-use crate::tables::recorded::RecordOrderBegun;
+use crate::tables::recorded::RecordOrderStart;
 use crate::tables::retained::EventCursor;
-use crate::tables::{self, Row, events};
+use crate::tables::{self, RowKey, events};
 
 /// Checks that a state is consistent, and returns all violations if it is not.
-pub fn check(read: &dyn Read) -> Result<(), Vec<String>> {
-    verdict(Check::default(), |check| check.state(read))
+pub fn check(read: &dyn StoreReader) -> Result<(), Vec<String>> {
+    collect_violations(InvariantChecker::default(), |check| check.check_state(read))
 }
 
 /// Checks that `after` can follow `before`: the clock, the epochs and the versions have not decreased.
-pub fn check_step(before: &dyn Read, after: &dyn Read) -> Result<(), Vec<String>> {
-    verdict(Check::default(), |check| check.step(before, after))
+pub fn check_transition(before: &dyn StoreReader, after: &dyn StoreReader) -> Result<(), Vec<String>> {
+    collect_violations(InvariantChecker::default(), |check| {
+        check.check_monotonicity(before, after)
+    })
 }
 
-fn verdict(
-    mut check: Check,
-    run: impl FnOnce(&mut Check) -> Result<(), StoreError>,
+fn collect_violations(
+    mut check: InvariantChecker,
+    run: impl FnOnce(&mut InvariantChecker) -> Result<(), StoreError>,
 ) -> Result<(), Vec<String>> {
     if let Err(error) = run(&mut check) {
-        check.wrong.push(error.to_string());
+        check.violations.push(error.to_string());
     }
-    if check.wrong.is_empty() {
+    if check.violations.is_empty() {
         Ok(())
     } else {
-        Err(check.wrong)
+        Err(check.violations)
     }
 }
 
 #[derive(Default)]
-struct Check {
-    wrong: Vec<String>,
+struct InvariantChecker {
+    violations: Vec<String>,
 }
 
-type Targets = BTreeMap<(Partition, TenantNo, DestinationNo), ShardId>;
+type DestinationShards = BTreeMap<(Partition, TenantNo, DestinationNo), ShardId>;
 
-impl Check {
-    fn expect(&mut self, holds: bool, what: impl FnOnce() -> String) {
+impl InvariantChecker {
+    fn expect(&mut self, holds: bool, describe: impl FnOnce() -> String) {
         if !holds {
-            self.wrong.push(what());
+            self.violations.push(describe());
         }
     }
 
     /// Checks that both sets contain the same keys.
-    fn same<T: Ord + std::fmt::Debug>(&mut self, what: &str, wanted: &BTreeSet<T>, found: &BTreeSet<T>) {
-        for key in wanted.difference(found) {
-            self.wrong.push(format!("{what}: missing {key:?}"));
+    fn expect_same_keys<T: Ord + std::fmt::Debug>(
+        &mut self,
+        label: &str,
+        expected: &BTreeSet<T>,
+        found: &BTreeSet<T>,
+    ) {
+        for key in expected.difference(found) {
+            self.violations.push(format!("{label}: missing {key:?}"));
         }
-        for key in found.difference(wanted) {
-            self.wrong.push(format!("{what}: unexpected {key:?}"));
+        for key in found.difference(expected) {
+            self.violations.push(format!("{label}: unexpected {key:?}"));
         }
     }
 
-    fn state(&mut self, read: &dyn Read) -> Result<(), StoreError> {
-        let targets = settings::targets(self, read)?;
-        self.deliveries(read, &targets)?;
-        settings::rest(self, read)?;
-        self.events(read)?;
-        self.attempts(read)?;
+    fn check_state(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
+        let targets = settings::check_destinations(self, read)?;
+        self.check_deliveries(read, &targets)?;
+        settings::check_removals_and_changes(self, read)?;
+        self.check_events(read)?;
+        self.check_attempts(read)?;
         ordering::check(self, read)?;
         payloads::check(self, read)?;
         portal::check(self, read)?;
         certificates::check(self, read)?;
         issuer::check(self, read)?;
-        jobs::outcomes(self, read)?;
-        jobs::backfills(self, read)?;
-        index::events(self, read)?;
-        index::attempts(self, read)?;
+        jobs::check_outcomes(self, read)?;
+        jobs::check_backfills(self, read)?;
+        index::check_event_index(self, read)?;
+        index::check_attempt_index(self, read)?;
         event_types::check(self, read)?;
-        change_chain::chains(self, read)?;
-        self.idempotency(read)?;
-        self.sessions(read)?;
-        dead_letters::causes(read, &mut self.wrong)?;
-        dead_letters::jobs(read, &mut self.wrong)
+        change_chain::check_chains(self, read)?;
+        self.check_idempotency_keys(read)?;
+        self.check_sessions(read)?;
+        dead_letters::check_cause_counts(read, &mut self.violations)?;
+        dead_letters::check_jobs(read, &mut self.violations)
     }
 
     /// Checks that each scheduled delivery has exactly one due row, and that each dead delivery has a dead letter and
     /// an expiry row. Also checks that the counters are correct.
-    fn deliveries(&mut self, read: &dyn Read, targets: &Targets) -> Result<(), StoreError> {
+    fn check_deliveries(
+        &mut self,
+        read: &dyn StoreReader,
+        targets: &DestinationShards,
+    ) -> Result<(), StoreError> {
         let (mut due, mut letters, mut expiries) = (BTreeSet::new(), BTreeSet::new(), BTreeSet::new());
         let mut counts: BTreeMap<DestinationCountsKey, DestinationCounts> = BTreeMap::new();
         let mut shards: BTreeMap<ShardId, u64> = BTreeMap::new();
-        for (key, delivery) in all::<DeliveryKey>(read)? {
+        for (key, delivery) in all_rows::<DeliveryKey>(read)? {
             let Some(&shard) = targets.get(&(key.partition, key.tenant, key.destination)) else {
-                self.wrong
+                self.violations
                     .push(format!("the destination of the delivery {key:?} does not exist"));
                 continue;
             };
@@ -138,7 +149,7 @@ impl Check {
             );
             match delivery.state {
                 DeliveryState::Scheduled { due: at } => {
-                    due.insert(DueKey::of(queue, at, key.seq));
+                    due.insert(DueKey::new(queue, at, key.seq));
                     counts.scheduled += 1;
                     *shards.entry(shard).or_default() += 1;
                 }
@@ -146,27 +157,31 @@ impl Check {
                 DeliveryState::Expired { .. } => counts.expired += 1,
                 DeliveryState::Cancelled { .. } => {}
                 DeliveryState::Dead { at, .. } => {
-                    let letter = DeadLetterKey::of(&key, at);
-                    expiries.insert(letter.expiry());
+                    let letter = DeadLetterKey::for_delivery(&key, at);
+                    expiries.insert(letter.expiry_key());
                     letters.insert(letter);
                     counts.dead += 1;
                 }
                 DeliveryState::Discarded { .. } => counts.discarded += 1,
             }
-            self.needed(read, &key, &delivery)?;
-            self.marks(read, &key, &delivery)?;
+            self.check_delivery_event(read, &key, &delivery)?;
+            self.check_attempt_marks(read, &key, &delivery)?;
         }
-        self.same("due rows", &due, &marks::<DueKey>(read)?);
-        self.same("dead letters", &letters, &keys_of(&all::<DeadLetterKey>(read)?));
-        self.same(
+        self.expect_same_keys("due rows", &due, &all_keys::<DueKey>(read)?);
+        self.expect_same_keys(
+            "dead letters",
+            &letters,
+            &key_set(&all_rows::<DeadLetterKey>(read)?),
+        );
+        self.expect_same_keys(
             "expiry index of dead letters",
             &expiries,
-            &marks::<DeadLetterExpiryKey>(read)?,
+            &all_keys::<DeadLetterExpiryKey>(read)?,
         );
 
-        let stored = all::<DestinationCountsKey>(read)?.into_iter();
+        let stored = all_rows::<DestinationCountsKey>(read)?.into_iter();
         let stored: BTreeMap<_, _> = stored
-            .map(|(key, row)| (key, with_rows(row)))
+            .map(|(key, row)| (key, stored_row_counts(row)))
             .filter(|(_, row)| *row != DestinationCounts::default())
             .collect();
         counts.retain(|_, row| *row != DestinationCounts::default());
@@ -175,7 +190,7 @@ impl Check {
                 "the stored destination counters are {stored:?}, but counting the deliveries gives {counts:?}"
             )
         });
-        let stored = all::<ShardCountKey>(read)?.into_iter();
+        let stored = all_rows::<ShardCountKey>(read)?.into_iter();
         let stored: BTreeMap<_, _> = stored
             .map(|(key, ShardCount(scheduled))| (key.shard, scheduled))
             .filter(|(_, scheduled)| *scheduled > 0)
@@ -188,28 +203,33 @@ impl Check {
 
     /// Checks that a delivery's event exists and lists the delivery's destination at the index `delivery.place`. If the
     /// delivery is scheduled or dead, also checks that the event still has its payload.
-    fn needed(&mut self, read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<(), StoreError> {
+    fn check_delivery_event(
+        &mut self,
+        read: &dyn StoreReader,
+        key: &DeliveryKey,
+        delivery: &Delivery,
+    ) -> Result<(), StoreError> {
         let id = EventId {
             partition: key.partition,
             seq: key.seq,
         };
         let event = events::get(read, key.tenant, id)?;
-        let there = event.as_ref().is_some_and(|event| {
+        let is_listed = event.as_ref().is_some_and(|event| {
             event
                 .new
                 .destinations
                 .get(usize::from(delivery.destination_index))
                 == Some(&key.destination)
         });
-        self.expect(there, || {
+        self.expect(is_listed, || {
             format!("the event of {key:?} is missing, or lists another destination at the delivery's index")
         });
-        let whole = event.is_some_and(|event| event.stripped.is_none());
-        let owed = matches!(
+        let has_payload = event.is_some_and(|event| event.stripped.is_none());
+        let is_open = matches!(
             delivery.state,
             DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. }
         );
-        self.expect(whole || !owed, || {
+        self.expect(has_payload || !is_open, || {
             format!("{key:?} is scheduled or dead, but its event has no payload")
         });
         Ok(())
@@ -217,7 +237,12 @@ impl Check {
 
     /// Checks the list of attempts in a delivery's row. Each listed attempt must be in the attempt log unless it may
     /// have expired, and the attempt numbers of each run must have no gaps.
-    fn marks(&mut self, read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<(), StoreError> {
+    fn check_attempt_marks(
+        &mut self,
+        read: &dyn StoreReader,
+        key: &DeliveryKey,
+        delivery: &Delivery,
+    ) -> Result<(), StoreError> {
         let now = clock(read)?;
         let mut numbers: BTreeMap<u32, BTreeSet<u32>> = BTreeMap::new();
         let mut identities = BTreeSet::new();
@@ -239,7 +264,7 @@ impl Check {
                 epoch: mark.epoch,
             };
             let exists = tables::exists(read, &row)?;
-            let may_be_gone = retention::attempt_may_be_gone(mark.start, now);
+            let may_be_gone = retention::attempt_may_have_expired(mark.start, now);
             self.expect(exists || may_be_gone, || {
                 format!(
                     "the delivery {key:?} lists the attempt {mark:?}, which is missing from the attempt log"
@@ -265,30 +290,30 @@ impl Check {
 
     /// Checks that all deliveries of each event exist. Also checks that a stored event is marked as retained if and
     /// only if the deletion of the tenant's expired events has already passed it.
-    fn events(&mut self, read: &dyn Read) -> Result<(), StoreError> {
-        let mut wanted = Vec::new();
+    fn check_events(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
+        let mut expected = Vec::new();
         read.scan(EventKey::TABLE, KeyRange::prefix(&[]), &mut |key, _| {
-            let key: EventKey = tables::key_of(key)?;
-            wanted.push(key);
+            let key: EventKey = tables::decode_key(key)?;
+            expected.push(key);
             Ok(ControlFlow::Continue(()))
         })?;
-        let retained: BTreeMap<_, _> = all::<RetainedKey>(read)?.into_iter().collect();
-        let cursors: BTreeMap<_, _> = all::<EventCursorKey>(read)?.into_iter().collect();
+        let retained: BTreeMap<_, _> = all_rows::<RetainedEventKey>(read)?.into_iter().collect();
+        let cursors: BTreeMap<_, _> = all_rows::<EventCursorKey>(read)?.into_iter().collect();
         for key in retained.keys() {
             let event = EventKey {
                 partition: key.partition,
                 tenant: key.tenant,
                 seq: key.seq,
             };
-            self.expect(wanted.contains(&event), || {
+            self.expect(expected.contains(&event), || {
                 format!("{key:?} marks a missing event as retained")
             });
         }
-        for key in wanted {
+        for key in expected {
             let (partition, tenant, seq) = (key.partition, key.tenant, key.seq);
             let cursor = cursors.get(&EventCursorKey { partition, tenant });
             let below = cursor.is_some_and(|EventCursor(cursor)| seq < *cursor);
-            let retained = retained.get(&RetainedKey {
+            let retained = retained.get(&RetainedEventKey {
                 partition,
                 tenant,
                 seq,
@@ -326,32 +351,36 @@ impl Check {
     }
 
     /// Checks that the attempt log and its per-tenant index contain the same attempts, each under the right key.
-    fn attempts(&mut self, read: &dyn Read) -> Result<(), StoreError> {
-        let mut wanted = BTreeSet::new();
-        for (key, record) in all::<AttemptKey>(read)? {
-            self.expect(key == AttemptKey::of(&record.attempt), || {
+    fn check_attempts(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
+        let mut expected = BTreeSet::new();
+        for (key, record) in all_rows::<AttemptKey>(read)? {
+            self.expect(key == AttemptKey::for_attempt(&record.attempt), || {
                 format!("the attempt that is stored under {key:?} belongs under a different key")
             });
-            wanted.insert(key.by_tenant());
+            expected.insert(key.tenant_index_key());
         }
-        self.same("attempts by tenant", &wanted, &marks::<AttemptByTenantKey>(read)?);
-        self.attempts_by_record(read)
+        self.expect_same_keys(
+            "attempts by tenant",
+            &expected,
+            &all_keys::<AttemptByTenantKey>(read)?,
+        );
+        self.check_attempts_by_record(read)
     }
 
     /// Checks the index that lists attempts in the order in which they were recorded. Each attempt that was recorded
     /// since the index was introduced must be listed exactly once, under the time at which it was recorded.
-    fn attempts_by_record(&mut self, read: &dyn Read) -> Result<(), StoreError> {
+    fn check_attempts_by_record(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
         let now = clock(read)?;
         let mut listed = BTreeSet::new();
-        for (row, attempts) in all::<AttemptsByRecordKey>(read)? {
+        for (row, attempts) in all_rows::<AttemptsByRecordKey>(read)? {
             for attempt in &attempts.0 {
-                let key = row.attempt(attempt);
+                let key = row.attempt_key(attempt);
                 let record = tables::get(read, &key)?;
-                let fits = match &record {
+                let is_valid = match &record {
                     Some(record) => record.recorded <= row.at && row.day == row.at.day(),
-                    None => retention::attempt_may_be_gone(key.start, now),
+                    None => retention::attempt_may_have_expired(key.start, now),
                 };
-                self.expect(fits, || {
+                self.expect(is_valid, || {
                     format!(
                         "{row:?} lists the attempt {key:?}, whose record is missing or has the wrong time: \
                          {record:?}"
@@ -364,11 +393,11 @@ impl Check {
             }
         }
         let begun = tables::get(read, &RecordOrderKey {})?;
-        let begun = begun.map_or(Timestamp::MAX, |RecordOrderBegun(begun)| begun);
-        for (key, record) in all::<AttemptKey>(read)? {
-            let wanted = record.recorded >= begun;
-            let may_be_gone = retention::attempt_may_be_gone(record.recorded, now);
-            self.expect(listed.contains(&key) == wanted || may_be_gone, || {
+        let begun = begun.map_or(Timestamp::MAX, |RecordOrderStart(begun)| begun);
+        for (key, record) in all_rows::<AttemptKey>(read)? {
+            let expected = record.recorded >= begun;
+            let may_be_gone = retention::attempt_may_have_expired(record.recorded, now);
+            self.expect(listed.contains(&key) == expected || may_be_gone, || {
                 format!(
                     "{key:?} was recorded at {:?}; the index must list an attempt if and only if it was \
                      recorded at or after {begun:?}",
@@ -380,25 +409,28 @@ impl Check {
     }
 
     /// Checks that each stored idempotency key has an expiry row.
-    fn idempotency(&mut self, read: &dyn Read) -> Result<(), StoreError> {
-        let kept = all::<KeptKeyKey>(read)?;
-        let wanted = kept.iter().map(|(key, row)| key.expiry(row.accepted)).collect();
-        self.same(
+    fn check_idempotency_keys(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
+        let kept = all_rows::<IdempotencyRecordKey>(read)?;
+        let expected = kept
+            .iter()
+            .map(|(key, row)| key.expiry_key(row.accepted))
+            .collect();
+        self.expect_same_keys(
             "expiry index of idempotency keys",
-            &wanted,
-            &marks::<KeptKeyExpiryKey>(read)?,
+            &expected,
+            &all_keys::<IdempotencyExpiryKey>(read)?,
         );
         Ok(())
     }
 
     /// Checks that responses are stored only for batches that a node may still send again. These are the batches that
     /// the node has sent since its last restart and whose number is at least `lowest_open`.
-    fn sessions(&mut self, read: &dyn Read) -> Result<(), StoreError> {
-        let heads: BTreeMap<_, _> = all::<SessionKey>(read)?
+    fn check_sessions(&mut self, read: &dyn StoreReader) -> Result<(), StoreError> {
+        let heads: BTreeMap<_, _> = all_rows::<SessionKey>(read)?
             .into_iter()
             .map(|(key, head)| (key.node, head))
             .collect();
-        for (key, _) in all::<SessionBatchKey>(read)? {
+        for (key, _) in all_rows::<SessionBatchKey>(read)? {
             let open = heads
                 .get(&key.node)
                 .is_some_and(|head| key.boot == head.boot && key.number >= head.lowest_open);
@@ -412,12 +444,16 @@ impl Check {
         Ok(())
     }
 
-    fn step(&mut self, before: &dyn Read, after: &dyn Read) -> Result<(), StoreError> {
+    fn check_monotonicity(
+        &mut self,
+        before: &dyn StoreReader,
+        after: &dyn StoreReader,
+    ) -> Result<(), StoreError> {
         let (then, now): (Timestamp, Timestamp) = (clock(before)?, clock(after)?);
         self.expect(now >= then, || {
             format!("the cluster time went back from {then:?} to {now:?}")
         });
-        for (key, was) in all::<AssignmentKey>(before)? {
+        for (key, was) in all_rows::<AssignmentKey>(before)? {
             let is = tables::get(after, &key)?;
             let holds =
                 is.is_some_and(|is| is.epoch > was.epoch || (is.epoch == was.epoch && is.owner == was.owner));
@@ -425,13 +461,13 @@ impl Check {
                 format!("the shard assignment {key:?} changed from {was:?} to {is:?} without a higher epoch")
             });
         }
-        settings::step(self, before, after)
+        settings::check_versions_increase(self, before, after)
     }
 }
 
 /// Returns the counts of only those deliveries that are still stored. The counters also include deliveries whose rows
 /// have been deleted, so they cannot be compared directly with a scan of the table.
-fn with_rows(counts: DestinationCounts) -> DestinationCounts {
+fn stored_row_counts(counts: DestinationCounts) -> DestinationCounts {
     DestinationCounts {
         delivered: counts.delivered.saturating_sub(counts.delivered_dropped),
         expired: counts.expired.saturating_sub(counts.expired_dropped),
@@ -444,15 +480,15 @@ fn with_rows(counts: DestinationCounts) -> DestinationCounts {
     }
 }
 
-fn all<K: Row>(read: &dyn Read) -> Result<Vec<(K, K::Value)>, StoreError> {
-    tables::rows(read, KeyRange::prefix(&[]), usize::MAX)
+fn all_rows<K: RowKey>(read: &dyn StoreReader) -> Result<Vec<(K, K::Value)>, StoreError> {
+    tables::read_rows(read, KeyRange::prefix(&[]), usize::MAX)
 }
 
-fn keys_of<K: Ord + Clone, V>(rows: &[(K, V)]) -> BTreeSet<K> {
+fn key_set<K: Ord + Clone, V>(rows: &[(K, V)]) -> BTreeSet<K> {
     rows.iter().map(|(key, _)| key.clone()).collect()
 }
 
-fn marks<K: Key + Ord>(read: &dyn Read) -> Result<BTreeSet<K>, StoreError> {
+fn all_keys<K: TableKey + Ord>(read: &dyn StoreReader) -> Result<BTreeSet<K>, StoreError> {
     let mut keys = BTreeSet::new();
     tables::scan_keys(read, KeyRange::prefix(&[]), |key| {
         keys.insert(key);

@@ -6,7 +6,7 @@
 use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState};
 use pushrail_model::job::{Job, JobOutcome, TrackingJob};
 
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::JobKey;
 use crate::store::StoreError;
 use crate::tables;
@@ -15,8 +15,8 @@ use crate::tables;
 /// delivery's row.
 ///
 /// Invariant: the delivery does not already refer to `job`, whose row the caller is about to overwrite.
-pub(crate) fn follow(
-    context: &mut Context<'_, '_>,
+pub(crate) fn track_delivery(
+    context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
     delivery: &mut Delivery,
     job: &Job,
@@ -29,16 +29,18 @@ pub(crate) fn follow(
         has_failed: false,
     };
     match delivery.tracked_by.replace(new) {
-        Some(earlier) if earlier.has_failed => count(context, key, earlier, |outcome| &mut outcome.failed),
-        Some(earlier) => count(context, key, earlier, |outcome| &mut outcome.cancelled),
+        Some(earlier) if earlier.has_failed => {
+            move_to_counter(context, key, earlier, |outcome| &mut outcome.failed)
+        }
+        Some(earlier) => move_to_counter(context, key, earlier, |outcome| &mut outcome.cancelled),
         None => Ok(()),
     }
 }
 
 /// Updates the job's outcome after an attempt, a discard or a cancellation has changed a delivery's state. The caller
 /// must write the delivery's row.
-pub(crate) fn note(
-    context: &mut Context<'_, '_>,
+pub(crate) fn record_state_change(
+    context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
     delivery: &mut Delivery,
 ) -> Result<(), StoreError> {
@@ -53,22 +55,24 @@ pub(crate) fn note(
             });
             match by.has_failed {
                 true => Ok(()),
-                false => count(context, key, by, |outcome| &mut outcome.retrying),
+                false => move_to_counter(context, key, by, |outcome| &mut outcome.retrying),
             }
         }
-        DeliveryState::Delivered { .. } => count(context, key, by, |outcome| &mut outcome.delivered),
+        DeliveryState::Delivered { .. } => {
+            move_to_counter(context, key, by, |outcome| &mut outcome.delivered)
+        }
         DeliveryState::Dead { .. } | DeliveryState::Expired { .. } => {
-            count(context, key, by, |outcome| &mut outcome.failed)
+            move_to_counter(context, key, by, |outcome| &mut outcome.failed)
         }
         DeliveryState::Discarded { .. } | DeliveryState::Cancelled { .. } => {
-            count(context, key, by, |outcome| &mut outcome.cancelled)
+            move_to_counter(context, key, by, |outcome| &mut outcome.cancelled)
         }
     }
 }
 
 /// Moves a delivery to another counter of its job. Nothing changes if the job has been deleted.
-fn count(
-    context: &mut Context<'_, '_>,
+fn move_to_counter(
+    context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
     by: TrackingJob,
     counter: fn(&mut JobOutcome) -> &mut u64,

@@ -12,32 +12,32 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
 use crate::changes;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{JobKey, prefix};
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::{self, names};
 
 /// Writes a job.
-pub(crate) fn put(context: &mut Context<'_, '_>, key: &JobKey, job: &Job) {
+pub(crate) fn put(context: &mut ApplyContext<'_, '_>, key: &JobKey, job: &Job) {
     tables::put(context.txn, key, job);
     match job.state {
-        JobState::Running => tables::mark(context.txn, &key.running()),
+        JobState::Running => tables::put_marker(context.txn, &key.running_key()),
         JobState::Done | JobState::Cancelled | JobState::Paused => {
-            tables::delete(context.txn, &key.running());
+            tables::delete(context.txn, &key.running_key());
         }
     }
 }
 
 /// Ends a job.
-pub(crate) fn end(job: &mut Job, state: JobState, at: Timestamp, by: &str) {
+pub(crate) fn mark_ended(job: &mut Job, state: JobState, at: Timestamp, by: &str) {
     job.state = state;
     job.ended = Some(at);
     by.clone_into(&mut job.ended_by);
 }
 
 /// Records a job's start or end in the change log, depending on its current state.
-pub(crate) fn record(
-    context: &mut Context<'_, '_>,
+pub(crate) fn record_start_or_end(
+    context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &Job,
     actor: Option<&Actor>,
@@ -45,16 +45,16 @@ pub(crate) fn record(
 ) -> Result<(), StoreError> {
     let (action, before) = match job.state {
         JobState::Running => (Action::JobStarted, None),
-        JobState::Done => (Action::JobDone, Some(begun(job))),
-        JobState::Cancelled => (Action::JobCancelled, Some(begun(job))),
+        JobState::Done => (Action::JobDone, Some(initial_state(job))),
+        JobState::Cancelled => (Action::JobCancelled, Some(initial_state(job))),
         JobState::Paused => (Action::JobPaused, None),
     };
-    record_as(context, key, (action, before.as_ref(), job), actor, request_id)
+    record_action(context, key, (action, before.as_ref(), job), actor, request_id)
 }
 
 /// Records in the change log that a job was paused or resumed.
-pub(crate) fn record_turn(
-    context: &mut Context<'_, '_>,
+pub(crate) fn record_pause_or_resume(
+    context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     (before, after): (&Job, &Job),
     actor: Option<&Actor>,
@@ -64,11 +64,11 @@ pub(crate) fn record_turn(
         JobState::Paused => Action::JobPaused,
         JobState::Running | JobState::Done | JobState::Cancelled => Action::JobResumed,
     };
-    record_as(context, key, (action, Some(before), after), actor, request_id)
+    record_action(context, key, (action, Some(before), after), actor, request_id)
 }
 
-fn record_as(
-    context: &mut Context<'_, '_>,
+fn record_action(
+    context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     (action, before, job): (Action, Option<&Job>, &Job),
     actor: Option<&Actor>,
@@ -77,14 +77,14 @@ fn record_as(
     if actor.is_none() {
         return Ok(());
     }
-    let tenant = names::of_tenant(context.txn, key.partition, key.tenant)?;
+    let tenant = names::tenant_id(context.txn, key.partition, key.tenant)?;
     let destination = match job.destination {
         DestinationNo(0) => String::new(),
-        number => names::of_destination(context.txn, key.partition, key.tenant, number)?.to_string(),
+        number => names::destination_id(context.txn, key.partition, key.tenant, number)?.to_string(),
     };
     let details = ChangeDetails {
-        before: before.map(object),
-        after: Some(object(job)),
+        before: before.map(job_snapshot),
+        after: Some(job_snapshot(job)),
         count: job.taken,
         job: Some(job.number),
         refilter: job.refilter,
@@ -96,7 +96,7 @@ fn record_as(
 
 /// Returns the job as it was when it started. The change log uses this as the job's previous state, because it does not
 /// record a job's progress.
-fn begun(job: &Job) -> Job {
+fn initial_state(job: &Job) -> Job {
     Job {
         state: JobState::Running,
         taken: 0,
@@ -105,7 +105,7 @@ fn begun(job: &Job) -> Job {
     }
 }
 
-fn object(job: &Job) -> ObjectState {
+fn job_snapshot(job: &Job) -> ObjectState {
     ObjectState::Job {
         kind: job.kind,
         cause: job.cause,
@@ -119,7 +119,7 @@ fn object(job: &Job) -> ObjectState {
 }
 
 /// Returns the response that reports a job's state.
-pub(crate) fn response(job: &Job) -> Response {
+pub(crate) fn job_response(job: &Job) -> Response {
     Response::Job {
         number: job.number,
         state: job.state,
@@ -127,22 +127,22 @@ pub(crate) fn response(job: &Job) -> Response {
 }
 
 /// Returns all jobs of a tenant, oldest first. The list is short, because only a limited number of jobs is kept.
-pub(crate) fn of_tenant(
-    read: &dyn Read,
+pub(crate) fn list_for_tenant(
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
 ) -> Result<Vec<(JobKey, Job)>, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&partition, &tenant]));
-    tables::rows(read, range, limits::JOBS_KEPT_MAX + limits::JOBS_RUNNING_MAX)
+    tables::read_rows(read, range, limits::JOBS_KEPT_MAX + limits::JOBS_RUNNING_MAX)
 }
 
 /// Whether the job at `key` is the tenant's newest, so that no other job has a higher number.
-pub(crate) fn is_newest(read: &dyn Read, key: &JobKey) -> Result<bool, StoreError> {
+pub(crate) fn is_newest(read: &dyn StoreReader, key: &JobKey) -> Result<bool, StoreError> {
     let mut newest = None;
     let range = KeyRange::prefix(&prefix(&[&key.partition, &key.tenant])).descending();
     tables::scan_keys(read, range, |last: JobKey| {
         newest = Some(last.job);
-        Ok(tables::more(false))
+        Ok(tables::continue_if(false))
     })?;
     Ok(newest.is_none_or(|newest| newest <= key.job))
 }

@@ -20,11 +20,11 @@ use pushrail_model::time::Timestamp;
 
 use crate::store::Table;
 
-use crate::keys::part::Part;
-pub(crate) use crate::keys::part::{Ended, FailureGroup, prefix};
+use crate::keys::part::KeyPart;
+pub(crate) use crate::keys::part::{FailureGroup, TerminatedString, prefix};
 
 /// A key of one table.
-pub(crate) trait Key: Sized {
+pub(crate) trait TableKey: Sized {
     /// The table that the key belongs to.
     const TABLE: Table;
 
@@ -35,10 +35,10 @@ pub(crate) trait Key: Sized {
     fn decode(key: &[u8]) -> Option<Self>;
 }
 
-/// Implements `Key` for a struct by encoding its parts in order. An optional tag is written as the first byte.
+/// Implements `TableKey` for a struct by encoding its parts in order. An optional tag is written as the first byte.
 macro_rules! key_of {
     ($table:ident, $key:ident { $($part:ident),* } $(tag $tag:literal)?) => {
-        impl Key for $key {
+        impl TableKey for $key {
             const TABLE: Table = Table::$table;
 
             fn encode(&self) -> Vec<u8> {
@@ -51,7 +51,7 @@ macro_rules! key_of {
             fn decode(mut rest: &[u8]) -> Option<Self> {
                 let parts = &mut rest;
                 $((u8::read(parts)? == $tag).then_some(())?;)?
-                let key = Self { $($part: Part::read(parts)?),* };
+                let key = Self { $($part: KeyPart::read(parts)?),* };
                 parts.is_empty().then_some(key)
             }
         }
@@ -97,7 +97,7 @@ key!(
 key!(
     /// The requests that a node denied in one minute. `key` is the id of the API key that the requests used, or empty
     /// if they had no valid key.
-    Meta, DeniedKey { minute: u32, node: NodeId, key: String } tag 7
+    Meta, DeniedRequestsKey { minute: u32, node: NodeId, key: String } tag 7
 );
 key!(
     /// A registered event type.
@@ -117,7 +117,7 @@ key!(
 );
 key!(
     /// Marks a cluster that was restored and has not been resumed yet.
-    Meta, RestoredKey {} tag 80
+    Meta, RestoreOriginKey {} tag 80
 );
 key!(
     /// The portal's settings.
@@ -174,11 +174,11 @@ key!(
 );
 key!(
     /// A stored idempotency key, identified by its hash.
-    Idempotency, KeptKeyKey { partition: Partition, tenant: TenantNo, hash: u128 }
+    Idempotency, IdempotencyRecordKey { partition: Partition, tenant: TenantNo, hash: u128 }
 );
 key!(
     /// Indexes idempotency keys by the hour in which their default retention ends.
-    IdempotencyExpiry, KeptKeyExpiryKey { hour: u32, partition: Partition, tenant: TenantNo, hash: u128 }
+    IdempotencyExpiry, IdempotencyExpiryKey { hour: u32, partition: Partition, tenant: TenantNo, hash: u128 }
 );
 key!(
     /// An event.
@@ -230,11 +230,11 @@ key!(
 );
 key!(
     /// An event that is kept past its retention.
-    RetainedEvents, RetainedKey { partition: Partition, tenant: TenantNo, seq: EventSeq }
+    RetainedEvents, RetainedEventKey { partition: Partition, tenant: TenantNo, seq: EventSeq }
 );
 key!(
     /// The log position just after the newest event to which a backfill has added a destination, for one tenant.
-    Meta, BackfilledKey { partition: Partition, tenant: TenantNo } tag 120
+    Meta, BackfillWatermarkKey { partition: Partition, tenant: TenantNo } tag 120
 );
 key!(
     /// A destination's counters.
@@ -257,7 +257,7 @@ key!(
 key!(
     /// A scheduled or dead delivery in its ordering group, which consists of the destination's deliveries with the same
     /// ordering key.
-    Ordered, OrderedKey {
+    Ordered, OrderingGroupKey {
         partition: Partition,
         tenant: TenantNo,
         destination: DestinationNo,
@@ -340,15 +340,15 @@ key!(
 );
 key!(
     /// A route as it was before it was changed or removed.
-    FormerRoutes, FormerRouteKey { partition: Partition, tenant: TenantNo, route: RouteNo }
+    FormerRoutes, PreviousRouteKey { partition: Partition, tenant: TenantNo, route: RouteNo }
 );
 key!(
     /// Maps the id of a removed destination to its number.
-    FormerDestinations, FormerDestinationKey { partition: Partition, tenant: TenantNo, id: DestinationId }
+    FormerDestinations, RemovedDestinationKey { partition: Partition, tenant: TenantNo, id: DestinationId }
 );
 key!(
     /// The settings that a destination had up to and including `version`. The next update replaced them.
-    Meta, FormerSettingsKey {
+    Meta, PreviousSettingsKey {
         partition: Partition,
         tenant: TenantNo,
         destination: DestinationNo,
@@ -369,9 +369,9 @@ key!(
     /// can still be found after the object is removed.
     Requests, RequestKey {
         partition: Partition,
-        tenant: Ended<TenantId>,
+        tenant: TerminatedString<TenantId>,
         sort: u8,
-        object: Ended<String>,
+        object: TerminatedString<String>,
         act: u8,
         id: String,
     }
@@ -381,9 +381,9 @@ key!(
     RequestExpiry, RequestExpiryKey {
         hour: u32,
         partition: Partition,
-        tenant: Ended<TenantId>,
+        tenant: TerminatedString<TenantId>,
         sort: u8,
-        object: Ended<String>,
+        object: TerminatedString<String>,
         act: u8,
         id: String,
     }
@@ -398,7 +398,7 @@ key!(
 );
 key!(
     /// A change log entry. The key uses the tenant's id, so entries are still found after the tenant is removed.
-    Changes, ChangeKey { partition: Partition, tenant: Ended<TenantId>, at: Timestamp, seq: EventSeq }
+    Changes, ChangeKey { partition: Partition, tenant: TerminatedString<TenantId>, at: Timestamp, seq: EventSeq }
 );
 key!(
     /// Indexes the change log entries of all tenants by time.
@@ -425,11 +425,11 @@ key!(
 );
 key!(
     /// Records which of the stored events and attempts the search indexes cover.
-    Meta, IndexReachKey {} tag 60
+    Meta, IndexCoverageKey {} tag 60
 );
 key!(
     /// The result of a transform, keyed by the attempt that ran it.
-    Transformed, TransformedKey {
+    Transformed, TransformResultKey {
         partition: Partition,
         tenant: TenantNo,
         seq: EventSeq,
@@ -441,10 +441,10 @@ key!(
 );
 key!(
     /// The key that decrypts a private event's payload.
-    WorkingKeys, HeldKeyKey { partition: Partition, tenant: TenantNo, seq: EventSeq }
+    WorkingKeys, WorkingKeyRowKey { partition: Partition, tenant: TenantNo, seq: EventSeq }
 );
 key!(
-    /// The last log entry that erased one kind of data. `what` is an `Erased` value.
+    /// The last log entry that erased one kind of data. `what` is an `ErasureKind` value.
     Meta, ErasureKey { what: u8 } tag 70
 );
 key!(

@@ -4,7 +4,6 @@
 #![deny(clippy::float_arithmetic)]
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
-pub mod answers;
 pub mod apply;
 pub mod change_record;
 pub mod codec;
@@ -14,12 +13,13 @@ pub mod erasure;
 pub mod invariants;
 pub mod memory;
 pub mod query;
+pub mod responses;
 pub mod restore;
 pub mod store;
 pub mod txn;
 
-pub use crate::answers::{Answers, Applied, BatchAnswer};
 pub use crate::apply::apply;
+pub use crate::responses::{ApplyResult, BatchResponses, BatchResult};
 
 mod attempts;
 mod backfill;

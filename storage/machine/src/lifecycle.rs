@@ -13,31 +13,31 @@ use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::DeathReason;
 
-use crate::context::{Context, DestinationContext};
+use crate::context::{ApplyContext, DestinationContext};
 use crate::job_outcome;
-use crate::keys::{CauseCountKey, DeadLetterKey, DueKey, Key};
+use crate::keys::{CauseCountKey, DeadLetterKey, DueKey, TableKey};
 use crate::ordering;
 use crate::store::StoreError;
-use crate::tables::{self, damaged};
+use crate::tables::{self, damaged_error};
 use crate::working_keys;
 
 /// Creates a delivery in its first run. The delivery is due at `due`, unless it must wait for an earlier delivery with
 /// the same ordering key.
-pub(crate) fn begin(
-    context: &mut Context<'_, '_>,
+pub(crate) fn create_delivery(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
-    place: u16,
+    index: u16,
     due: Timestamp,
     order_group: Option<u64>,
     content: PayloadState,
 ) -> Result<(), StoreError> {
     let waits = match order_group {
-        Some(group) => ordering::join(context, key, group)?,
+        Some(group) => ordering::join_group(context, key, group)?,
         None => false,
     };
     let delivery = Delivery {
-        destination_index: place,
+        destination_index: index,
         state: DeliveryState::Scheduled {
             due: if waits { NEVER } else { due },
         },
@@ -55,37 +55,37 @@ pub(crate) fn begin(
         filtering: FilteringState::AsPublished,
         tracked_by: None,
     };
-    working_keys::count(context, key, &delivery, false)?;
-    enter(context, target, key, &delivery);
+    working_keys::update_ref_count(context, key, &delivery, false)?;
+    enter_state(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
     Ok(())
 }
 
 /// Marks a delivery as delivered.
-pub(crate) fn settle(
-    context: &mut Context<'_, '_>,
+pub(crate) fn mark_delivered(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: Delivery,
 ) -> Result<(), StoreError> {
     let state = DeliveryState::Delivered { at: context.now };
-    stand(context, target, key, delivery, state)
+    transition_to(context, target, key, delivery, state)
 }
 
 /// Schedules a delivery's next attempt for `due`.
 pub(crate) fn schedule(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: Delivery,
     due: Timestamp,
 ) -> Result<(), StoreError> {
-    stand(context, target, key, delivery, DeliveryState::Scheduled { due })
+    transition_to(context, target, key, delivery, DeliveryState::Scheduled { due })
 }
 
 /// Moves a delivery to the dead-letter queue after its failed attempt `last`.
-pub(crate) fn dead_letter(
-    context: &mut Context<'_, '_>,
+pub(crate) fn move_to_dead_letters(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     mut delivery: Delivery,
@@ -93,10 +93,10 @@ pub(crate) fn dead_letter(
     last: &Attempt,
 ) -> Result<(), StoreError> {
     let died = context.now;
-    leave(context, target, key, &delivery)?;
+    leave_state(context, target, key, &delivery)?;
     delivery.state = DeliveryState::Dead { at: died, reason };
-    job_outcome::note(context, key, &mut delivery)?;
-    enter(context, target, key, &delivery);
+    job_outcome::record_state_change(context, key, &mut delivery)?;
+    enter_state(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
     let letter = DeadLetter {
         delivery: *key,
@@ -113,22 +113,22 @@ pub(crate) fn dead_letter(
         detail: last.observed.detail.clone(),
         attempts_made: delivery.attempts_made,
     };
-    let letter_key = DeadLetterKey::of(key, died);
+    let letter_key = DeadLetterKey::for_delivery(key, died);
     tables::put(context.txn, &letter_key, &letter);
-    tables::mark(context.txn, &letter_key.expiry());
-    if context.counting()?.holds(&letter_key.encode()) {
-        let counter = CauseCountKey::of(&letter_key, letter.cause);
-        context.tally.letter_enters(counter);
+    tables::put_marker(context.txn, &letter_key.expiry_key());
+    if context.cause_counting()?.covers(&letter_key.encode()) {
+        let counter = CauseCountKey::for_dead_letter(&letter_key, letter.cause);
+        context.tally.increment_cause(counter);
     }
     match target.holds_behind_dead {
         true => Ok(()),
-        false => pass_turn(context, target, key, &delivery),
+        false => advance_ordering_group(context, target, key, &delivery),
     }
 }
 
 /// Discards a delivery, so that it is never attempted again. Its attempts remain recorded.
 pub(crate) fn discard(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     mut delivery: Delivery,
@@ -136,12 +136,12 @@ pub(crate) fn discard(
 ) -> Result<(), StoreError> {
     actor.clone_into(&mut delivery.discarded_by);
     let state = DeliveryState::Discarded { at: context.now };
-    stand(context, target, key, delivery, state)
+    transition_to(context, target, key, delivery, state)
 }
 
 /// Expires a dead letter whose retention has ended, and removes it from the dead-letter queue.
 pub(crate) fn expire(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: Delivery,
@@ -153,46 +153,46 @@ pub(crate) fn expire(
         died,
         reason,
     };
-    stand(context, target, key, delivery, state)
+    transition_to(context, target, key, delivery, state)
 }
 
 /// Cancels a delivery, because its destination was removed, or a transform or a filter excluded it.
 pub(crate) fn cancel(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: Delivery,
 ) -> Result<(), StoreError> {
     let state = DeliveryState::Cancelled { at: context.now };
-    stand(context, target, key, delivery, state)
+    transition_to(context, target, key, delivery, state)
 }
 
 /// Moves a delivery to `state`, and updates the rows that depend on the old and the new state.
-fn stand(
-    context: &mut Context<'_, '_>,
+fn transition_to(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     mut delivery: Delivery,
     state: DeliveryState,
 ) -> Result<(), StoreError> {
-    leave(context, target, key, &delivery)?;
+    leave_state(context, target, key, &delivery)?;
     let was_open = std::mem::replace(&mut delivery.state, state).is_open();
-    job_outcome::note(context, key, &mut delivery)?;
-    working_keys::count(context, key, &delivery, was_open)?;
-    enter(context, target, key, &delivery);
+    job_outcome::record_state_change(context, key, &mut delivery)?;
+    working_keys::update_ref_count(context, key, &delivery, was_open)?;
+    enter_state(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
     match state {
         DeliveryState::Scheduled { .. } | DeliveryState::Dead { .. } => Ok(()),
         DeliveryState::Delivered { .. }
         | DeliveryState::Expired { .. }
         | DeliveryState::Discarded { .. }
-        | DeliveryState::Cancelled { .. } => pass_turn(context, target, key, &delivery),
+        | DeliveryState::Cancelled { .. } => advance_ordering_group(context, target, key, &delivery),
     }
 }
 
 /// Removes a delivery from its ordering group. If the delivery was first in the group, the next delivery becomes due.
-pub(crate) fn pass_turn(
-    context: &mut Context<'_, '_>,
+pub(crate) fn advance_ordering_group(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: &Delivery,
@@ -200,88 +200,99 @@ pub(crate) fn pass_turn(
     let Some(group) = delivery.order_group else {
         return Ok(());
     };
-    let next = ordering::leave(context, key, group)?;
+    let next = ordering::leave_group(context, key, group)?;
     // Do not make the next delivery due if the destination has been removed. Its deliveries are being cancelled in
     // order of due time, so the cancellation could miss a delivery whose due time changed.
     let Some((next, mut waiting)) = next.filter(|_| !target.removed) else {
         return Ok(());
     };
-    leave(context, target, &next, &waiting)?;
+    leave_state(context, target, &next, &waiting)?;
     waiting.first_due = waiting.first_due.max(context.now);
     waiting.held_before = target.held;
     waiting.state = DeliveryState::Scheduled {
         due: waiting.first_due,
     };
-    enter(context, target, &next, &waiting);
+    enter_state(context, target, &next, &waiting);
     tables::put(context.txn, &next, &waiting);
     Ok(())
 }
 
 /// Starts a new run of a delivery, with a fresh retry count and retry window. The delivery is due immediately, unless
 /// it must wait for another delivery with the same ordering key.
-pub(crate) fn run_again(
-    context: &mut Context<'_, '_>,
+pub(crate) fn start_new_run(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     mut delivery: Delivery,
 ) -> Result<(), StoreError> {
-    leave(context, target, key, &delivery)?;
+    leave_state(context, target, key, &delivery)?;
     // If the delivery had left its ordering group, it now rejoins the group. It must then wait if the group has other
     // deliveries.
     let waits = match delivery.order_group {
-        Some(group) if !ordering::is_in(context.txn, key, group)? => ordering::join(context, key, group)?,
+        Some(group) if !ordering::is_member(context.txn, key, group)? => {
+            ordering::join_group(context, key, group)?
+        }
         Some(_) | None => false,
     };
     let was_open = delivery.state.is_open();
     delivery.state = DeliveryState::Scheduled {
         due: if waits { NEVER } else { context.now },
     };
-    working_keys::count(context, key, &delivery, was_open)?;
+    working_keys::update_ref_count(context, key, &delivery, was_open)?;
     delivery.run = Run(delivery.run.0 + 1);
     delivery.attempts_made = 0;
     delivery.first_due = context.now;
     delivery.held_before = target.held;
     delivery.retries_max = 0;
-    enter(context, target, key, &delivery);
+    enter_state(context, target, key, &delivery);
     tables::put(context.txn, key, &delivery);
     Ok(())
 }
 
 /// Writes a delivery whose state is unchanged, for example after a late attempt or the erasure of its payload.
-pub(crate) fn remember(context: &mut Context<'_, '_>, key: &DeliveryKey, delivery: &Delivery) {
+pub(crate) fn put_delivery(context: &mut ApplyContext<'_, '_>, key: &DeliveryKey, delivery: &Delivery) {
     tables::put(context.txn, key, delivery);
 }
 
 /// Returns the latest time for which a retry may be scheduled. The retry window is extended by the time for which the
 /// destination was paused or disabled.
-pub(crate) fn last_retry(target: DestinationContext, delivery: &Delivery, window: Span) -> Timestamp {
+pub(crate) fn retry_deadline(target: DestinationContext, delivery: &Delivery, window: Span) -> Timestamp {
     let held = Span(target.held.0.saturating_sub(delivery.held_before.0));
     delivery.first_due.plus(window).plus(held)
 }
 
-fn enter(context: &mut Context<'_, '_>, target: DestinationContext, key: &DeliveryKey, delivery: &Delivery) {
-    context.tally.enters(target.queue.shard, key, delivery.state);
+fn enter_state(
+    context: &mut ApplyContext<'_, '_>,
+    target: DestinationContext,
+    key: &DeliveryKey,
+    delivery: &Delivery,
+) {
+    context
+        .tally
+        .increment_state(target.queue.shard, key, delivery.state);
     if let DeliveryState::Scheduled { due } = delivery.state {
-        tables::mark(context.txn, &DueKey::of(target.queue, due, key.seq));
+        tables::put_marker(context.txn, &DueKey::new(target.queue, due, key.seq));
         context.hint_due(target.queue, due, key.seq);
     }
 }
 
-fn leave(
-    context: &mut Context<'_, '_>,
+fn leave_state(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: &Delivery,
 ) -> Result<(), StoreError> {
-    context.tally.leaves(target.queue.shard, key, delivery.state);
+    context
+        .tally
+        .decrement_state(target.queue.shard, key, delivery.state);
     match delivery.state {
         DeliveryState::Scheduled { due } => {
-            tables::delete(context.txn, &DueKey::of(target.queue, due, key.seq));
+            tables::delete(context.txn, &DueKey::new(target.queue, due, key.seq));
         }
         DeliveryState::Dead { at, .. } => {
-            let letter = DeadLetterKey::of(key, at);
-            uncount(context, &letter)?;
-            tables::delete(context.txn, &letter.expiry());
+            let letter = DeadLetterKey::for_delivery(key, at);
+            decrement_cause_count(context, &letter)?;
+            tables::delete(context.txn, &letter.expiry_key());
             tables::delete(context.txn, &letter);
         }
         DeliveryState::Delivered { .. }
@@ -294,18 +305,20 @@ fn leave(
 
 /// Decrements the counter for a dead letter's cause. Nothing changes if the `CountCauses` backfill has not counted this
 /// dead letter yet.
-fn uncount(context: &mut Context<'_, '_>, key: &DeadLetterKey) -> Result<(), StoreError> {
+fn decrement_cause_count(context: &mut ApplyContext<'_, '_>, key: &DeadLetterKey) -> Result<(), StoreError> {
     let bytes = key.encode();
-    if !context.counting()?.holds(&bytes) {
+    if !context.cause_counting()?.covers(&bytes) {
         return Ok(());
     }
     let Some(letter) = tables::get(context.txn, key)? else {
-        return Err(damaged(
+        return Err(damaged_error(
             DeadLetterKey::TABLE,
             &bytes,
             "a delivery is dead, but its dead letter is missing",
         ));
     };
-    context.tally.letter_leaves(CauseCountKey::of(key, letter.cause));
+    context
+        .tally
+        .decrement_cause(CauseCountKey::for_dead_letter(key, letter.cause));
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
-use crate::store::{Change, Changes, Direction, KeyRange, Read, StoreError, Table, Visit};
+use crate::store::{Direction, KeyRange, RowVisitor, StoreError, StoreReader, Table, WriteOp, WriteSet};
 
 /// A store with one sorted map per table.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,16 +23,16 @@ impl Default for MemoryStore {
 
 impl MemoryStore {
     /// Applies all `changes` in order.
-    pub fn commit(&mut self, changes: &Changes) {
+    pub fn commit(&mut self, changes: &WriteSet) {
         for change in &changes.0 {
             match change {
-                Change::Put { table, key, value } => {
+                WriteOp::Put { table, key, value } => {
                     self.tables[*table as usize].insert(key.clone(), value.clone());
                 }
-                Change::Delete { table, key } => {
+                WriteOp::Delete { table, key } => {
                     self.tables[*table as usize].remove(key);
                 }
-                Change::DeleteRange { table, start, end } => {
+                WriteOp::DeleteRange { table, start, end } => {
                     self.tables[*table as usize].retain(|key, _| key < start || key >= end);
                 }
             }
@@ -40,12 +40,12 @@ impl MemoryStore {
     }
 }
 
-impl Read for MemoryStore {
+impl StoreReader for MemoryStore {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         Ok(self.tables[table as usize].get(key).cloned())
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         let end = match &range.end {
             Some(end) if end <= &range.start => return Ok(()),
             Some(end) => Bound::Excluded(end.as_slice()),
@@ -61,7 +61,7 @@ impl Read for MemoryStore {
             let Some((key, value)) = row else {
                 return Ok(());
             };
-            if visit(key, value)?.is_break() {
+            if visitor(key, value)?.is_break() {
                 return Ok(());
             }
         }

@@ -6,48 +6,55 @@ use pushrail_model::delivery::{Delivery, DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::ids::EventSeq;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::context::Context;
-use crate::keys::{Key, OrderedKey, prefix};
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::{self, damaged};
+use crate::context::ApplyContext;
+use crate::keys::{OrderingGroupKey, TableKey, prefix};
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::{self, damaged_error};
 
 /// Hashes an ordering key to the id of its group, or returns `None` if the key is empty. A hash collision is harmless:
 /// the deliveries of both keys are then ordered as one group.
 /// Invariant: these hashes are stored, so they must never change.
-pub(crate) fn of(ordering_key: &str) -> Option<u64> {
+pub(crate) fn group_id(ordering_key: &str) -> Option<u64> {
     (!ordering_key.is_empty()).then(|| xxh3_64_with_seed(ordering_key.as_bytes(), 4))
 }
 
 /// Adds a delivery to its ordering group. Returns whether the delivery must wait because the group already has other
 /// deliveries.
-pub(crate) fn join(context: &mut Context<'_, '_>, key: &DeliveryKey, group: u64) -> Result<bool, StoreError> {
-    let waits = first(context, key, group)?.is_some();
-    let start = context.group_starts.entry(name(key, group)).or_insert(key.seq);
+pub(crate) fn join_group(
+    context: &mut ApplyContext<'_, '_>,
+    key: &DeliveryKey,
+    group: u64,
+) -> Result<bool, StoreError> {
+    let waits = first_member(context, key, group)?.is_some();
+    let start = context
+        .group_starts
+        .entry(group_key(key, group))
+        .or_insert(key.seq);
     *start = key.seq.min(*start);
-    tables::mark(context.txn, &OrderedKey::of(key, group));
+    tables::put_marker(context.txn, &OrderingGroupKey::for_delivery(key, group));
     Ok(waits)
 }
 
 /// Removes a delivery from its ordering group. Returns the group's first remaining delivery if it is still waiting, so
 /// that the caller can make it due.
-pub(crate) fn leave(
-    context: &mut Context<'_, '_>,
+pub(crate) fn leave_group(
+    context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
     group: u64,
 ) -> Result<Option<(DeliveryKey, Delivery)>, StoreError> {
-    let row = OrderedKey::of(key, group);
+    let row = OrderingGroupKey::for_delivery(key, group);
     if !tables::exists(context.txn, &row)? {
         return Ok(None);
     }
     tables::delete(context.txn, &row);
-    let Some(seq) = first(context, key, group)? else {
+    let Some(seq) = first_member(context, key, group)? else {
         return Ok(None);
     };
     let next = DeliveryKey { seq, ..*key };
     let Some(delivery) = tables::get(context.txn, &next)? else {
-        let row = OrderedKey::of(&next, group);
-        return Err(damaged(
-            OrderedKey::TABLE,
+        let row = OrderingGroupKey::for_delivery(&next, group);
+        return Err(damaged_error(
+            OrderingGroupKey::TABLE,
             &row.encode(),
             "an ordering group refers to a missing delivery",
         ));
@@ -57,23 +64,23 @@ pub(crate) fn leave(
 }
 
 /// Whether a delivery is currently a member of the ordering group `group`.
-pub(crate) fn is_in(read: &dyn Read, key: &DeliveryKey, group: u64) -> Result<bool, StoreError> {
-    tables::exists(read, &OrderedKey::of(key, group))
+pub(crate) fn is_member(read: &dyn StoreReader, key: &DeliveryKey, group: u64) -> Result<bool, StoreError> {
+    tables::exists(read, &OrderingGroupKey::for_delivery(key, group))
 }
 
 /// Returns the event position of the delivery at the head of an ordering group, which the group's other deliveries are
 /// waiting for. Only the group's first 100 deliveries are searched.
-pub(crate) fn present(
-    read: &dyn Read,
+pub(crate) fn current_head(
+    read: &dyn StoreReader,
     key: &DeliveryKey,
     group: u64,
 ) -> Result<Option<EventSeq>, StoreError> {
-    const LOOKED_AT_MAX: usize = 100;
+    const SCANNED_MAX: usize = 100;
     let start = DeliveryKey {
         seq: EventSeq::ZERO,
         ..*key
     };
-    for seq in members(read, &start, group, LOOKED_AT_MAX)? {
+    for seq in list_members(read, &start, group, SCANNED_MAX)? {
         let delivery: Option<Delivery> = tables::get(read, &DeliveryKey { seq, ..*key })?;
         if delivery.is_some_and(|delivery| delivery.state != DeliveryState::Scheduled { due: NEVER }) {
             return Ok(Some(seq));
@@ -84,14 +91,14 @@ pub(crate) fn present(
 
 /// Returns the event positions of up to `limit` deliveries in an ordering group, starting at the delivery `from`.
 /// `limit` must be at least 1.
-pub(crate) fn members(
-    read: &dyn Read,
+pub(crate) fn list_members(
+    read: &dyn StoreReader,
     from: &DeliveryKey,
     group: u64,
     limit: usize,
 ) -> Result<Vec<EventSeq>, StoreError> {
     let range = KeyRange {
-        start: OrderedKey::of(from, group).encode(),
+        start: OrderingGroupKey::for_delivery(from, group).encode(),
         ..KeyRange::prefix(&prefix(&[
             &from.partition,
             &from.tenant,
@@ -100,9 +107,9 @@ pub(crate) fn members(
         ]))
     };
     let mut members = Vec::new();
-    tables::scan_keys(read, range, |row: OrderedKey| {
+    tables::scan_keys(read, range, |row: OrderingGroupKey| {
         members.push(row.seq);
-        Ok(tables::more(members.len() < limit))
+        Ok(tables::continue_if(members.len() < limit))
     })?;
     Ok(members)
 }
@@ -111,27 +118,27 @@ pub(crate) fn members(
 ///
 /// If the group has already been scanned while applying this log entry, the scan resumes where the previous one ended.
 /// Without this, every attempt in a batch would scan past the same deleted rows again, which would take quadratic time.
-fn first(
-    context: &mut Context<'_, '_>,
+fn first_member(
+    context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
     group: u64,
 ) -> Result<Option<EventSeq>, StoreError> {
-    let start = context.group_starts.get(&name(key, group));
+    let start = context.group_starts.get(&group_key(key, group));
     let from = DeliveryKey {
         seq: start.copied().unwrap_or(EventSeq::ZERO),
         ..*key
     };
-    let first = members(context.txn, &from, group, 1)?.pop();
+    let first = list_members(context.txn, &from, group, 1)?.pop();
     context
         .group_starts
-        .extend(first.map(|seq| (name(key, group), seq)));
+        .extend(first.map(|seq| (group_key(key, group), seq)));
     Ok(first)
 }
 
-/// Returns the key that identifies an ordering group in `Context::group_starts`.
-fn name(key: &DeliveryKey, group: u64) -> OrderedKey {
-    OrderedKey {
+/// Returns the key that identifies an ordering group in `ApplyContext::group_starts`.
+fn group_key(key: &DeliveryKey, group: u64) -> OrderingGroupKey {
+    OrderingGroupKey {
         seq: EventSeq::ZERO,
-        ..OrderedKey::of(key, group)
+        ..OrderingGroupKey::for_delivery(key, group)
     }
 }

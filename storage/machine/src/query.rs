@@ -35,39 +35,39 @@ pub mod working_keys;
 use pushrail_model::issuer::Issuer;
 use pushrail_model::time::Timestamp;
 
-use crate::keys::{ClusterKey, IssuerKey, RestoredKey, VerificationKey};
-use crate::store::{Read, StoreError};
+use crate::keys::{ClusterKey, IssuerKey, RestoreOriginKey, VerificationKey};
+use crate::store::{StoreError, StoreReader};
 use crate::tables;
 
-pub use crate::tables::cluster::{ClusterRow, Restored, Verification};
+pub use crate::tables::cluster::{ClusterRow, RestoreOrigin, VerificationPoint};
 
 /// Returns the cluster time, which is zero before the first entry.
-pub fn clock(read: &dyn Read) -> Result<Timestamp, StoreError> {
+pub fn clock(read: &dyn StoreReader) -> Result<Timestamp, StoreError> {
     tables::cluster::clock(read)
 }
 
 /// Returns the data format.
-pub fn format(read: &dyn Read) -> Result<u32, StoreError> {
-    crate::format::present(read)
+pub fn format(read: &dyn StoreReader) -> Result<u32, StoreError> {
+    crate::format::current(read)
 }
 
 /// Returns the cluster's identity, or `None` before it is initialised.
-pub fn cluster(read: &dyn Read) -> Result<Option<ClusterRow>, StoreError> {
+pub fn cluster(read: &dyn StoreReader) -> Result<Option<ClusterRow>, StoreError> {
     tables::get(read, &ClusterKey {})
 }
 
 /// Returns the source cluster and the time of the backup that this cluster was restored from. Returns `None` if the
 /// cluster was not restored, or has been resumed since.
-pub fn restored(read: &dyn Read) -> Result<Option<Restored>, StoreError> {
-    tables::get(read, &RestoredKey {})
+pub fn restore_origin(read: &dyn StoreReader) -> Result<Option<RestoreOrigin>, StoreError> {
+    tables::get(read, &RestoreOriginKey {})
 }
 
 /// Returns the last log entry at which the nodes compared their states.
-pub fn verification(read: &dyn Read) -> Result<Option<Verification>, StoreError> {
+pub fn last_verification(read: &dyn StoreReader) -> Result<Option<VerificationPoint>, StoreError> {
     tables::get(read, &VerificationKey {})
 }
 
 /// Returns the cluster's OpenID Connect issuer, which is off if it has never been set.
-pub fn issuer(read: &dyn Read) -> Result<Issuer, StoreError> {
+pub fn issuer(read: &dyn StoreReader) -> Result<Issuer, StoreError> {
     Ok(tables::get(read, &IssuerKey {})?.unwrap_or_default())
 }

@@ -10,23 +10,23 @@ use pushrail_model::ids::TenantNo;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{AttemptKey, AttemptsByRecordKey, RecordOrderKey};
 use crate::tables;
-use crate::tables::recorded::{RecordOrderBegun, RecordedAttempt, RecordedAttempts};
+use crate::tables::recorded::{RecordOrderStart, RecordedAttempt, RecordedAttempts};
 use crate::txn::Txn;
 
 /// The attempts that an entry records.
 #[derive(Default)]
-pub(crate) struct RecordOrder {
+pub(crate) struct RecordOrderWriter {
     tenants: BTreeMap<(Partition, TenantNo), Vec<RecordedAttempt>>,
 }
 
-impl RecordOrder {
+impl RecordOrderWriter {
     /// Adds a recorded attempt.
     pub(crate) fn add(&mut self, key: &AttemptKey) {
-        let of_tenant = self.tenants.entry((key.partition, key.tenant)).or_default();
-        of_tenant.push(RecordedAttempt {
+        let tenant_attempts = self.tenants.entry((key.partition, key.tenant)).or_default();
+        tenant_attempts.push(RecordedAttempt {
             destination: key.destination,
             seq: key.seq,
             start: key.start,
@@ -54,7 +54,7 @@ impl RecordOrder {
 
 /// Stores the time from which attempts are indexed in the order in which they were recorded. It first advances cluster
 /// time by one microsecond, so that all attempts without index rows were recorded before the stored time.
-pub(crate) fn begin(context: &mut Context<'_, '_>) {
-    context.tick();
-    tables::put(context.txn, &RecordOrderKey {}, &RecordOrderBegun(context.now));
+pub(crate) fn start_indexing(context: &mut ApplyContext<'_, '_>) {
+    context.advance_clock();
+    tables::put(context.txn, &RecordOrderKey {}, &RecordOrderStart(context.now));
 }

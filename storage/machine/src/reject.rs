@@ -24,24 +24,24 @@ pub(crate) fn not_found(kind: &str, id: impl Display) -> Response {
 }
 
 /// Rejects a command because it would exceed `limit`.
-pub(crate) fn limit_reached(what: &str, limit: u64) -> Response {
+pub(crate) fn limit_reached(resource: &str, limit: u64) -> Response {
     Response::Rejected(Rejection::LimitReached {
-        resource: what.to_owned(),
+        resource: resource.to_owned(),
         limit,
     })
 }
 
 /// Rejects a command because the object no longer has the expected version.
-pub(crate) fn version_moved(present: u64) -> Response {
-    Response::Rejected(Rejection::VersionMoved { current: present })
+pub(crate) fn version_moved(current: u64) -> Response {
+    Response::Rejected(Rejection::VersionMoved { current })
 }
 
 /// Rejects a removal because the object is not empty.
-pub(crate) fn not_empty(kind: &str, id: impl Display, holds: String) -> Response {
+pub(crate) fn not_empty(kind: &str, id: impl Display, contents: String) -> Response {
     Response::Rejected(Rejection::NotEmpty {
         kind: kind.to_owned(),
         id: id.to_string(),
-        contents: holds,
+        contents,
     })
 }
 
@@ -50,8 +50,8 @@ pub(crate) fn tenant_deleting(id: impl Display) -> Response {
     Response::Rejected(Rejection::TenantDeleting { id: id.to_string() })
 }
 
-/// Whether a request with the id `asked` is a repeat of the stored request with the id `kept`. A request with an empty
+/// Whether a request with the id `request_id` is a repeat of the stored request with the id `stored_id`. A request with an empty
 /// id is never a repeat.
-pub(crate) fn repeats(asked: &str, kept: &str) -> bool {
-    !asked.is_empty() && asked == kept
+pub(crate) fn is_repeated_request(request_id: &str, stored_id: &str) -> bool {
+    !request_id.is_empty() && request_id == stored_id
 }

@@ -13,17 +13,17 @@ use pushrail_model::ids::{DestinationId, DestinationNo, RouteId, RouteNo, Tenant
 use pushrail_model::response::{Rejection, Response};
 use pushrail_model::shard::{Partition, ShardId};
 
-use crate::codec::{Wire, encode};
-use crate::context::Context;
-use crate::keys::{Ended, EventTypeKey, RequestKey, RouteKey};
+use crate::codec::{WireMessage, encode};
+use crate::context::ApplyContext;
+use crate::keys::{EventTypeKey, RequestKey, RouteKey, TerminatedString};
 use crate::reject;
-use crate::store::{Read, StoreError};
-use crate::tables::requests::{KnownRequest, Led};
+use crate::store::{StoreError, StoreReader};
+use crate::tables::requests::{RequestResult, StoredRequest};
 use crate::tables::{self, names};
 
 /// What a request does to its object. The discriminants are stored in keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Act {
+pub enum RequestOperation {
     /// Creates the object.
     Create = 1,
     /// Updates the object's configuration.
@@ -40,7 +40,7 @@ pub enum Act {
 
 /// What a request acts on: the tenant itself, or one of its destinations or routes.
 #[derive(Clone, Copy, Debug)]
-pub enum Object<'a> {
+pub enum RequestTarget<'a> {
     /// The portal's settings, which belong to no tenant and always exist.
     Portal,
     /// The issuer, which belongs to no tenant and always exists.
@@ -57,151 +57,158 @@ pub enum Object<'a> {
 
 /// Identifies a request. The same id with a different object or action is a different request.
 #[derive(Clone, Copy, Debug)]
-pub struct Asked<'a> {
+pub struct RequestIdentity<'a> {
     /// The tenant.
     pub tenant: &'a TenantId,
     /// The object.
-    pub object: Object<'a>,
+    pub object: RequestTarget<'a>,
     /// The action.
-    pub act: Act,
+    pub operation: RequestOperation,
     /// The request id. If it is empty, the request is not remembered.
     pub id: &'a str,
 }
 
 /// The content hash for requests that have no content besides their action and object, such as a removal or a pause.
 /// The expected version is not hashed, so a repeated removal may name a different version, or none.
-pub(crate) const NOTHING_MORE: u128 = 0;
+pub(crate) const EMPTY_CONTENT_HASH: u128 = 0;
 
 /// Returns the response to a repeated request, or a rejection if its id was used with different content. Returns `None`
 /// if the request is new and must be executed.
-pub(crate) fn answer(
-    read: &dyn Read,
-    asked: &Asked<'_>,
+pub(crate) fn stored_response(
+    read: &dyn StoreReader,
+    request: &RequestIdentity<'_>,
     content_hash: u128,
 ) -> Result<Option<Response>, StoreError> {
-    let Some(known) = known(read, asked)? else {
+    let Some(known) = find_stored(read, request)? else {
         return Ok(None);
     };
     if known.content_hash != content_hash {
-        return Ok(Some(reject::already_exists("request", asked.id)));
+        return Ok(Some(reject::already_exists("request", request.id)));
     }
     // A repeated removal always succeeds. Any other repeat is rejected once its object has been removed.
-    if asked.act != Act::Remove && !exists(read, asked, &known.led)? {
-        let (kind, id) = asked.object.words(asked.tenant);
+    if request.operation != RequestOperation::Remove && !object_exists(read, request, &known.result)? {
+        let (kind, id) = request.object.kind_and_id(request.tenant);
         return Ok(Some(Response::Rejected(Rejection::RemovedSince {
             kind: kind.to_owned(),
             id: id.to_owned(),
         })));
     }
-    Ok(Some(response(asked, &known.led)))
+    Ok(Some(build_response(request, &known.result)))
 }
 
 /// Stores a request's result so that repeats get the same response, and returns that response.
-pub(crate) fn carried_out(
-    context: &mut Context<'_, '_>,
-    asked: &Asked<'_>,
+pub(crate) fn store_result(
+    context: &mut ApplyContext<'_, '_>,
+    request: &RequestIdentity<'_>,
     content_hash: u128,
-    led: Led,
+    result: RequestResult,
 ) -> Response {
-    if !asked.id.is_empty() {
-        let key = key_of(asked);
-        let known = KnownRequest {
+    if !request.id.is_empty() {
+        let key = request_key(request);
+        let known = StoredRequest {
             content_hash,
-            led,
+            result,
             at: context.now,
         };
-        tables::mark(context.txn, &key.expiry(context.now));
+        tables::put_marker(context.txn, &key.expiry_key(context.now));
         tables::put(context.txn, &key, &known);
     }
-    response(asked, &led)
+    build_response(request, &result)
 }
 
 /// Hashes a command's content. The caller must first clear its request id, actor and credential.
-pub(crate) fn content_hash<T: Wire<Message: Message>>(bare: &T) -> u128 {
+pub(crate) fn content_hash<T: WireMessage<Message: Message>>(bare: &T) -> u128 {
     xxh3_128(&encode(bare))
 }
 
 /// Returns the stored result of a request, if there is one.
-pub(crate) fn known(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<KnownRequest>, StoreError> {
-    match asked.id {
+pub(crate) fn find_stored(
+    read: &dyn StoreReader,
+    request: &RequestIdentity<'_>,
+) -> Result<Option<StoredRequest>, StoreError> {
+    match request.id {
         "" => Ok(None),
-        _ => tables::get(read, &key_of(asked)),
+        _ => tables::get(read, &request_key(request)),
     }
 }
 
 /// Whether the tenant, destination or route that the request applied to still exists. A newer object with the same id
 /// does not count.
-pub(crate) fn exists(read: &dyn Read, asked: &Asked<'_>, led: &Led) -> Result<bool, StoreError> {
-    if let Object::EventType(name) = asked.object {
-        let present = tables::get(read, &EventTypeKey { name: name.clone() })?;
-        return Ok(present.is_some_and(|present| present.first_version <= led.version));
+pub(crate) fn object_exists(
+    read: &dyn StoreReader,
+    request: &RequestIdentity<'_>,
+    result: &RequestResult,
+) -> Result<bool, StoreError> {
+    if let RequestTarget::EventType(name) = request.object {
+        let current = tables::get(read, &EventTypeKey { name: name.clone() })?;
+        return Ok(current.is_some_and(|current| current.first_version <= result.version));
     }
-    if let Object::Portal | Object::Issuer = asked.object {
+    if let RequestTarget::Portal | RequestTarget::Issuer = request.object {
         return Ok(true);
     }
-    let tenant = names::tenant(read, asked.tenant)?;
-    let Some(tenant) = tenant.filter(|tenant| tenant.number == led.tenant) else {
+    let tenant = names::find_tenant(read, request.tenant)?;
+    let Some(tenant) = tenant.filter(|tenant| tenant.number == result.tenant) else {
         return Ok(false);
     };
     let partition = Partition::for_tenant(&tenant.id);
-    Ok(match asked.object {
-        Object::EventType(_) => false,
-        Object::Portal | Object::Issuer | Object::Tenant => true,
-        Object::Destination(id) => names::destination(read, partition, tenant.number, id)?
-            .is_some_and(|destination| destination.number == DestinationNo(led.object)),
-        Object::Route(id) => {
+    Ok(match request.object {
+        RequestTarget::EventType(_) => false,
+        RequestTarget::Portal | RequestTarget::Issuer | RequestTarget::Tenant => true,
+        RequestTarget::Destination(id) => names::find_destination(read, partition, tenant.number, id)?
+            .is_some_and(|destination| destination.number == DestinationNo(result.object)),
+        RequestTarget::Route(id) => {
             let key = RouteKey {
                 partition,
                 tenant: tenant.number,
                 id: id.clone(),
             };
-            tables::get(read, &key)?.is_some_and(|route| route.first == RouteNo(led.object))
+            tables::get(read, &key)?.is_some_and(|route| route.first == RouteNo(result.object))
         }
     })
 }
 
-fn response(asked: &Asked<'_>, led: &Led) -> Response {
-    let version = led.version;
-    match asked.object {
-        Object::Portal | Object::Issuer => Response::Done,
-        Object::Tenant => Response::Tenant {
-            number: led.tenant,
+fn build_response(request: &RequestIdentity<'_>, result: &RequestResult) -> Response {
+    let version = result.version;
+    match request.object {
+        RequestTarget::Portal | RequestTarget::Issuer => Response::Done,
+        RequestTarget::Tenant => Response::Tenant {
+            number: result.tenant,
             version,
         },
-        Object::EventType(_) => Response::Done,
-        Object::Destination(id) => Response::Destination {
-            number: DestinationNo(led.object),
+        RequestTarget::EventType(_) => Response::Done,
+        RequestTarget::Destination(id) => Response::Destination {
+            number: DestinationNo(result.object),
             version,
-            shard: ShardId::for_destination(Partition::for_tenant(asked.tenant), id),
+            shard: ShardId::for_destination(Partition::for_tenant(request.tenant), id),
         },
-        Object::Route(_) => Response::Route {
-            number: RouteNo(led.object),
+        RequestTarget::Route(_) => Response::Route {
+            number: RouteNo(result.object),
             version,
         },
     }
 }
 
-fn key_of(asked: &Asked<'_>) -> RequestKey {
-    let (sort, object) = match asked.object {
-        Object::Portal => (110, String::new()),
-        Object::Issuer => (140, String::new()),
-        Object::Tenant => (1, String::new()),
-        Object::EventType(name) => (100, name.to_string()),
-        Object::Destination(id) => (2, id.to_string()),
-        Object::Route(id) => (3, id.to_string()),
+fn request_key(request: &RequestIdentity<'_>) -> RequestKey {
+    let (object_kind, object) = match request.object {
+        RequestTarget::Portal => (110, String::new()),
+        RequestTarget::Issuer => (140, String::new()),
+        RequestTarget::Tenant => (1, String::new()),
+        RequestTarget::EventType(name) => (100, name.to_string()),
+        RequestTarget::Destination(id) => (2, id.to_string()),
+        RequestTarget::Route(id) => (3, id.to_string()),
     };
     RequestKey {
-        partition: Partition::for_tenant(asked.tenant),
-        tenant: Ended(asked.tenant.clone()),
-        sort,
-        object: Ended(object),
-        act: asked.act as u8,
-        id: asked.id.to_owned(),
+        partition: Partition::for_tenant(request.tenant),
+        tenant: TerminatedString(request.tenant.clone()),
+        sort: object_kind,
+        object: TerminatedString(object),
+        act: request.operation as u8,
+        id: request.id.to_owned(),
     }
 }
 
-impl<'a> Object<'a> {
-    fn words(&self, tenant: &'a TenantId) -> (&'static str, &'a str) {
+impl<'a> RequestTarget<'a> {
+    fn kind_and_id(&self, tenant: &'a TenantId) -> (&'static str, &'a str) {
         match self {
             Self::Portal | Self::Issuer => ("", ""),
             Self::Tenant => ("tenant", tenant.as_str()),

@@ -8,16 +8,18 @@ use pushrail_model::ids::{Epoch, LogIndex, NodeId};
 use pushrail_model::shard::Ownership;
 
 use crate::command::Entry;
-use crate::context::Context;
-use crate::keys::{ClusterKey, DestinationKey, Key, MemberKey, RestoredKey, SessionBatchKey, SessionKey};
-use crate::query::{self, ClusterRow, Restored};
+use crate::context::ApplyContext;
+use crate::keys::{
+    ClusterKey, DestinationKey, MemberKey, RestoreOriginKey, SessionBatchKey, SessionKey, TableKey,
+};
+use crate::query::{self, ClusterRow, RestoreOrigin};
 use crate::store::{KeyRange, StoreError};
 use crate::txn::Txn;
 use crate::{format, id_offset, tables};
 
 /// The placeholder owner of a restored cluster's shards. No member has this id. The shards are assigned to this
 /// placeholder because deleting their assignments would also lose their epochs.
-pub const NOBODY: NodeId = NodeId(0);
+pub const NO_OWNER: NodeId = NodeId(0);
 
 /// Converts the state of the cluster `source` into the state of the new `cluster`. The changes are made as if a log
 /// entry with this `term` and `index` had made them.
@@ -33,18 +35,18 @@ pub fn restore(
     tables::put(txn, &ClusterKey {}, &ClusterRow { cluster, ..source });
     tables::put(
         txn,
-        &RestoredKey {},
-        &Restored {
+        &RestoreOriginKey {},
+        &RestoreOrigin {
             source: source.cluster,
             data_time,
         },
     );
     // Delete all rows that are keyed by node id, because the new cluster's nodes may reuse the old nodes' ids.
-    for node in query::members::wishes(txn)?.into_keys() {
+    for node in query::members::desired_members(txn)?.into_keys() {
         tables::delete(txn, &MemberKey { node });
     }
-    clear::<SessionKey>(txn)?;
-    clear::<SessionBatchKey>(txn)?;
+    clear_table::<SessionKey>(txn)?;
+    clear_table::<SessionBatchKey>(txn)?;
 
     let entry = Entry {
         index,
@@ -52,23 +54,23 @@ pub fn restore(
         time: data_time,
         batches: Vec::new(),
     };
-    let present = format::present(txn)?;
-    let id_offset = id_offset::at(txn, term, index, data_time)?;
-    let mut context = Context::new(txn, &entry, data_time, id_offset, present);
-    context.tick();
+    let current = format::current(txn)?;
+    let id_offset = id_offset::for_entry(txn, term, index, data_time)?;
+    let mut context = ApplyContext::new(txn, &entry, data_time, id_offset, current);
+    context.advance_clock();
     // Raise the data format to 2. In format 1, the new cluster would reuse the event ids that the source cluster issued
     // after the backup.
     format::raise(&mut context, FORMAT_V2)?;
-    for (shard, ownership) in query::assignment::all(context.txn)? {
+    for (shard, ownership) in query::assignment::list_all(context.txn)? {
         let unowned = Ownership {
-            owner: NOBODY,
+            owner: NO_OWNER,
             epoch: Epoch(ownership.epoch.0 + 1),
             moving_to: None,
         };
         context.put_ownership(shard, &unowned);
     }
     for (key, mut destination) in
-        tables::rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
+        tables::read_rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
     {
         destination.held_since.get_or_insert(data_time);
         context.put_destination(key.partition, key.tenant, &destination);
@@ -76,11 +78,11 @@ pub fn restore(
     context.finish().map(drop)
 }
 
-fn clear<K: Key>(txn: &mut Txn<'_>) -> Result<(), StoreError> {
+fn clear_table<K: TableKey>(txn: &mut Txn<'_>) -> Result<(), StoreError> {
     let mut keys: Vec<K> = Vec::new();
     tables::scan_keys(txn, KeyRange::prefix(&[]), |key| {
         keys.push(key);
-        Ok(tables::more(true))
+        Ok(tables::continue_if(true))
     })?;
     for key in &keys {
         tables::delete(txn, key);

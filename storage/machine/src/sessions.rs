@@ -4,46 +4,46 @@
 use pushrail_model::ids::BatchNumber;
 use pushrail_model::limits;
 
-use crate::answers::Answers;
 use crate::command::Batch;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{SessionBatchKey, SessionKey, prefix};
-use crate::store::{Read, StoreError, Table};
+use crate::responses::BatchResponses;
+use crate::store::{StoreError, StoreReader, Table};
 use crate::tables;
 use crate::tables::sessions::Session;
 
 /// Whether a batch is new, repeated or obsolete.
-pub(crate) enum Standing {
+pub(crate) enum BatchStatus {
     /// The batch has not been seen before, so its commands must be applied.
     New,
     /// The batch was applied before, with these responses.
-    Repeated(Answers),
+    Repeated(BatchResponses),
     /// The batch is obsolete: its sender no longer waits for a response, or has restarted since it sent the batch.
     Retired,
 }
 
 /// Determines whether `batch` is new, repeated or obsolete, from the rows that are stored for its sender.
-pub(crate) fn standing(read: &dyn Read, batch: &Batch) -> Result<Standing, StoreError> {
+pub(crate) fn batch_status(read: &dyn StoreReader, batch: &Batch) -> Result<BatchStatus, StoreError> {
     let Some(head) = tables::get(read, &SessionKey { node: batch.node })? else {
-        return Ok(Standing::New);
+        return Ok(BatchStatus::New);
     };
     if batch.boot > head.boot {
-        return Ok(Standing::New);
+        return Ok(BatchStatus::New);
     }
     if batch.boot < head.boot || batch.number < head.lowest_open {
-        return Ok(Standing::Retired);
+        return Ok(BatchStatus::Retired);
     }
-    Ok(match tables::get(read, &key_of(batch, batch.number))? {
-        Some(answers) => Standing::Repeated(answers),
-        None => Standing::New,
+    Ok(match tables::get(read, &batch_key(batch, batch.number))? {
+        Some(responses) => BatchStatus::Repeated(responses),
+        None => BatchStatus::New,
     })
 }
 
 /// Stores the responses to a new batch, and deletes the earlier responses that the batch's sender no longer needs.
-pub(crate) fn keep(
-    context: &mut Context<'_, '_>,
+pub(crate) fn store_responses(
+    context: &mut ApplyContext<'_, '_>,
     batch: &Batch,
-    answers: &Answers,
+    responses: &BatchResponses,
 ) -> Result<(), StoreError> {
     let head_key = SessionKey { node: batch.node };
     let head = tables::get(context.txn, &head_key)?;
@@ -53,7 +53,7 @@ pub(crate) fn keep(
     let next = match head {
         Some(head) if head.boot == batch.boot => {
             let lowest_open = head.lowest_open.max(lowest_open);
-            drop_rows(context, batch, head.lowest_open, lowest_open);
+            delete_responses(context, batch, head.lowest_open, lowest_open);
             Session { lowest_open, ..head }
         }
         Some(_) | None => {
@@ -73,17 +73,17 @@ pub(crate) fn keep(
     if head != Some(next) {
         tables::put(context.txn, &head_key, &next);
     }
-    tables::put(context.txn, &key_of(batch, batch.number), answers);
+    tables::put(context.txn, &batch_key(batch, batch.number), responses);
     Ok(())
 }
 
 /// Deletes the stored responses to the sender's batches with numbers in `from..to`. There are normally few, so they are
 /// deleted one by one, which slows later reads less than a range deletion. A range deletion is used only if the node
 /// has skipped many numbers.
-fn drop_rows(context: &mut Context<'_, '_>, batch: &Batch, from: BatchNumber, to: BatchNumber) {
+fn delete_responses(context: &mut ApplyContext<'_, '_>, batch: &Batch, from: BatchNumber, to: BatchNumber) {
     if to.0 - from.0 <= limits::SESSION_BATCHES_OPEN_MAX {
         for number in from.0..to.0 {
-            tables::delete(context.txn, &key_of(batch, BatchNumber(number)));
+            tables::delete(context.txn, &batch_key(batch, BatchNumber(number)));
         }
     } else {
         let row = |number: BatchNumber| prefix(&[&batch.node, &batch.boot, &number]);
@@ -93,7 +93,7 @@ fn drop_rows(context: &mut Context<'_, '_>, batch: &Batch, from: BatchNumber, to
     }
 }
 
-fn key_of(batch: &Batch, number: BatchNumber) -> SessionBatchKey {
+fn batch_key(batch: &Batch, number: BatchNumber) -> SessionBatchKey {
     SessionBatchKey {
         node: batch.node,
         boot: batch.boot,

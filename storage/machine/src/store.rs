@@ -206,17 +206,17 @@ pub fn prefix_end(prefix: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// The callback that a scan calls with each key and value. Returning `Break` ends the scan.
-pub type Visit<'a> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreError> + 'a;
+pub type RowVisitor<'a> = dyn FnMut(&[u8], &[u8]) -> Result<ControlFlow<()>, StoreError> + 'a;
 
 /// A consistent view of the stored rows.
-pub trait Read {
+pub trait StoreReader {
     /// Returns the value at `key`.
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError>;
 
-    /// Calls `visit` for each row in `range`, in the range's direction.
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError>;
+    /// Calls `visitor` for each row in `range`, in the range's direction.
+    fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError>;
 
-    /// Calls `visit` for each row in `ranges`. The ranges must be sorted and disjoint, and each must have the ascending
+    /// Calls `visitor` for each row in `ranges`. The ranges must be sorted and disjoint, and each must have the ascending
     /// direction.
     ///
     /// In RocksDB this is much faster than separate scans. However, it may step over every deletion marker (tombstone)
@@ -225,12 +225,12 @@ pub trait Read {
         &self,
         table: Table,
         ranges: &[KeyRange],
-        visit: &mut Visit<'_>,
+        visitor: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
         let mut flow = ControlFlow::Continue(());
         for range in ranges {
             self.scan(table, range.clone(), &mut |key, value| {
-                flow = visit(key, value)?;
+                flow = visitor(key, value)?;
                 Ok(flow)
             })?;
             if flow.is_break() {
@@ -243,7 +243,7 @@ pub trait Read {
 
 /// One pending write.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Change {
+pub enum WriteOp {
     /// Sets a row.
     Put {
         /// The table.
@@ -274,54 +274,54 @@ pub enum Change {
 /// The changes that one or more log entries make. They are committed in one write, together with the index of the last
 /// applied entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Changes(pub Vec<Change>);
+pub struct WriteSet(pub Vec<WriteOp>);
 
 /// The node cannot access or trust its stored data, and must stop.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
     /// The disk or the database failed.
-    #[error("failed to {what}")]
+    #[error("failed to {operation}")]
     Io {
         /// The operation that failed.
-        what: String,
+        operation: String,
         /// Why it failed.
         #[source]
         source: std::io::Error,
     },
     /// A stored row is corrupt.
-    #[error("{table:?} row {key} is damaged: {what}")]
+    #[error("{table:?} row {key} is damaged: {detail}")]
     Damaged {
         /// The table.
         table: Table,
         /// The row's key, in hex.
         key: String,
         /// What is wrong with the row.
-        what: String,
+        detail: String,
     },
     /// A newer version wrote a row that this version cannot read. The node must stop instead of skipping it.
-    #[error("{table:?} row {key} was written by a later version of Pushrail ({what}); upgrade this node")]
+    #[error("{table:?} row {key} was written by a later version of Pushrail ({detail}); upgrade this node")]
     UnknownRow {
         /// The table.
         table: Table,
         /// The row's key, in hex.
         key: String,
         /// The field or value that this version does not support.
-        what: String,
+        detail: String,
     },
     /// A log entry is corrupt.
-    #[error("log entry {index} is damaged: {what}")]
+    #[error("log entry {index} is damaged: {detail}")]
     DamagedEntry {
         /// The entry's index.
         index: u64,
         /// What is wrong with the entry.
-        what: String,
+        detail: String,
     },
     /// A log entry contains something that this version does not know. The node must stop instead of skipping it.
-    #[error("log entry {index} was proposed by a later version of Pushrail ({what}); upgrade this node")]
+    #[error("log entry {index} was proposed by a later version of Pushrail ({detail}); upgrade this node")]
     UnknownCommand {
         /// The entry's index.
         index: u64,
         /// The command, format or value that this version does not support.
-        what: String,
+        detail: String,
     },
 }

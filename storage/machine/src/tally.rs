@@ -10,10 +10,10 @@ use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 
-use crate::keys::{CauseCountKey, DestinationCountsKey, Key, MinuteCountsKey, ShardCountKey};
-use crate::store::{Read, StoreError};
+use crate::keys::{CauseCountKey, DestinationCountsKey, MinuteCountsKey, ShardCountKey, TableKey};
+use crate::store::{StoreError, StoreReader};
 use crate::tables::counts::{CauseCount, DestinationCounts, ShardCount};
-use crate::tables::{self, damaged};
+use crate::tables::{self, damaged_error};
 use crate::txn::Txn;
 
 /// How an attempt ended its delivery.
@@ -27,15 +27,15 @@ pub(crate) enum FinalState {
 
 /// The pending changes to the counters.
 #[derive(Default)]
-pub(crate) struct Tally {
-    destinations: BTreeMap<DestinationCountsKey, Deltas>,
+pub(crate) struct PendingCounters {
+    destinations: BTreeMap<DestinationCountsKey, CounterDeltas>,
     shards: BTreeMap<ShardId, i64>,
     causes: BTreeMap<CauseCountKey, i64>,
     minutes: BTreeMap<MinuteCountsKey, AttemptCounters>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-struct Deltas {
+struct CounterDeltas {
     scheduled: i64,
     dead: i64,
     delivered: i64,
@@ -47,31 +47,31 @@ struct Deltas {
     latest: LatestAttempts,
 }
 
-impl Tally {
+impl PendingCounters {
     /// Counts a delivery that enters `state`.
-    pub(crate) fn enters(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState) {
-        self.count(shard, delivery, state, 1);
+    pub(crate) fn increment_state(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState) {
+        self.adjust_state(shard, delivery, state, 1);
     }
 
     /// Counts a delivery that leaves `state`.
-    pub(crate) fn leaves(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState) {
-        self.count(shard, delivery, state, -1);
+    pub(crate) fn decrement_state(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState) {
+        self.adjust_state(shard, delivery, state, -1);
     }
 
     /// Increments the number of dead letters with one cause. This is called for each new dead letter, and for each
     /// existing dead letter that `CountCauses` finds.
-    pub(crate) fn letter_enters(&mut self, key: CauseCountKey) {
+    pub(crate) fn increment_cause(&mut self, key: CauseCountKey) {
         *self.causes.entry(key).or_default() += 1;
     }
 
     /// Decrements the number of dead letters with one cause.
-    pub(crate) fn letter_leaves(&mut self, key: CauseCountKey) {
+    pub(crate) fn decrement_cause(&mut self, key: CauseCountKey) {
         *self.causes.entry(key).or_default() -= 1;
     }
 
     /// Counts an attempt. `ended` is the delivery's final state, if the attempt ended it.
-    pub(crate) fn attempted(&mut self, attempt: &Attempt, ended: Option<FinalState>, now: Timestamp) {
-        let latest = &mut self.deltas(&attempt.delivery).latest;
+    pub(crate) fn count_attempt(&mut self, attempt: &Attempt, ended: Option<FinalState>, now: Timestamp) {
+        let latest = &mut self.deltas_mut(&attempt.delivery).latest;
         let mut counted = AttemptCounters {
             delivered: u64::from(ended == Some(FinalState::Delivered)),
             dead: u64::from(ended == Some(FinalState::Dead)),
@@ -93,46 +93,56 @@ impl Tally {
                 });
             }
         }
-        let minute = self.minutes.entry(MinuteCountsKey::of(&attempt.delivery, now));
+        let minute = self
+            .minutes
+            .entry(MinuteCountsKey::for_delivery(&attempt.delivery, now));
         let minute = minute.or_default();
         *minute = minute.merge(counted);
     }
 
     /// Returns the number of a destination's dead letters, including the pending changes of this log entry. If `cause`
     /// is set, only dead letters with that cause are counted.
-    pub(crate) fn dead(
+    pub(crate) fn dead_letter_count(
         &self,
-        read: &dyn Read,
+        read: &dyn StoreReader,
         key: &DestinationCountsKey,
         cause: Option<Cause>,
     ) -> Result<u64, StoreError> {
         let Some(cause) = cause else {
             let counts = tables::get(read, key)?.unwrap_or_default();
             let delta = self.destinations.get(key).map_or(0, |deltas| deltas.dead);
-            return moved(key, counts.dead, delta);
+            return apply_delta(key, counts.dead, delta);
         };
-        let of_cause = CauseCountKey {
+        let cause_key = CauseCountKey {
             partition: key.partition,
             tenant: key.tenant,
             destination: key.destination,
             cause,
         };
-        let CauseCount(dead) = tables::get(read, &of_cause)?.unwrap_or_default();
-        moved(&of_cause, dead, self.causes.get(&of_cause).copied().unwrap_or(0))
+        let CauseCount(dead) = tables::get(read, &cause_key)?.unwrap_or_default();
+        apply_delta(
+            &cause_key,
+            dead,
+            self.causes.get(&cause_key).copied().unwrap_or(0),
+        )
     }
 
     /// Returns the number of a destination's scheduled deliveries, including the pending changes of this log entry.
-    pub(crate) fn scheduled(&self, read: &dyn Read, key: &DestinationCountsKey) -> Result<u64, StoreError> {
+    pub(crate) fn scheduled_count(
+        &self,
+        read: &dyn StoreReader,
+        key: &DestinationCountsKey,
+    ) -> Result<u64, StoreError> {
         let counts = tables::get(read, key)?.unwrap_or_default();
         let delta = self.destinations.get(key).map_or(0, |deltas| deltas.scheduled);
-        moved(key, counts.scheduled, delta)
+        apply_delta(key, counts.scheduled, delta)
     }
 
-    fn count(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState, by: i64) {
+    fn adjust_state(&mut self, shard: ShardId, delivery: &DeliveryKey, state: DeliveryState, by: i64) {
         if let DeliveryState::Scheduled { .. } = state {
             *self.shards.entry(shard).or_default() += by;
         }
-        let deltas = self.deltas(delivery);
+        let deltas = self.deltas_mut(delivery);
         match state {
             DeliveryState::Scheduled { .. } => deltas.scheduled += by,
             DeliveryState::Delivered { .. } => deltas.delivered += by,
@@ -145,8 +155,8 @@ impl Tally {
 
     /// Counts that a finished delivery's row was deleted. The total for the delivery's state, such as `delivered`, does
     /// not decrease.
-    pub(crate) fn drops(&mut self, delivery: &DeliveryKey, state: DeliveryState) {
-        let deltas = self.deltas(delivery);
+    pub(crate) fn count_deletion(&mut self, delivery: &DeliveryKey, state: DeliveryState) {
+        let deltas = self.deltas_mut(delivery);
         match state {
             DeliveryState::Delivered { .. } => deltas.delivered_dropped += 1,
             DeliveryState::Expired { .. } => deltas.expired_dropped += 1,
@@ -158,7 +168,7 @@ impl Tally {
         }
     }
 
-    fn deltas(&mut self, delivery: &DeliveryKey) -> &mut Deltas {
+    fn deltas_mut(&mut self, delivery: &DeliveryKey) -> &mut CounterDeltas {
         let key = DestinationCountsKey {
             partition: delivery.partition,
             tenant: delivery.tenant,
@@ -172,7 +182,7 @@ impl Tally {
     pub(crate) fn write(self, txn: &mut Txn<'_>) -> Result<Vec<DestinationRef>, StoreError> {
         let mut changed = Vec::new();
         for (key, deltas) in self.destinations {
-            if deltas == Deltas::default() {
+            if deltas == CounterDeltas::default() {
                 continue;
             }
             let counts = tables::get(txn, &key)?.unwrap_or_default();
@@ -180,14 +190,14 @@ impl Tally {
                 |counts: &DestinationCounts| (counts.dead, counts.latest.failing, counts.latest.recovered);
             let before = health(&counts);
             let counts = DestinationCounts {
-                scheduled: moved(&key, counts.scheduled, deltas.scheduled)?,
-                dead: moved(&key, counts.dead, deltas.dead)?,
-                delivered: moved(&key, counts.delivered, deltas.delivered)?,
-                expired: moved(&key, counts.expired, deltas.expired)?,
-                delivered_dropped: moved(&key, counts.delivered_dropped, deltas.delivered_dropped)?,
-                expired_dropped: moved(&key, counts.expired_dropped, deltas.expired_dropped)?,
-                discarded: moved(&key, counts.discarded, deltas.discarded)?,
-                discarded_dropped: moved(&key, counts.discarded_dropped, deltas.discarded_dropped)?,
+                scheduled: apply_delta(&key, counts.scheduled, deltas.scheduled)?,
+                dead: apply_delta(&key, counts.dead, deltas.dead)?,
+                delivered: apply_delta(&key, counts.delivered, deltas.delivered)?,
+                expired: apply_delta(&key, counts.expired, deltas.expired)?,
+                delivered_dropped: apply_delta(&key, counts.delivered_dropped, deltas.delivered_dropped)?,
+                expired_dropped: apply_delta(&key, counts.expired_dropped, deltas.expired_dropped)?,
+                discarded: apply_delta(&key, counts.discarded, deltas.discarded)?,
+                discarded_dropped: apply_delta(&key, counts.discarded_dropped, deltas.discarded_dropped)?,
                 latest: counts.latest.merge_later(deltas.latest),
             };
             tables::put(txn, &key, &counts);
@@ -210,14 +220,14 @@ impl Tally {
             }
             let key = ShardCountKey { shard };
             let ShardCount(scheduled) = tables::get(txn, &key)?.unwrap_or_default();
-            tables::put(txn, &key, &ShardCount(moved(&key, scheduled, delta)?));
+            tables::put(txn, &key, &ShardCount(apply_delta(&key, scheduled, delta)?));
         }
         for (key, delta) in self.causes {
             if delta == 0 {
                 continue;
             }
             let CauseCount(dead) = tables::get(txn, &key)?.unwrap_or_default();
-            match moved(&key, dead, delta)? {
+            match apply_delta(&key, dead, delta)? {
                 // Delete empty counters, so that listing the causes does not scan them.
                 0 => tables::delete(txn, &key),
                 dead => tables::put(txn, &key, &CauseCount(dead)),
@@ -229,8 +239,8 @@ impl Tally {
     }
 }
 
-fn moved<K: Key>(key: &K, count: u64, delta: i64) -> Result<u64, StoreError> {
+fn apply_delta<K: TableKey>(key: &K, count: u64, delta: i64) -> Result<u64, StoreError> {
     count
         .checked_add_signed(delta)
-        .ok_or_else(|| damaged(K::TABLE, &key.encode(), "a counter would fall below zero"))
+        .ok_or_else(|| damaged_error(K::TABLE, &key.encode(), "a counter would fall below zero"))
 }

@@ -11,12 +11,12 @@ use std::ops::{Bound, ControlFlow};
 
 use bytes::Bytes;
 
-use crate::store::{Change, Changes, Direction, KeyRange, Read, StoreError, Table, Visit};
+use crate::store::{Direction, KeyRange, RowVisitor, StoreError, StoreReader, Table, WriteOp, WriteSet};
 
-/// Pending writes on top of a [`Read`].
+/// Pending writes on top of a [`StoreReader`].
 pub struct Txn<'a> {
-    base: &'a dyn Read,
-    pending: [Pending; Table::ALL.len()],
+    base: &'a dyn StoreReader,
+    pending: [PendingWrites; Table::ALL.len()],
 }
 
 /// The pending writes of one table. `rows` holds single puts (`Some`) and deletions (`None`), and `cleared` holds
@@ -24,13 +24,13 @@ pub struct Txn<'a> {
 /// Invariant: no deletion in `rows` is within a range of `cleared`. A put within such a range was made after the range
 /// was deleted.
 #[derive(Default)]
-struct Pending {
+struct PendingWrites {
     rows: BTreeMap<Vec<u8>, Option<Bytes>>,
     cleared: Vec<(Vec<u8>, Vec<u8>)>,
 }
 
-impl Pending {
-    fn clears(&self, key: &[u8]) -> bool {
+impl PendingWrites {
+    fn is_range_deleted(&self, key: &[u8]) -> bool {
         self.cleared
             .iter()
             .any(|(start, end)| start.as_slice() <= key && key < end.as_slice())
@@ -39,10 +39,10 @@ impl Pending {
 
 impl<'a> Txn<'a> {
     /// Creates a transaction with no pending writes.
-    pub fn new(base: &'a dyn Read) -> Self {
+    pub fn new(base: &'a dyn StoreReader) -> Self {
         Self {
             base,
-            pending: std::array::from_fn(|_| Pending::default()),
+            pending: std::array::from_fn(|_| PendingWrites::default()),
         }
     }
 
@@ -54,7 +54,7 @@ impl<'a> Txn<'a> {
     /// Removes a row, if it is there.
     pub fn delete(&mut self, table: Table, key: Vec<u8>) {
         let pending = &mut self.pending[table as usize];
-        if pending.clears(&key) {
+        if pending.is_range_deleted(&key) {
             pending.rows.remove(&key);
         } else {
             pending.rows.insert(key, None);
@@ -79,18 +79,18 @@ impl<'a> Txn<'a> {
     }
 
     /// Returns the number of rows that are put or deleted individually.
-    pub fn rows(&self) -> usize {
+    pub fn row_count(&self) -> usize {
         self.pending.iter().map(|pending| pending.rows.len()).sum()
     }
 
     /// Returns the number of pending range deletions. Many of them slow down reads: unless a row has its own pending
     /// write, reading it checks every deleted range of its table.
-    pub fn ranges(&self) -> usize {
+    pub fn range_count(&self) -> usize {
         self.pending.iter().map(|pending| pending.cleared.len()).sum()
     }
 
     /// Returns all pending writes, sorted by table and key.
-    pub fn into_changes(self) -> Changes {
+    pub fn into_changes(self) -> WriteSet {
         let mut changes = Vec::new();
         for (table, mut pending) in Table::ALL.into_iter().zip(self.pending) {
             // Order: emit the range deletions before the single rows. A row within a deleted range was written after
@@ -100,28 +100,28 @@ impl<'a> Txn<'a> {
                 pending
                     .cleared
                     .into_iter()
-                    .map(|(start, end)| Change::DeleteRange { table, start, end }),
+                    .map(|(start, end)| WriteOp::DeleteRange { table, start, end }),
             );
             changes.extend(pending.rows.into_iter().map(|(key, value)| match value {
-                Some(value) => Change::Put { table, key, value },
-                None => Change::Delete { table, key },
+                Some(value) => WriteOp::Put { table, key, value },
+                None => WriteOp::Delete { table, key },
             }));
         }
-        Changes(changes)
+        WriteSet(changes)
     }
 }
 
-impl Read for Txn<'_> {
+impl StoreReader for Txn<'_> {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let pending = &self.pending[table as usize];
         match pending.rows.get(key) {
             Some(row) => Ok(row.clone()),
-            None if pending.clears(key) => Ok(None),
+            None if pending.is_range_deleted(key) => Ok(None),
             None => self.base.get(table, key),
         }
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         let pending = &self.pending[table as usize];
         if range
             .end
@@ -131,7 +131,7 @@ impl Read for Txn<'_> {
             return Ok(());
         }
         if pending.rows.is_empty() && pending.cleared.is_empty() {
-            return self.base.scan(table, range, visit);
+            return self.base.scan(table, range, visitor);
         }
         let end = match &range.end {
             Some(end) => Bound::Excluded(end.as_slice()),
@@ -140,22 +140,26 @@ impl Read for Txn<'_> {
         let rows = pending
             .rows
             .range::<[u8], _>((Bound::Included(range.start.as_slice()), end));
-        let mut overlay = Overlay::new(rows, range.direction);
+        let mut overlay = ScanOverlay::new(rows, range.direction);
         let mut ended = false;
         self.base.scan(table, range, &mut |key, value| {
-            let flow = if overlay.show_before(key, visit)?.is_break() {
+            let flow = if overlay.emit_before(key, visitor)?.is_break() {
                 ControlFlow::Break(())
-            } else if overlay.show_instead_of(key, visit)? {
+            } else if overlay.emit_override(key, visitor)? {
                 overlay.flow
-            } else if pending.clears(key) {
+            } else if pending.is_range_deleted(key) {
                 ControlFlow::Continue(())
             } else {
-                visit(key, value)?
+                visitor(key, value)?
             };
             ended = flow.is_break();
             Ok(flow)
         })?;
-        if ended { Ok(()) } else { overlay.show_rest(visit) }
+        if ended {
+            Ok(())
+        } else {
+            overlay.emit_remaining(visitor)
+        }
     }
 }
 
@@ -163,14 +167,14 @@ impl Read for Txn<'_> {
 type PendingRows<'t> = Box<dyn Iterator<Item = (&'t Vec<u8>, &'t Option<Bytes>)> + 't>;
 
 /// Merges a transaction's pending writes into a scan of the underlying store.
-struct Overlay<'t> {
+struct ScanOverlay<'t> {
     rows: Peekable<PendingRows<'t>>,
     direction: Direction,
     /// The visitor's last return value.
     flow: ControlFlow<()>,
 }
 
-impl<'t> Overlay<'t> {
+impl<'t> ScanOverlay<'t> {
     fn new(rows: Range<'t, Vec<u8>, Option<Bytes>>, direction: Direction) -> Self {
         let rows: PendingRows<'t> = match direction {
             Direction::Ascending => Box::new(rows),
@@ -184,15 +188,19 @@ impl<'t> Overlay<'t> {
     }
 
     /// Visits the pending rows that come before `key`, which is the next row of the underlying store.
-    fn show_before(&mut self, key: &[u8], visit: &mut Visit<'_>) -> Result<ControlFlow<()>, StoreError> {
+    fn emit_before(
+        &mut self,
+        key: &[u8],
+        visitor: &mut RowVisitor<'_>,
+    ) -> Result<ControlFlow<()>, StoreError> {
         let direction = self.direction;
-        let before = |own: &[u8]| match direction {
-            Direction::Ascending => own < key,
-            Direction::Descending => own > key,
+        let before = |pending_key: &[u8]| match direction {
+            Direction::Ascending => pending_key < key,
+            Direction::Descending => pending_key > key,
         };
         while self.flow.is_continue() {
-            match self.rows.next_if(|(own, _)| before(own)) {
-                Some((own, Some(value))) => self.flow = visit(own, value)?,
+            match self.rows.next_if(|(pending_key, _)| before(pending_key)) {
+                Some((pending_key, Some(value))) => self.flow = visitor(pending_key, value)?,
                 Some((_, None)) => {}
                 None => break,
             }
@@ -200,23 +208,26 @@ impl<'t> Overlay<'t> {
         Ok(self.flow)
     }
 
-    /// Returns whether a pending put or deletion overrides the stored row at `key`. For a put, this also calls `visit`
+    /// Returns whether a pending put or deletion overrides the stored row at `key`. For a put, this also calls `visitor`
     /// with the new row.
-    fn show_instead_of(&mut self, key: &[u8], visit: &mut Visit<'_>) -> Result<bool, StoreError> {
-        let Some((own, row)) = self.rows.next_if(|(own, _)| own.as_slice() == key) else {
+    fn emit_override(&mut self, key: &[u8], visitor: &mut RowVisitor<'_>) -> Result<bool, StoreError> {
+        let Some((pending_key, row)) = self
+            .rows
+            .next_if(|(pending_key, _)| pending_key.as_slice() == key)
+        else {
             return Ok(false);
         };
         if let Some(value) = row {
-            self.flow = visit(own, value)?;
+            self.flow = visitor(pending_key, value)?;
         }
         Ok(true)
     }
 
     /// Visits the pending rows that remain after the scan of the underlying store has ended.
-    fn show_rest(mut self, visit: &mut Visit<'_>) -> Result<(), StoreError> {
-        for (own, row) in self.rows {
+    fn emit_remaining(mut self, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+        for (pending_key, row) in self.rows {
             if let Some(value) = row {
-                self.flow = visit(own, value)?;
+                self.flow = visitor(pending_key, value)?;
             }
             if self.flow.is_break() {
                 break;

@@ -144,7 +144,7 @@ fn long(bytes: &[u8]) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use pushrail_machine::store::{Change, Changes, Table};
+    use pushrail_machine::store::{Table, WriteOp, WriteSet};
 
     use super::*;
     use crate::layout::RocksOptions;
@@ -154,12 +154,12 @@ mod tests {
     fn a_damaged_blob_file_is_named_and_a_whole_one_is_not() {
         let dir = tempfile::tempdir().unwrap();
         let store = RocksStore::open(dir.path(), &RocksOptions::default()).unwrap();
-        let rows = (0..20_u8).map(|row| Change::Put {
+        let rows = (0..20_u8).map(|row| WriteOp::Put {
             table: Table::Events,
             key: vec![row],
             value: vec![row; 4000].into(),
         });
-        store.commit(&Changes(rows.collect()), &[]).unwrap();
+        store.commit(&WriteSet(rows.collect()), &[]).unwrap();
         store.flush().unwrap();
         drop(store);
         assert_eq!(first_damage(dir.path()), None);

@@ -8,7 +8,7 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use pushrail_machine::store::{Change, Table};
+use pushrail_machine::store::{Table, WriteOp};
 use smallvec::SmallVec;
 
 use crate::layout::{META, place};
@@ -87,24 +87,24 @@ impl Cache {
     }
 
     /// Updates the cache with the changes of the next commit, and returns that commit's number.
-    pub(crate) fn commit(&mut self, changes: &[Change], meta: &Meta) -> u64 {
+    pub(crate) fn commit(&mut self, changes: &[WriteOp], meta: &Meta) -> u64 {
         self.commit += 1;
         let commit = self.commit;
         for change in changes {
             match change {
-                Change::Put { table, key, value } if holds(*table) => {
+                WriteOp::Put { table, key, value } if holds(*table) => {
                     self.put(commit, stored_key(place(*table).1, key), Some(value.clone()));
                 }
-                Change::Delete { table, key } if holds(*table) => {
+                WriteOp::Delete { table, key } if holds(*table) => {
                     self.put(commit, stored_key(place(*table).1, key), None);
                 }
-                Change::DeleteRange { table, .. } if holds(*table) => {
+                WriteOp::DeleteRange { table, .. } if holds(*table) => {
                     *self = Self {
                         commit,
                         ..Self::default()
                     };
                 }
-                Change::Put { .. } | Change::Delete { .. } | Change::DeleteRange { .. } => {}
+                WriteOp::Put { .. } | WriteOp::Delete { .. } | WriteOp::DeleteRange { .. } => {}
             }
         }
         for (key, value) in meta {

@@ -65,7 +65,7 @@ pub(crate) fn store_error(what: impl Into<String>) -> impl FnOnce(rocksdb::Error
             | rocksdb::ErrorKind::Unknown => io::ErrorKind::Other,
         };
         StoreError::Io {
-            what,
+            operation: what,
             source: io::Error::new(kind, error),
         }
     }

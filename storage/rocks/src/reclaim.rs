@@ -8,7 +8,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{MutexGuard, TryLockError};
 
-use pushrail_machine::store::{Change, StoreError, Table};
+use pushrail_machine::store::{StoreError, Table, WriteOp};
 use rocksdb::{BottommostLevelCompaction, properties};
 
 use crate::error::{read_error, store_error};
@@ -110,7 +110,7 @@ impl RocksStore {
     }
 
     /// Records which column families a commit deleted rows from.
-    pub(crate) fn note_deletions(&self, changes: &[Change]) {
+    pub(crate) fn note_deletions(&self, changes: &[WriteOp]) {
         let mut deleted = [false; Family::ALL.len()];
         for of in changes.iter().filter_map(frees_space_in) {
             deleted[of as usize] = true;
@@ -202,12 +202,12 @@ impl RocksStore {
 /// Returns the column family in which `change` frees enough space to justify a compaction, if any. Deleting the
 /// short-lived rows of each delivery or batch does not count: those rows are small, and the traffic that writes them
 /// also triggers their compaction.
-fn frees_space_in(change: &Change) -> Option<Family> {
+fn frees_space_in(change: &WriteOp) -> Option<Family> {
     match change {
         // A `RetainedEvents` row is written when an event's payload is removed. The removal overwrites the event's row,
         // so it frees space although no row is deleted.
-        Change::Put { table, .. } => (*table == Table::RetainedEvents).then_some(Family::Events),
-        Change::Delete { table, .. } | Change::DeleteRange { table, .. } => {
+        WriteOp::Put { table, .. } => (*table == Table::RetainedEvents).then_some(Family::Events),
+        WriteOp::Delete { table, .. } | WriteOp::DeleteRange { table, .. } => {
             let (of, _) = place(*table);
             let is_retained = matches!(of, Family::Events | Family::Attempts)
                 || matches!(table, Table::Deliveries | Table::DeadLetters | Table::Idempotency);

@@ -138,7 +138,7 @@ impl RocksStore {
     fn check_cancelled(&self) -> Result<(), StoreError> {
         if self.rewrites().cancelled.load(Ordering::SeqCst) {
             return Err(StoreError::Io {
-                what: "rewrite the state's files".into(),
+                operation: "rewrite the state's files".into(),
                 source: io::ErrorKind::Interrupted.into(),
             });
         }

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
-use pushrail_machine::store::{Change, Changes, KeyRange, Read, StoreError, Table, Visit};
+use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table, WriteOp, WriteSet};
 use rocksdb::properties as names;
 use rocksdb::{DB, FlushOptions, Options, WriteBatch, WriteOptions};
 
@@ -159,19 +159,19 @@ impl RocksStore {
 
     /// Commits `changes` and `meta` atomically. The commit is visible to reads when this returns, but is durable only
     /// after a flush. Only one thread may commit at a time.
-    pub fn commit(&self, changes: &Changes, meta: &Meta) -> Result<(), StoreError> {
+    pub fn commit(&self, changes: &WriteSet, meta: &Meta) -> Result<(), StoreError> {
         let mut batch = WriteBatch::default();
         for change in &changes.0 {
             match change {
-                Change::Put { table, key, value } => {
+                WriteOp::Put { table, key, value } => {
                     let (lies, first) = place(*table);
                     batch.put_cf(family(&self.db, lies), stored_key(first, key), value);
                 }
-                Change::Delete { table, key } => {
+                WriteOp::Delete { table, key } => {
                     let (lies, first) = place(*table);
                     batch.delete_cf(family(&self.db, lies), stored_key(first, key));
                 }
-                Change::DeleteRange { table, start, end } => {
+                WriteOp::DeleteRange { table, start, end } => {
                     // RocksDB rejects a range that ends before it starts. Such a range is empty, so skip it.
                     if start < end {
                         let (lies, first) = place(*table);
@@ -243,7 +243,7 @@ impl RocksStore {
             .write_opt(WriteBatch::default(), &options)
             .map_err(store_error(what))?;
         Err(StoreError::Io {
-            what: what.into(),
+            operation: what.into(),
             source: std::io::Error::other(format!("{background_errors} flushes or compactions have failed")),
         })
     }
@@ -307,12 +307,12 @@ impl std::fmt::Debug for RocksStore {
 
 /// Reads the latest committed state. A commit can happen between two reads, so only the thread that commits can rely on
 /// them to see the same state. Other threads must use a view to get consistent reads.
-impl Read for RocksStore {
+impl StoreReader for RocksStore {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.view().get(table, key)
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         self.view().scan(table, range, visit)
     }
 }

@@ -6,7 +6,7 @@
 use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
-use pushrail_machine::store::{Direction, KeyRange, Read, StoreError, Table, Visit};
+use pushrail_machine::store::{Direction, KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use rocksdb::{ColumnFamily, DB, ReadOptions};
 use self_cell::self_cell;
 
@@ -103,7 +103,7 @@ impl std::fmt::Debug for View {
     }
 }
 
-impl Read for View {
+impl StoreReader for View {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         let (of, first) = place(table);
         let read = |key: &[u8]| self.stored(of, key, || format!("read a row of {table:?}"));
@@ -113,7 +113,7 @@ impl Read for View {
         }
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         self.0
             .pinned
             .with_dependent(|db, snapshot| scan(db, table, range, pinned_options(snapshot), visit))
@@ -123,7 +123,7 @@ impl Read for View {
         &self,
         table: Table,
         ranges: &[KeyRange],
-        visit: &mut Visit<'_>,
+        visit: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
         self.0
             .pinned
@@ -171,7 +171,7 @@ fn scan(
     table: Table,
     range: KeyRange,
     mut options: ReadOptions,
-    visit: &mut Visit<'_>,
+    visit: &mut RowVisitor<'_>,
 ) -> Result<(), StoreError> {
     let (lies, first) = place(table);
     let (start, end) = stored_bounds(first, &range);
@@ -209,7 +209,7 @@ fn scan_ranges(
     table: Table,
     ranges: &[KeyRange],
     mut options: ReadOptions,
-    visit: &mut Visit<'_>,
+    visit: &mut RowVisitor<'_>,
 ) -> Result<(), StoreError> {
     debug_assert!(ranges.iter().all(|range| range.direction == Direction::Ascending));
     let (lies, first) = place(table);

@@ -54,11 +54,11 @@ impl DeniedRequests {
         }
         let command = Command::RecordDenied(RecordDenied {
             node: replica.node(),
-            minute: api_keys::minute(replica.lease().state_now()),
+            minute: api_keys::epoch_minute(replica.lease().state_now()),
             denied: denied.into_values().collect(),
         });
         let format = pushrail_machine::query::format(&replica.view());
-        if !format.is_ok_and(|format| format >= command.format()) {
+        if !format.is_ok_and(|format| format >= command.required_format()) {
             return;
         }
         if let Err(error) = replica.propose(command).await {

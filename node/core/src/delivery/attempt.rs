@@ -184,7 +184,7 @@ fn is_unchanged(context: &AttemptContext, job: &Job) -> bool {
     } = job.queue;
     let view = context.replica.view();
     let present = query::config::destination_by_number(&view, shard.partition(), tenant, destination);
-    let ownership = query::assignment::of(&view, shard).ok().flatten();
+    let ownership = query::assignment::for_shard(&view, shard).ok().flatten();
     present.is_ok_and(|present| present.as_ref() == job.due.first().map(|due| &due.destination))
         && ownership.is_some_and(|ownership| ownership.epoch == job.epoch)
 }
@@ -461,7 +461,7 @@ fn decide(due: &DueDelivery, destination: &Destination, attempt: &Attempt) -> Ve
 async fn current_destination(context: &AttemptContext, job: &Job, due: &DueDelivery) -> Option<Destination> {
     let view = context.replica.view();
     let (queue, seq) = (job.queue, due.event.id.seq);
-    let found = tokio::task::spawn_blocking(move || query::due::dispatch(&view, queue, seq)).await;
+    let found = tokio::task::spawn_blocking(move || query::due::load_for_dispatch(&view, queue, seq)).await;
     // If the read fails, return `None`, so that the caller keeps its original verdict.
     found.ok()?.ok()?.map(|due| due.destination)
 }

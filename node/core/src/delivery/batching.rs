@@ -7,7 +7,7 @@
 use pushrail_adapters::spec::Batch;
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::delivery::{DeliveryState, NEVER};
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{EventSeq, NodeId};
@@ -53,7 +53,7 @@ impl DueBatch {
 
 /// Collects one batch of a destination.
 pub(crate) struct Collector<'a> {
-    pub(crate) view: &'a dyn Read,
+    pub(crate) view: &'a dyn StoreReader,
     pub(crate) queue: &'a mut Queue,
     pub(crate) node: NodeId,
     pub(crate) key: QueueKey,
@@ -76,7 +76,7 @@ impl Collector<'_> {
         if events_max == 1 {
             return Ok(Some(batch));
         }
-        let rows = query::due::after(self.view, self.key, row, self.now, events_max)?;
+        let rows = query::due::list_after(self.view, self.key, row, self.now, events_max)?;
         if rows.len() < events_max && events_max == self.limits.events_max && self.waits(row, &rows)? {
             return Ok(None);
         }
@@ -120,7 +120,7 @@ impl Collector<'_> {
         }
         // Read all deliveries with this ordering key from the start, because a replayed delivery can sort before `head`
         // and must then be sent next.
-        let members = query::due::group(
+        let members = query::due::group_members(
             self.view,
             self.key,
             group,
@@ -132,7 +132,7 @@ impl Collector<'_> {
             if batch.due.len() >= narrowed || self.queue.is_unrecorded(self.key, seq) {
                 break;
             }
-            let Some(mut due) = query::due::dispatch(self.view, self.key, seq)? else {
+            let Some(mut due) = query::due::load_for_dispatch(self.view, self.key, seq)? else {
                 break;
             };
             let waits = due.delivery.state == DeliveryState::Scheduled { due: NEVER };
@@ -190,7 +190,7 @@ impl Collector<'_> {
                 continue;
             }
             gathered.last = Some(*row);
-            let Some(due) = query::due::dispatch(self.view, self.key, row.1)? else {
+            let Some(due) = query::due::load_for_dispatch(self.view, self.key, row.1)? else {
                 continue;
             };
             self.count(&mut gathered, &due);
@@ -202,8 +202,8 @@ impl Collector<'_> {
                 break;
             }
             let room = self.limits.events_max.saturating_sub(gathered.followers);
-            for seq in query::due::group(self.view, self.key, *group, Some(*last), room)? {
-                if let Some(due) = query::due::dispatch(self.view, self.key, seq)? {
+            for seq in query::due::group_members(self.view, self.key, *group, Some(*last), room)? {
+                if let Some(due) = query::due::load_for_dispatch(self.view, self.key, seq)? {
                     self.count(&mut gathered, &due);
                 }
                 gathered.followers += 1;

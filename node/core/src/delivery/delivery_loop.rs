@@ -265,7 +265,7 @@ impl DeliveryLoop {
                         .map_or(Remaining::Nothing, Remaining::UntilDue));
                 }
                 Some(Step::Read { queue, from, limit }) => {
-                    let rows = query::due::after(view, queue, from, Timestamp::MAX, limit)?;
+                    let rows = query::due::list_after(view, queue, from, Timestamp::MAX, limit)?;
                     self.queue.filled(queue, &rows, limit, now);
                 }
                 Some(Step::Start { queue, row }) => self.start(view, queue, row, now)?,
@@ -388,7 +388,7 @@ impl DeliveryLoop {
             return Ok(());
         }
         self.reported_at = Instant::now();
-        let depth = query::counts::shards(view)?
+        let depth = query::counts::scheduled_by_shard(view)?
             .into_iter()
             .filter(|(shard, _)| self.owned.delivers(*shard))
             .map(|(_, scheduled)| scheduled)

@@ -3,7 +3,7 @@
 
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::delivery::DeliveryState;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{Epoch, NodeId};
@@ -27,7 +27,7 @@ pub(crate) enum Inspection {
 
 /// Checks whether this node can start the delivery of a row now.
 pub(crate) fn inspect(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     node: NodeId,
     queue: QueueKey,
     row: Row,
@@ -35,11 +35,12 @@ pub(crate) fn inspect(
 ) -> Result<Inspection, StoreError> {
     // A shard that is being handed over belongs to this node until the node releases it. `owned_shards` decides which
     // of its deliveries still start.
-    let ownership = query::assignment::of(view, queue.shard)?.filter(|ownership| ownership.owner == node);
+    let ownership =
+        query::assignment::for_shard(view, queue.shard)?.filter(|ownership| ownership.owner == node);
     let Some(ownership) = ownership else {
         return Ok(Inspection::NotOurs);
     };
-    let Some(due) = query::due::dispatch(view, queue, row.1)? else {
+    let Some(due) = query::due::load_for_dispatch(view, queue, row.1)? else {
         return Ok(Inspection::Gone);
     };
     if due.destination.state.is_on_hold() && !faulty::has(Bug::IgnorePause) {

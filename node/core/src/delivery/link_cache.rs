@@ -8,7 +8,7 @@ use pushrail_adapters::net::Net;
 use pushrail_adapters::registry;
 use pushrail_adapters::settings::Invalid;
 use pushrail_machine::query::config;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::TenantId;
@@ -67,7 +67,7 @@ impl LinkCache {
     /// replicated state's clock.
     pub(crate) fn open(
         &self,
-        view: &dyn Read,
+        view: &dyn StoreReader,
         queue: QueueKey,
         destination: &Destination,
         now: Timestamp,

@@ -215,7 +215,7 @@ impl OwnedShards {
             self.reload = false;
             self.changed.clear();
             let mut lost: BTreeSet<ShardId> = self.shards.all().collect();
-            for (shard, ownership) in query::assignment::all(view)? {
+            for (shard, ownership) in query::assignment::list_all(view)? {
                 lost.remove(&shard);
                 read.push((shard, ownership.owner == self.node));
                 let change = self.shards.observe(shard, Some(ownership));
@@ -228,7 +228,7 @@ impl OwnedShards {
             self.to_load = self.shards.all().filter(|shard| self.serves(*shard)).collect();
         }
         while let Some(shard) = self.changed.pop_first() {
-            let ownership = query::assignment::of(view, shard)?;
+            let ownership = query::assignment::for_shard(view, shard)?;
             read.push((
                 shard,
                 ownership.is_some_and(|ownership| ownership.owner == self.node),
@@ -268,7 +268,7 @@ impl OwnedShards {
         while let Some(shard) = self.to_load.pop_front() {
             if self.serves(shard) {
                 queue.resume_shard(shard);
-                for (head, due, _) in query::due::heads(view, shard)? {
+                for (head, due, _) in query::due::queue_heads(view, shard)? {
                     queue.note_due(head, due);
                 }
             }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use pushrail_machine::query::config;
 use pushrail_machine::query::due::DueDelivery;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::delivery::FilteringState;
 use pushrail_model::event::NewEvent;
 use pushrail_model::hint::QueueKey;
@@ -91,7 +91,7 @@ pub(super) async fn withheld(
 }
 
 /// Returns a destination's routes, including those that are switched off.
-fn destination_routes(view: &dyn Read, queue: QueueKey) -> Result<Vec<Route>, StoreError> {
+fn destination_routes(view: &dyn StoreReader, queue: QueueKey) -> Result<Vec<Route>, StoreError> {
     let Some(tenant) = config::tenant_by_number(view, queue.shard.partition(), queue.tenant)? else {
         return Ok(Vec::new());
     };

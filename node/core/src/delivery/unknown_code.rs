@@ -21,9 +21,11 @@ pub(super) async fn repeats(context: &AttemptContext, job: &Job, failed: &[&DueD
     let retried: Vec<_> = retried.map(|due| (job.key(due), due.delivery.clone())).collect();
     let view = context.replica.view();
     let found = tokio::task::spawn_blocking(move || {
-        let last = retried
-            .iter()
-            .filter_map(|(key, delivery)| query::attempts::of_delivery(&view, key, delivery, 1).ok()?.pop());
+        let last = retried.iter().filter_map(|(key, delivery)| {
+            query::attempts::list_for_delivery(&view, key, delivery, 1)
+                .ok()?
+                .pop()
+        });
         last.map(|record| record.attempt.outcome)
             .any(|outcome| matches!(outcome, Outcome::Failed(failure) if failure.cause == Cause::Unknown))
     });

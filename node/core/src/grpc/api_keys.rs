@@ -119,7 +119,9 @@ impl ApiKeys {
         let after = page_request.after_text()?.map(str::to_owned);
         let answered = self
             .operations
-            .query(freshness, |view| Ok((api_keys::all(view)?, query::clock(view)?)))
+            .query(freshness, |view| {
+                Ok((api_keys::list_all(view)?, query::clock(view)?))
+            })
             .await?;
         let (keys, now) = answered.value;
         let mut keys = keys
@@ -146,7 +148,7 @@ impl ApiKeys {
             .operations
             .query(freshness, move |view| {
                 let now = query::clock(view)?;
-                api_keys::denied(view, now, after.as_deref(), rows + 1)
+                api_keys::list_denied(view, now, after.as_deref(), rows + 1)
             })
             .await?;
         let found = answered.value;

@@ -7,9 +7,9 @@ use std::collections::HashMap;
 
 use pushrail_api::v1::attempts_server;
 use pushrail_api::v1::{Attempt, AttemptOutcome, ListAttemptsRequest, ListAttemptsResponse};
-use pushrail_machine::query::attempts::{self, Came};
+use pushrail_machine::query::attempts::{self, OutcomeKind};
 use pushrail_machine::query::{config, delivery, event};
-use pushrail_machine::store::{Direction, Read, StoreError};
+use pushrail_machine::store::{Direction, StoreError, StoreReader};
 use pushrail_model::attempt::AttemptRecord;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, TenantId};
@@ -53,7 +53,7 @@ impl attempts_server::Attempts for Attempts {
 struct Filter {
     event: Option<EventId>,
     destination: Option<DestinationId>,
-    filter: attempts::Filter,
+    filter: attempts::AttemptFilter,
     direction: Direction,
 }
 
@@ -78,7 +78,8 @@ impl Attempts {
         let filter = Filter::read(&request)?;
         let page_request = page_request(&request)?;
         let (rows, after) = (page_request.rows, page_request.after.clone());
-        let query = move |view: &dyn Read, tenant: &Tenant| filter.find(view, tenant, rows, after.as_deref());
+        let query =
+            move |view: &dyn StoreReader, tenant: &Tenant| filter.find(view, tenant, rows, after.as_deref());
         let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
         let (attempts, next, reached) = answered.value.page(&request)?;
         Ok(ListAttemptsResponse {
@@ -128,11 +129,11 @@ fn page_request(request: &ListAttemptsRequest) -> Result<PageRequest, ApiError> 
     PageRequest::of(request.page_size, &request.page_token, "attempts", &filter)
 }
 
-fn outcome(number: i32) -> Result<Option<Came>, ApiError> {
+fn outcome(number: i32) -> Result<Option<OutcomeKind>, ApiError> {
     match AttemptOutcome::try_from(number) {
         Ok(AttemptOutcome::Unspecified) => Ok(None),
-        Ok(AttemptOutcome::Delivered) => Ok(Some(Came::Delivered)),
-        Ok(AttemptOutcome::Failed) => Ok(Some(Came::Failed)),
+        Ok(AttemptOutcome::Delivered) => Ok(Some(OutcomeKind::Delivered)),
+        Ok(AttemptOutcome::Failed) => Ok(Some(OutcomeKind::Failed)),
         Err(_) => Err(ApiError::invalid(
             "outcome",
             format!("{number} is not a valid outcome"),
@@ -146,7 +147,7 @@ impl Filter {
         Ok(Self {
             event: filter::named("event", &request.event)?,
             destination: filter::named("destination", &request.destination)?,
-            filter: attempts::Filter {
+            filter: attempts::AttemptFilter {
                 event: None,
                 destination: None,
                 outcome: outcome(request.outcome)?,
@@ -162,7 +163,7 @@ impl Filter {
 
     fn find(
         &self,
-        view: &dyn Read,
+        view: &dyn StoreReader,
         tenant: &Tenant,
         rows: usize,
         after: Option<&[u8]>,
@@ -182,10 +183,10 @@ impl Filter {
 
     fn of_event(
         &self,
-        view: &dyn Read,
+        view: &dyn StoreReader,
         tenant: &Tenant,
         id: EventId,
-        filter: &attempts::Filter,
+        filter: &attempts::AttemptFilter,
         rows: usize,
         after: Option<&[u8]>,
     ) -> Result<Found, StoreError> {
@@ -193,31 +194,31 @@ impl Filter {
             return Ok(Found::NoEvent);
         }
         let Some(event) = event::event(view, tenant.number, id)? else {
-            if !event::may_have_gone(view, tenant.number, id)? {
+            if !event::may_have_expired(view, tenant.number, id)? {
                 return Ok(Found::NoEvent);
             }
             // The event may have been deleted. Its attempts can outlive it, so search all of the tenant's attempts.
-            let filter = attempts::Filter {
+            let filter = attempts::AttemptFilter {
                 event: Some(id.seq),
                 ..filter.clone()
             };
             return self.of_tenant(view, tenant, &filter, rows, after);
         };
         let page = read_page(rows, after, size, |from, budget| {
-            attempts::of_event(view, &event, filter, self.direction, from, budget)
+            attempts::list_for_event(view, &event, filter, self.direction, from, budget)
         })?;
         Ok(Found::Page {
             attempts: messages(view, &page.rows)?,
-            reached: page.next.as_deref().and_then(attempts::reached_of_event),
+            reached: page.next.as_deref().and_then(attempts::event_cursor_time),
             next: page.next,
         })
     }
 
     fn of_tenant(
         &self,
-        view: &dyn Read,
+        view: &dyn StoreReader,
         tenant: &Tenant,
-        filter: &attempts::Filter,
+        filter: &attempts::AttemptFilter,
         rows: usize,
         after: Option<&[u8]>,
     ) -> Result<Found, StoreError> {
@@ -230,7 +231,7 @@ impl Filter {
             reached: page
                 .next
                 .as_deref()
-                .and_then(|next| attempts::reached(filter, next)),
+                .and_then(|next| attempts::cursor_time(filter, next)),
             next: page.next,
         })
     }
@@ -241,7 +242,7 @@ fn size(record: &AttemptRecord) -> usize {
 }
 
 /// Converts attempt records to API messages with public ids. Each delivery and destination is looked up only once.
-fn messages(view: &dyn Read, records: &[AttemptRecord]) -> Result<Vec<Attempt>, StoreError> {
+fn messages(view: &dyn StoreReader, records: &[AttemptRecord]) -> Result<Vec<Attempt>, StoreError> {
     let mut places: HashMap<DeliveryKey, u16> = HashMap::new();
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
     let mut heads = RequestHeads::new(view);
@@ -320,8 +321,8 @@ mod tests {
         }
 
         state.time = state.time.plus(limits::EVENT_RETENTION).plus(Span::DAY);
-        let keepers = upkeep::keepers(&state.store).unwrap();
-        let over = upkeep::events::over(&state.store, &keepers[0], state.time).unwrap();
+        let keepers = upkeep::tenant_retentions(&state.store).unwrap();
+        let over = upkeep::events::find_expired(&state.store, &keepers[0], state.time).unwrap();
         state.run(Command::DropEvents(over.unwrap()));
         state.run(Command::RemoveDestination(RemoveDestination {
             tenant: "acme".parse().unwrap(),

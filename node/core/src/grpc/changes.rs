@@ -7,7 +7,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use prost::Message as _;
 use pushrail_api::v1::changes_server;
 use pushrail_api::v1::{self, ChangeFact, ListChangesRequest, ListChangesResponse};
-use pushrail_machine::change_record::{self, hex};
+use pushrail_machine::change_record::{self, to_hex};
 use pushrail_machine::query::{self, changes, config};
 use pushrail_machine::store::Direction;
 use pushrail_model::change::{Action, Change};
@@ -62,7 +62,7 @@ impl Changes {
             v1::Order::OldestFirst => Direction::Ascending,
         };
         let moment = |moment: Option<prost_types::Timestamp>| moment.as_ref().map(convert::moment_of);
-        let mut sought = changes::Wanted {
+        let mut sought = changes::ChangeQuery {
             tenant,
             since: moment(request.since).unwrap_or(Timestamp::ZERO),
             until: moment(request.until).unwrap_or(Timestamp::MAX),
@@ -84,12 +84,12 @@ impl Changes {
         let records = request.records;
         let shown = move |id: ChangeId, change: &Change, hash_key| v1::Change {
             record: match records {
-                true => change_record::text(id, change),
+                true => change_record::to_json(id, change),
                 false => String::new(),
             },
             ..message(id, change, hash_key)
         };
-        let query = move |view: &dyn pushrail_machine::store::Read| {
+        let query = move |view: &dyn pushrail_machine::store::StoreReader| {
             let hash_key = query::cluster(view)?.map_or(0, |row| row.hash_key);
             let keep = |change: &Change| {
                 (operates || change.details.tenant != TenantId::none()) && matches(&request, change)
@@ -311,7 +311,7 @@ fn message(id: ChangeId, change: &Change, hash_key: u64) -> v1::Change {
         hash: change
             .link
             .as_ref()
-            .map(|link| hex(&link.hash))
+            .map(|link| to_hex(&link.hash))
             .unwrap_or_default(),
         record: String::new(),
     }
@@ -353,9 +353,11 @@ mod tests {
             recipients: Vec::new(),
             profile: Default::default(),
         }));
-        let step = removals::steps(&state.store, 1).unwrap().remove(0);
+        let step = removals::next_destination_steps(&state.store, 1)
+            .unwrap()
+            .remove(0);
         state.run(Command::CancelDeliveries(step));
-        let wanted = changes::Wanted {
+        let wanted = changes::ChangeQuery {
             tenant: Some(acme),
             since: state.tenant().created,
             until: Timestamp::MAX,

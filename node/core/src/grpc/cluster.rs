@@ -11,7 +11,7 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::command::MemberChange;
 use pushrail_machine::query::{self, assignment};
-use pushrail_machine::restore::NOBODY;
+use pushrail_machine::restore::NO_OWNER;
 use pushrail_model::ids::NodeId;
 use pushrail_model::member::DesiredMember;
 use pushrail_model::shard::SHARDS;
@@ -142,8 +142,8 @@ impl Cluster {
                     query::cluster(view)?,
                     query::clock(view)?,
                     query::format(view)?,
-                    assignment::all(view)?,
-                    query::members::wishes(view)?,
+                    assignment::list_all(view)?,
+                    query::members::desired_members(view)?,
                     query::issuer(view)?,
                 ))
             })
@@ -155,7 +155,7 @@ impl Cluster {
             .iter()
             .map(|key| u32::from(keyring.open_signing_key(key).is_err()));
         let mut shards: BTreeMap<NodeId, u32> = BTreeMap::new();
-        for (_, ownership) in owned.iter().filter(|(_, ownership)| ownership.owner != NOBODY) {
+        for (_, ownership) in owned.iter().filter(|(_, ownership)| ownership.owner != NO_OWNER) {
             *shards.entry(ownership.owner).or_default() += 1;
         }
         let mut response = ClusterStatusResponse {

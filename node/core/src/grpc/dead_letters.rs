@@ -19,7 +19,7 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::command::StartReplay;
 use pushrail_machine::query::{config, dead_letters};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DeliveryId, DestinationId, TenantId};
 use pushrail_model::limits;
@@ -138,7 +138,7 @@ impl DeadLetters {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let direction = filter::direction(request.order)?;
         let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
-        let filter = dead_letters::Filter {
+        let filter = dead_letters::DeadLetterFilter {
             destination: None,
             cause: filter::cause(request.cause)?,
             status: filter::status(request.status)?,
@@ -148,7 +148,7 @@ impl DeadLetters {
         };
         let page_request = page_request(&request)?;
         let (rows, after) = (page_request.rows, page_request.after.clone());
-        let query = move |view: &dyn Read, tenant: &Tenant| {
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let mut filter = filter.clone();
             if let Some(id) = &destination {
                 let Some(destination) = config::destination(view, tenant, id)? else {
@@ -212,7 +212,7 @@ impl DeadLetters {
             content_hash,
             actor: Some(actor),
             by_destination: true,
-            of: ReplayScope::DeadLetters,
+            scope: ReplayScope::DeadLetters,
             retransform: request.retransform,
             refilter: request.refilter,
             working_key: None,

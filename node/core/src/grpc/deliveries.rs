@@ -16,9 +16,9 @@ use pushrail_api::v1::{
     RetryDeliveriesRequest, RetryDeliveriesResponse,
 };
 use pushrail_machine::query::config;
-use pushrail_machine::query::deliveries::{self, Found, Standing};
-use pushrail_machine::query::page::{Budget, Page};
-use pushrail_machine::store::{Direction, Read, StoreError};
+use pushrail_machine::query::deliveries::{self, DeliveryStatus, ListedDelivery};
+use pushrail_machine::query::page::{Page, PageBudget};
+use pushrail_machine::store::{Direction, StoreError, StoreReader};
 use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, TenantId};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
@@ -96,7 +96,7 @@ impl Deliveries {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let direction = filter::direction(request.order)?;
         let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
-        let filter = deliveries::Filter {
+        let filter = deliveries::DeliveryFilter {
             destination: None,
             state: standing(request.state)?,
             event_type: filter::event_type(&request.event_type)?,
@@ -105,7 +105,7 @@ impl Deliveries {
         };
         let page_request = page_request(&request)?;
         let (rows, after) = (page_request.rows, page_request.after.clone());
-        let query = move |view: &dyn Read, tenant: &Tenant| {
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let mut filter = filter.clone();
             if let Some(id) = &destination {
                 let Some(destination) = config::last_destination(view, tenant, id)? else {
@@ -141,7 +141,7 @@ fn page_request(request: &ListDeliveriesRequest) -> Result<PageRequest, ApiError
     PageRequest::of(request.page_size, &request.page_token, "deliveries", &filter)
 }
 
-fn standing(number: i32) -> Result<Option<Standing>, ApiError> {
+fn standing(number: i32) -> Result<Option<DeliveryStatus>, ApiError> {
     let Ok(state) = v1::DeliveryState::try_from(number) else {
         return Err(ApiError::invalid(
             "state",
@@ -150,12 +150,12 @@ fn standing(number: i32) -> Result<Option<Standing>, ApiError> {
     };
     Ok(match state {
         v1::DeliveryState::Unspecified => None,
-        v1::DeliveryState::Scheduled => Some(Standing::Scheduled),
-        v1::DeliveryState::Delivered => Some(Standing::Delivered),
-        v1::DeliveryState::Dead => Some(Standing::Dead),
-        v1::DeliveryState::Expired => Some(Standing::Expired),
-        v1::DeliveryState::Discarded => Some(Standing::Discarded),
-        v1::DeliveryState::Cancelled => Some(Standing::Cancelled),
+        v1::DeliveryState::Scheduled => Some(DeliveryStatus::Scheduled),
+        v1::DeliveryState::Delivered => Some(DeliveryStatus::Delivered),
+        v1::DeliveryState::Dead => Some(DeliveryStatus::Dead),
+        v1::DeliveryState::Expired => Some(DeliveryStatus::Expired),
+        v1::DeliveryState::Discarded => Some(DeliveryStatus::Discarded),
+        v1::DeliveryState::Cancelled => Some(DeliveryStatus::Cancelled),
     })
 }
 
@@ -163,15 +163,15 @@ fn standing(number: i32) -> Result<Option<Standing>, ApiError> {
 /// bounds of the time range again. The page's size in bytes needs no check, because even a thousand deliveries are far
 /// smaller than the largest allowed response.
 fn page(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
-    filter: &deliveries::Filter,
+    filter: &deliveries::DeliveryFilter,
     direction: Direction,
     rows: usize,
     after: Option<&[u8]>,
-) -> Result<Page<Found>, StoreError> {
+) -> Result<Page<ListedDelivery>, StoreError> {
     let of = (Partition::for_tenant(&tenant.id), tenant.number);
-    let mut budget = Budget {
+    let mut budget = PageBudget {
         rows,
         reads: limits::LIST_READS_MAX,
     };
@@ -181,7 +181,7 @@ fn page(
 type Messages = (Vec<v1::Delivery>, Option<Vec<u8>>);
 
 /// Converts deliveries to API messages with public ids. Each destination is looked up only once.
-fn messages(view: &dyn Read, page: Page<Found>) -> Result<Messages, StoreError> {
+fn messages(view: &dyn StoreReader, page: Page<ListedDelivery>) -> Result<Messages, StoreError> {
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
     let mut messages = Vec::with_capacity(page.rows.len());
     for found in page.rows {

@@ -12,8 +12,8 @@ use pushrail_api::v1::{
     RotateCredentialResponse, TestDestinationRequest, TestDestinationResponse, TestDraftRequest,
     TestDraftResponse, UpdateDestinationRequest, UpdateDestinationResponse,
 };
-use pushrail_machine::command::WantedState;
-use pushrail_machine::store::Read;
+use pushrail_machine::command::DesiredState;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::destination;
 use pushrail_model::ids::TenantId;
 use pushrail_model::tenant::Tenant;
@@ -83,7 +83,7 @@ impl destinations_server::Destinations for Destinations {
             let paused = operations.set_state(
                 &request.tenant,
                 &request.destination,
-                WantedState::Paused,
+                DesiredState::Paused,
                 request.request_id,
                 actor,
                 deadline,
@@ -109,7 +109,7 @@ impl destinations_server::Destinations for Destinations {
             let resumed = operations.set_state(
                 &request.tenant,
                 &request.destination,
-                WantedState::Active,
+                DesiredState::Active,
                 request.request_id,
                 actor,
                 deadline,
@@ -209,7 +209,8 @@ impl Destinations {
     ) -> Result<Destination, ApiError> {
         let tenant: TenantId = parse::id("tenant", tenant).map_err(applied_but)?;
         let now = self.operations.replica().lease().state_now();
-        let query = move |view: &dyn Read, tenant: &Tenant| read::message(view, tenant, &destination, now);
+        let query =
+            move |view: &dyn StoreReader, tenant: &Tenant| read::message(view, tenant, &destination, now);
         let freshness = Freshness::AtLeast(token);
         let read = self
             .operations

@@ -10,7 +10,7 @@ use pushrail_api::v1::{
     event_types_server,
 };
 use pushrail_machine::query::event_types;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::event::EventType;
 use pushrail_model::event_types::{RegisteredType, TypeDocuments};
 use pushrail_model::ids::TenantId;
@@ -122,7 +122,7 @@ impl EventTypes {
                 .await?
         } else {
             let tenant: TenantId = parse::id("tenant", &request.tenant)?;
-            let query = move |view: &dyn Read, tenant: &Tenant| page.read(view, Some(tenant));
+            let query = move |view: &dyn StoreReader, tenant: &Tenant| page.read(view, Some(tenant));
             self.operations.query_tenant(freshness, &tenant, query).await?
         };
         let (event_types, more) = answered.value;
@@ -149,15 +149,15 @@ impl Page {
     /// Returns the page's event types, and whether more follow.
     fn read(
         &self,
-        view: &dyn Read,
+        view: &dyn StoreReader,
         tenant: Option<&Tenant>,
     ) -> Result<(Vec<v1::EventType>, bool), StoreError> {
         let mut known = BTreeMap::new();
         if let Some(tenant) = tenant {
-            let recent = event_types::recent(view, tenant)?.into_iter();
+            let recent = event_types::recent_types(view, tenant)?.into_iter();
             known.extend(recent.map(|name| (name, RegisteredType::default())));
         }
-        known.extend(event_types::all(view)?);
+        known.extend(event_types::list_all(view)?);
         let (mut rows, mut bytes) = (Vec::new(), 0);
         for (name, registered) in known
             .into_iter()

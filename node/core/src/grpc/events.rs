@@ -9,9 +9,9 @@ use pushrail_api::v1::{
     ExplainEventRequest, ExplainEventResponse, ExpungeEventRequest, ExpungeEventResponse, GetEventRequest,
     GetEventResponse, ListEventsRequest, ListEventsResponse, ReplayEventRequest, ReplayEventResponse,
 };
-use pushrail_machine::query::events::find::{self, Holder};
+use pushrail_machine::query::events::find::{self, TenantLookup};
 use pushrail_machine::query::{self, assignment, config, counts, event};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination::Destination;
 use pushrail_model::ids::{EventId, TenantId};
 use pushrail_model::route::Route;
@@ -83,11 +83,11 @@ impl Events {
         if let Some(tenant) = named.or(own) {
             return Ok((tenant, id));
         }
-        let probe = move |view: &dyn Read| find::holder(view, id);
+        let probe = move |view: &dyn StoreReader| find::find_tenant(view, id);
         match self.operations.query(freshness, probe).await?.value {
-            Holder::Tenant(tenant) => Ok((tenant, id)),
-            Holder::Missing => Err(not_found(id)),
-            Holder::TooManyTenants => Err(ApiError::invalid(
+            TenantLookup::Tenant(tenant) => Ok((tenant, id)),
+            TenantLookup::Missing => Err(not_found(id)),
+            TenantLookup::TooManyTenants => Err(ApiError::invalid(
                 "tenant",
                 "required, because this cluster has too many tenants to search them all",
             )),
@@ -102,7 +102,7 @@ impl Events {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let named = (request.tenant.as_str(), request.event.as_str());
         let (tenant, id) = self.locate(named, own, freshness).await?;
-        let query = move |view: &dyn Read, tenant: &Tenant| match of_tenant(tenant, id) {
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| match of_tenant(tenant, id) {
             true => event::event(view, tenant.number, id),
             false => Ok(None),
         };
@@ -126,7 +126,7 @@ impl Events {
         let (tenant, id) = self.locate(named, own, freshness).await?;
         // Take the current time from the lease, because the time stored in the state advances only with writes.
         let state_now = self.operations.replica().lease().state_now();
-        let query = move |view: &dyn Read, tenant: &Tenant| input(view, tenant, id, state_now);
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| input(view, tenant, id, state_now);
         let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
         let mut input = answered.value.ok_or_else(|| not_found(id))?;
         for (one, context) in input.explained.deliveries.iter().zip(&mut input.contexts) {
@@ -163,14 +163,14 @@ fn not_found(id: EventId) -> ApiError {
 /// Returns the tenant's routes, plus the earlier versions of any routes that have changed or been deleted since the
 /// event was routed.
 fn routes(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     event: &pushrail_model::event::Event,
 ) -> Result<Vec<Route>, StoreError> {
     let mut routes = config::routes(view, tenant)?;
     for decision in &event.new.decisions {
         if !routes.iter().any(|route| route.number == decision.route) {
-            routes.extend(config::former_route(view, tenant, decision.route)?);
+            routes.extend(config::previous_route(view, tenant, decision.route)?);
         }
     }
     Ok(routes)
@@ -178,7 +178,7 @@ fn routes(
 
 /// Reads the data for an event's explanation from a single view of the state.
 fn input(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     id: EventId,
     state_now: Timestamp,
@@ -208,15 +208,15 @@ fn input(
 
 /// Reads the details of a destination that an explanation includes.
 pub(super) fn destination_context(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     destination: &Destination,
     requests: Vec<Option<pushrail_api::v1::RequestHead>>,
 ) -> Result<DestinationContext, StoreError> {
     let partition = Partition::for_tenant(&tenant.id);
     Ok(DestinationContext {
-        counts: counts::destination(view, partition, tenant.number, destination.number)?,
-        ownership: assignment::of(view, destination.shard)?,
+        counts: counts::for_destination(view, partition, tenant.number, destination.number)?,
+        ownership: assignment::for_shard(view, destination.shard)?,
         retention: tenant.retention,
         locked: String::new(),
         requests,

@@ -5,7 +5,7 @@ use std::fmt::{Debug, Display};
 use std::str::FromStr;
 
 use pushrail_fuzzer::Fuzzer;
-use pushrail_machine::query::page::Budget;
+use pushrail_machine::query::page::PageBudget;
 use pushrail_machine::query::{
     api_keys, attempts, changes, dead_letters, deliveries, events, recorded, replays,
 };
@@ -38,7 +38,7 @@ fn a_page_token_is_accepted_only_as_it_was_written() {
 /// Reads one row from each of a tenant's lists. Returns the number of rows that were read, and the positions at which
 /// the lists continue.
 fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (usize, Vec<Vec<u8>>) {
-    let (read, budget) = (&state.store, || Budget { rows: 1, reads: 100 });
+    let (read, budget) = (&state.store, || PageBudget { rows: 1, reads: 100 });
     let (mut rows, mut positions) = (0, Vec::new());
     macro_rules! add {
         ($page:expr) => {
@@ -49,15 +49,15 @@ fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (u
     }
     let (since, until) = (Timestamp::ZERO, Timestamp::MAX);
     for destination in [None, Some(DestinationNo(1))] {
-        let of_deliveries = deliveries::Filter {
+        let of_deliveries = deliveries::DeliveryFilter {
             destination,
             ..Default::default()
         };
-        let of_attempts = attempts::Filter {
+        let of_attempts = attempts::AttemptFilter {
             destination,
             ..Default::default()
         };
-        let of_letters = dead_letters::Filter {
+        let of_letters = dead_letters::DeadLetterFilter {
             destination,
             ..Default::default()
         };
@@ -95,7 +95,7 @@ fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (u
                 from,
                 &mut budget()
             ));
-            let wanted = changes::Wanted {
+            let wanted = changes::ChangeQuery {
                 tenant: None,
                 since,
                 until,
@@ -104,21 +104,21 @@ fn list_all(state: &State, of: (Partition, TenantNo), from: Option<&[u8]>) -> (u
             changes::list(read, &wanted, from, |_| true, |_| true).unwrap();
         }
         add!(recorded::list(read, of, &of_attempts, from, &mut budget()));
-        add!(dead_letters::causes(read, of, destination, from, 1));
-        let wanted = replays::Wanted {
+        add!(dead_letters::count_by_cause(read, of, destination, from, 1));
+        let wanted = replays::ReplaySelection {
             since,
             until,
             failed_only: false,
-            cancelled_too: false,
-            excluded_too: false,
+            include_cancelled: false,
+            include_excluded: false,
         };
         positions.extend(
-            replays::count(read, of, destination, wanted, 2, from, 1)
+            replays::count_deliveries(read, of, destination, wanted, 2, from, 1)
                 .unwrap()
                 .next,
         );
     }
-    api_keys::denied(read, state.time, from, 1).unwrap();
+    api_keys::list_denied(read, state.time, from, 1).unwrap();
     (rows, positions)
 }
 

@@ -34,7 +34,7 @@ pub(super) async fn change(
     let deadline = Instant::now() + ANSWER_WITHIN;
     for _ in 0..ROUNDS {
         let looked = operations.query_by(Freshness::Linearizable, deadline, |view| {
-            Ok((query::members::wishes(view)?, query::format(view)?))
+            Ok((query::members::desired_members(view)?, query::format(view)?))
         });
         let answered = looked.await?;
         let (wishes, format) = answered.value;

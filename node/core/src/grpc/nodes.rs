@@ -76,7 +76,9 @@ impl Nodes {
         let replica = self.operations.replica();
         let node = replica.node();
         let owned = replica.read(Freshness::Local, move |view| {
-            let rows = assignment::all(view)?.into_iter().map(|(_, ownership)| ownership);
+            let rows = assignment::list_all(view)?
+                .into_iter()
+                .map(|(_, ownership)| ownership);
             Ok::<_, ApiError>(
                 rows.filter(|ownership| ownership.owner == node)
                     .collect::<Vec<_>>(),

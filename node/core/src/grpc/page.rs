@@ -4,7 +4,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use prost::Message;
-use pushrail_machine::query::page::{Budget, Page};
+use pushrail_machine::query::page::{Page, PageBudget};
 use pushrail_machine::store::StoreError;
 use pushrail_model::limits;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
@@ -103,13 +103,13 @@ pub(super) fn read_page<T>(
     rows: usize,
     after: Option<&[u8]>,
     bytes: impl Fn(&T) -> usize,
-    mut ask: impl FnMut(Option<&[u8]>, &mut Budget) -> Result<Page<T>, StoreError>,
+    mut ask: impl FnMut(Option<&[u8]>, &mut PageBudget) -> Result<Page<T>, StoreError>,
 ) -> Result<Page<T>, StoreError> {
     let mut page = Page {
         rows: Vec::new(),
         next: after.map(<[u8]>::to_vec),
     };
-    let mut budget = Budget {
+    let mut budget = PageBudget {
         rows: 0,
         reads: limits::LIST_READS_MAX,
     };

@@ -29,7 +29,11 @@ impl portal_server::Portal for Portal {
         let freshness = parse::freshness(request.consistency.as_ref()).map_err(status::read)?;
         let include_image = request.include_image;
         let read = self.operations.query(freshness, move |view| {
-            let image = if include_image { portal::image(view)? } else { None };
+            let image = if include_image {
+                portal::logo_image(view)?
+            } else {
+                None
+            };
             Ok((portal::settings(view)?, image))
         });
         let answered = read.await.map_err(status::read)?;

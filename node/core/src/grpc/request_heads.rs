@@ -9,7 +9,7 @@ use pushrail_adapters::webhooks::outline::{About, Outline};
 use pushrail_api::v1::RequestHead;
 use pushrail_api::v1::request_head::Gap;
 use pushrail_machine::query::delivery;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::attempt::{Attempt, AttemptRecord, RequestProvenance};
 use pushrail_model::delivery::{AttemptMark, DeliveryKey};
 use pushrail_model::event::Event;
@@ -25,7 +25,7 @@ const READ_BYTES_MAX: usize = 32 * 1024 * 1024;
 
 /// Reconstructs the requests of the attempts that one API response lists. All attempts must belong to one tenant.
 pub(super) struct RequestHeads<'v> {
-    view: &'v dyn Read,
+    view: &'v dyn StoreReader,
     targets: HashMap<(DestinationNo, u64), Option<Target>>,
     /// The transform result that was read last. Consecutive attempts of a delivery usually share it.
     last: Option<(DeliveryKey, AttemptMark, Result<Request, Gap>)>,
@@ -41,7 +41,7 @@ enum Target {
 }
 
 impl<'v> RequestHeads<'v> {
-    pub(super) fn new(view: &'v dyn Read) -> Self {
+    pub(super) fn new(view: &'v dyn StoreReader) -> Self {
         Self {
             view,
             targets: HashMap::new(),
@@ -94,7 +94,7 @@ impl<'v> RequestHeads<'v> {
         let target = match self.targets.entry((key.destination, sent.destination_version)) {
             Entry::Occupied(known) => known.into_mut(),
             Entry::Vacant(vacant) => {
-                let found = delivery::settings_at(self.view, &key, sent.destination_version)?;
+                let found = delivery::settings_at_version(self.view, &key, sent.destination_version)?;
                 vacant.insert(found.and_then(|(kind, settings)| Target::of(&kind, &settings)))
             }
         };
@@ -117,7 +117,7 @@ impl<'v> RequestHeads<'v> {
         if self.read_bytes >= READ_BYTES_MAX {
             return Ok(Err(Gap::TooLarge));
         }
-        let Some(kept) = delivery::transformed(self.view, key, by)? else {
+        let Some(kept) = delivery::transform_result(self.view, key, by)? else {
             return Ok(Err(Gap::Erased));
         };
         self.read_bytes += kept.body.bytes.len() + kept.request.bytes.len();

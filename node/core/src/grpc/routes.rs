@@ -7,7 +7,7 @@ use pushrail_api::v1::{
     UpdateRouteRequest, UpdateRouteResponse,
 };
 use pushrail_machine::query::config;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::ids::{DestinationId, RouteId, TenantId};
 use pushrail_model::route;
 use pushrail_model::tenant::Tenant;
@@ -165,7 +165,7 @@ pub(super) async fn subscription(
     deadline: Instant,
 ) -> Result<Option<Route>, ApiError> {
     let tenant_id: TenantId = parse::id("tenant", tenant)?;
-    let query = move |view: &dyn Read, tenant: &Tenant| config::route(view, tenant, &id);
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| config::route(view, tenant, &id);
     let read = operations.query_tenant_by(Freshness::AtLeast(created.token), deadline, &tenant_id, query);
     let route = read.await.map_err(applied_but)?.value;
     Ok(

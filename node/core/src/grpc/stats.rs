@@ -6,8 +6,8 @@ use std::ops::ControlFlow;
 use pushrail_adapters::registry;
 use pushrail_api::v1::{GetStatsRequest, GetStatsResponse, StatsGroup, StatsRow, stats_server};
 use pushrail_machine::query::config;
-use pushrail_machine::query::stats::{self, Minute, Scope};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::query::stats::{self, MinuteStats, StatsScope};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::health::AttemptCounters;
 use pushrail_model::ids::{DestinationId, DestinationNo, TenantId, TenantNo};
 use pushrail_model::limits;
@@ -187,8 +187,8 @@ impl Wanted {
         })
     }
 
-    fn count(&self, view: &dyn Read) -> Result<Counting, StoreError> {
-        let mut scope = Scope::default();
+    fn count(&self, view: &dyn StoreReader) -> Result<Counting, StoreError> {
+        let mut scope = StatsScope::default();
         if let Some(id) = &self.tenant {
             let Some(tenant) = config::tenant(view, id)? else {
                 return Ok(Counting::NoTenant);
@@ -204,17 +204,17 @@ impl Wanted {
         let mut sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), AttemptCounters> =
             BTreeMap::new();
         let mut minutes = 0;
-        stats::minutes(view, scope, self.since, self.until, |minute| {
+        stats::scan_minutes(view, scope, self.since, self.until, |minute| {
             minutes += 1;
-            let Minute {
+            let MinuteStats {
                 partition,
                 tenant,
                 destination,
                 ..
             } = minute;
-            let sum = sums.entry((partition, tenant, destination, self.begins(minute.begins)));
+            let sum = sums.entry((partition, tenant, destination, self.begins(minute.starts_at)));
             let sum = sum.or_default();
-            *sum = sum.merge(minute.counted);
+            *sum = sum.merge(minute.counts);
             match minutes >= MINUTES_MAX {
                 true => ControlFlow::Break(()),
                 false => ControlFlow::Continue(()),
@@ -237,7 +237,7 @@ impl Wanted {
 
     fn group(
         &self,
-        view: &dyn Read,
+        view: &dyn StoreReader,
         sums: BTreeMap<(Partition, TenantNo, DestinationNo, Timestamp), AttemptCounters>,
     ) -> Result<Counting, StoreError> {
         let mut total = AttemptCounters::default();
@@ -283,7 +283,7 @@ impl Wanted {
 
 /// Looks up the tenant id, destination id and type of a destination, which may have been deleted.
 fn names(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     (partition, tenant, destination): (Partition, TenantNo, DestinationNo),
 ) -> Result<Names, StoreError> {
     let of = config::tenant_by_number(view, partition, tenant)?;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use pushrail_machine::query::{self, config, working_keys};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 
 use super::{Keyring, name_of};
 
@@ -14,7 +14,7 @@ const PAGE: usize = 1000;
 
 /// Returns the names of the encryption keys in use for stored credentials, the keys of private events and the issuer's
 /// signing keys.
-pub fn needed_keys(view: &dyn Read) -> Result<BTreeSet<String>, StoreError> {
+pub fn needed_keys(view: &dyn StoreReader) -> Result<BTreeSet<String>, StoreError> {
     let mut names = BTreeSet::new();
     let mut note = |sealed: &Bytes| names.extend(name_of(sealed).map(str::to_owned));
     query::issuer(view)?.keys.iter().for_each(|key| note(&key.sealed));

@@ -5,8 +5,8 @@ use std::time::{Duration, Instant};
 
 use pushrail_adapters::payload;
 use pushrail_machine::command::SelectedEvent;
-use pushrail_machine::query::backfill::{self, Candidates};
-use pushrail_machine::store::Read;
+use pushrail_machine::query::backfill::{self, BackfillCandidates};
+use pushrail_machine::store::StoreReader;
 use pushrail_model::event::Event;
 use pushrail_model::ids::{DestinationNo, EventSeq, LogIndex, TenantId};
 use pushrail_model::job::{SkipCounts, SkipReason};
@@ -125,12 +125,13 @@ impl Operations {
         id: &TenantId,
         search: Search,
         from: EventSeq,
-    ) -> Result<(Routing, Candidates), ApiError> {
+    ) -> Result<(Routing, BackfillCandidates), ApiError> {
         let (this, now) = (self.clone(), self.replica().lease().state_now());
-        let query = move |view: &dyn Read, tenant: &Tenant| {
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let routing = this.inner.routing.of_tenant(view, tenant)?;
             let range = (from, search.range.1);
-            let piece = backfill::candidates(view, tenant, search.destination, range, PIECE_EVENTS, now)?;
+            let piece =
+                backfill::read_candidates(view, tenant, search.destination, range, PIECE_EVENTS, now)?;
             Ok((routing.only(search.destination), piece))
         };
         Ok(self.query_tenant(Freshness::Local, id, query).await?.value)
@@ -141,7 +142,7 @@ impl Operations {
         &self,
         tenant: &TenantId,
         routing: &Routing,
-        piece: &Candidates,
+        piece: &BackfillCandidates,
     ) -> Result<Vec<Filtered>, ApiError> {
         let mut results = vec![Filtered::new(); piece.events.len()];
         let (mut places, mut events) = (Vec::new(), Vec::new());

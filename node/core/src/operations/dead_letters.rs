@@ -3,7 +3,7 @@
 
 use pushrail_machine::command::{CancelJob, Command, DiscardDeadLetters, SetJobState, StartJob, StartReplay};
 use pushrail_machine::query::{self, config, delivery, jobs};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::format::FORMAT_V3;
@@ -35,7 +35,7 @@ pub(crate) struct NamedJob {
 
 impl NamedJob {
     /// Looks up the destination's id.
-    pub(crate) fn of(view: &dyn Read, tenant: &Tenant, job: Job) -> Result<Self, StoreError> {
+    pub(crate) fn of(view: &dyn StoreReader, tenant: &Tenant, job: Job) -> Result<Self, StoreError> {
         let partition = Partition::for_tenant(&tenant.id);
         let name = |number| {
             let found = config::destination_by_number(view, partition, tenant.number, number)?;
@@ -78,7 +78,7 @@ impl Operations {
     ) -> Result<(Vec<DiscardOutcome>, ConsistencyToken), ApiError> {
         let command = Command::DiscardDeadLetters(DiscardDeadLetters {
             tenant,
-            former_actor: String::new(),
+            legacy_actor: String::new(),
             deliveries,
             request_id,
             actor: Some(actor),
@@ -99,8 +99,9 @@ impl Operations {
         ids: Vec<DeliveryId>,
         deadline: Instant,
     ) -> Result<Vec<DeliveryKey>, ApiError> {
-        let query = move |view: &dyn Read, tenant: &Tenant| {
-            let found = delivery::keys(view, (Partition::for_tenant(&tenant.id), tenant.number), &ids)?;
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
+            let found =
+                delivery::resolve_keys(view, (Partition::for_tenant(&tenant.id), tenant.number), &ids)?;
             let keys = ids.iter().zip(found).map(|(id, found)| {
                 found.unwrap_or(DeliveryKey {
                     partition: id.event.partition,
@@ -165,7 +166,7 @@ impl Operations {
             return Err(ApiError::unexpected(&proposed.response));
         };
         let token = proposed.token;
-        let query = move |view: &dyn Read, tenant: &Tenant| {
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let job = jobs::job(view, Partition::for_tenant(&tenant.id), tenant.number, number)?;
             job.map(|job| NamedJob::of(view, tenant, job)).transpose()
         };

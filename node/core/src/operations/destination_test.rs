@@ -16,9 +16,9 @@ use pushrail_adapters::send::{GRACE, send};
 use pushrail_adapters::shares::Shares;
 use pushrail_adapters::spec::Family;
 use pushrail_adapters::{registry, retry_statuses, rules};
-use pushrail_machine::command::{Command, Rewrap, RewrapCredentials};
+use pushrail_machine::command::{Command, RewrapCredentials, RewrappedCredential};
 use pushrail_machine::query::{attempts, config};
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::destination::{Destination, DestinationSpec};
 use pushrail_model::event::{EventDetails, EventType};
 use pushrail_model::ids::{AttemptNumber, DeliveryId, DestinationId, EventId, EventSeq, TenantId, TenantNo};
@@ -119,12 +119,18 @@ impl Operations {
             .take(tenant.as_str(), 1)
             .ok_or_else(too_many)?;
         let wanted = id.clone();
-        let query = move |view: &dyn Read, tenant: &Tenant| {
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             let Some(destination) = config::destination(view, tenant, &wanted)? else {
                 return Ok(None);
             };
             let of = (Partition::for_tenant(&tenant.id), tenant.number);
-            let only_fails = attempts::only_fails(view, of, destination.number, FAILURES_MAX, FAILING_FOR)?;
+            let only_fails = attempts::has_only_transient_failures(
+                view,
+                of,
+                destination.number,
+                FAILURES_MAX,
+                FAILING_FOR,
+            )?;
             Ok(Some((destination, of, only_fails)))
         };
         let answered = self.query_tenant(freshness, &tenant, query).await?;
@@ -165,7 +171,7 @@ impl Operations {
     /// the destination has that effect, so this function proposes a command that replaces the credential with itself.
     /// If the command is lost, the next successful attempt also ends the backoff.
     fn end_pauses(&self, (partition, tenant): (Partition, TenantNo), destination: &Destination) {
-        let same = Rewrap {
+        let same = RewrappedCredential {
             partition,
             tenant,
             destination: destination.number,

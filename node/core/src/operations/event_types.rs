@@ -12,7 +12,7 @@ use bytes::Bytes;
 use pushrail_api::v1::{CreateEventTypeRequest, DeleteEventTypeRequest, UpdateEventTypeRequest};
 use pushrail_machine::command::{Command, PutEventType, RemoveEventType};
 use pushrail_machine::query::event_types;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::change::Actor;
 use pushrail_model::event::EventType;
 use pushrail_model::event_types::{RegisteredType, TypeDocuments};
@@ -30,14 +30,17 @@ use crate::operations::settings::validator::Validator;
 pub(crate) type FullType = (RegisteredType, TypeDocuments);
 
 /// Returns the names of the registered event types, and of the types of a tenant's newest events.
-pub(crate) fn known_types(view: &dyn Read, tenant: &Tenant) -> Result<BTreeSet<EventType>, StoreError> {
-    let mut names = event_types::recent(view, tenant)?;
-    names.extend(event_types::all(view)?.into_keys());
+pub(crate) fn known_types(
+    view: &dyn StoreReader,
+    tenant: &Tenant,
+) -> Result<BTreeSet<EventType>, StoreError> {
+    let mut names = event_types::recent_types(view, tenant)?;
+    names.extend(event_types::list_all(view)?.into_keys());
     Ok(names)
 }
 
 /// Returns a registered event type with its schema and example.
-pub(crate) fn full_type(view: &dyn Read, name: &EventType) -> Result<Option<FullType>, StoreError> {
+pub(crate) fn full_type(view: &dyn StoreReader, name: &EventType) -> Result<Option<FullType>, StoreError> {
     match event_types::find(view, name)? {
         Some(registered) => Ok(Some((registered, event_types::documents(view, name)?))),
         None => Ok(None),

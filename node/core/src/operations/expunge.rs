@@ -72,7 +72,7 @@ impl Operations {
         let tenant = parse::id("tenant", &request.tenant)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let answered = self
-            .query(freshness, move |view| expunges::of_tenant(view, &tenant))
+            .query(freshness, move |view| expunges::list_for_tenant(view, &tenant))
             .await?;
         let all = &answered.value;
         Ok(GetExpungeResponse {

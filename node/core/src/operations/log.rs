@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use pushrail_machine::command::Command;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::error::{ProposeError, ReadError};
@@ -14,7 +14,7 @@ use pushrail_raft::state::view::{Freshness, View};
 /// The replicated log.
 pub(crate) trait Log: Sync {
     /// A view of this node's state.
-    type View: Read + Send;
+    type View: StoreReader + Send;
 
     /// This node's current state.
     fn view(&self) -> Self::View;

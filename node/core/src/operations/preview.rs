@@ -11,7 +11,7 @@ use pushrail_api::v1::{
     TestRouteResponse, TransformResult,
 };
 use pushrail_machine::query::config;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::route::{Patterns, Route};
@@ -211,7 +211,7 @@ impl Operations {
         &self,
         tenant: &TenantId,
     ) -> Result<(Vec<Route>, (Vec<ScriptEvent>, RecentEvents)), ApiError> {
-        let query = |view: &dyn Read, tenant: &Tenant| {
+        let query = |view: &dyn StoreReader, tenant: &Tenant| {
             Ok((config::routes(view, tenant)?, samples::recent(view, tenant)?))
         };
         Ok(self
@@ -230,7 +230,7 @@ impl Operations {
             });
         }
         let id: DestinationId = parse::id("destination", destination)?;
-        let query = move |view: &dyn Read, tenant: &Tenant| config::destination(view, tenant, &id);
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| config::destination(view, tenant, &id);
         let found = self.find_in_tenant(tenant, query).await?;
         found.map(|found| found.spec).ok_or_else(|| ApiError::NotFound {
             object_type: ObjectType::Destination,

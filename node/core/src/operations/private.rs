@@ -3,7 +3,7 @@
 
 use pushrail_api::private::{self, EventKey};
 use pushrail_machine::query::event;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::ids::{EventId, TenantId, TenantNo};
 use pushrail_model::payload::{Payload, WorkingKey};
 use pushrail_model::shard::Partition;
@@ -36,7 +36,7 @@ impl Operations {
         if key.is_empty() {
             return Ok(None);
         }
-        let query = move |view: &dyn Read, tenant: &Tenant| {
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             Ok(event::event(view, tenant.number, id)?.map(|event| (event, tenant.clone())))
         };
         let wrong_key = || {

@@ -11,7 +11,7 @@ use futures::future::join_all;
 use pushrail_api::v1;
 use pushrail_machine::command::Command;
 use pushrail_machine::query;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::event::NewEvent;
 use pushrail_model::format::FORMAT_V3;
 use pushrail_model::ids::{EventId, LogIndex, NodeId, TenantId};
@@ -232,7 +232,7 @@ impl<L: Log> Publisher<'_, L> {
     }
 
     /// Returns a tenant's routes. Fails if the tenant does not exist or has used up its quota.
-    fn admit(&self, view: &dyn Read, id: &TenantId) -> Result<Arc<Routing>, ApiError> {
+    fn admit(&self, view: &dyn StoreReader, id: &TenantId) -> Result<Arc<Routing>, ApiError> {
         let tenant = query::config::tenant(view, id)?.ok_or_else(|| unknown_tenant(id))?;
         if !self.are_notices {
             self.quotas.check(view, &tenant, self.log.now())?;

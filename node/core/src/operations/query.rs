@@ -5,7 +5,7 @@ use std::time::Duration;
 use pushrail_machine::command::Command;
 use pushrail_machine::query;
 use pushrail_machine::query::{cluster, config};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::format::FORMAT_V1;
 use pushrail_model::ids::TenantId;
 use pushrail_model::tenant::Tenant;
@@ -25,7 +25,7 @@ impl Operations {
     pub(crate) async fn query<T: Send + 'static>(
         &self,
         freshness: Freshness,
-        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+        query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<Answered<T>, ApiError> {
         self.query_by(freshness, Instant::now() + ANSWER_WITHIN, query)
             .await
@@ -36,7 +36,7 @@ impl Operations {
         &self,
         freshness: Freshness,
         deadline: Instant,
-        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+        query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<Answered<T>, ApiError> {
         self.query_in_turn(freshness, deadline, None, query).await
     }
@@ -48,9 +48,9 @@ impl Operations {
         freshness: Freshness,
         deadline: Instant,
         tenant: Option<&TenantId>,
-        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+        query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<Answered<T>, ApiError> {
-        let known = move |view: &dyn Read| match cluster(view)? {
+        let known = move |view: &dyn StoreReader| match cluster(view)? {
             Some(_) => query(view).map(Some),
             None => Ok(None),
         };
@@ -77,7 +77,7 @@ impl Operations {
         &self,
         freshness: Freshness,
         deadline: Instant,
-        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+        query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<Answered<T>, ApiError> {
         self.read(freshness, deadline, None, query).await
     }
@@ -87,7 +87,7 @@ impl Operations {
         freshness: Freshness,
         deadline: Instant,
         tenant: Option<&TenantId>,
-        query: impl FnOnce(&dyn Read) -> Result<T, StoreError> + Send + 'static,
+        query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<Answered<T>, ApiError> {
         let prepare = async {
             let turn = match tenant {
@@ -127,7 +127,7 @@ impl Operations {
         &self,
         freshness: Freshness,
         id: &TenantId,
-        query: impl Fn(&dyn Read, &Tenant) -> Result<T, StoreError> + Clone + Send + 'static,
+        query: impl Fn(&dyn StoreReader, &Tenant) -> Result<T, StoreError> + Clone + Send + 'static,
     ) -> Result<Answered<T>, ApiError> {
         let deadline = Instant::now() + ANSWER_WITHIN;
         self.query_tenant_by(freshness, deadline, id, query).await
@@ -138,7 +138,7 @@ impl Operations {
     pub(crate) async fn find_in_tenant<T: Send + 'static>(
         &self,
         id: &TenantId,
-        find: impl Fn(&dyn Read, &Tenant) -> Result<Option<T>, StoreError> + Clone + Send + 'static,
+        find: impl Fn(&dyn StoreReader, &Tenant) -> Result<Option<T>, StoreError> + Clone + Send + 'static,
     ) -> Result<Option<T>, ApiError> {
         let deadline = Instant::now() + ANSWER_WITHIN;
         for freshness in [Freshness::Local, Freshness::Linearizable] {
@@ -156,11 +156,11 @@ impl Operations {
         freshness: Freshness,
         deadline: Instant,
         id: &TenantId,
-        query: impl Fn(&dyn Read, &Tenant) -> Result<T, StoreError> + Clone + Send + 'static,
+        query: impl Fn(&dyn StoreReader, &Tenant) -> Result<T, StoreError> + Clone + Send + 'static,
     ) -> Result<Answered<T>, ApiError> {
         let find = {
             let id = id.clone();
-            move |view: &dyn Read| match config::tenant(view, &id)? {
+            move |view: &dyn StoreReader| match config::tenant(view, &id)? {
                 Some(tenant) => query(view, &tenant).map(Some),
                 None => Ok(None),
             }
@@ -190,8 +190,8 @@ impl Operations {
 /// Checks that the cluster's data format supports a command.
 /// Order: call this before proposing the command. The data format never decreases, so the check still holds when the
 /// command is applied.
-pub(super) fn check_format(command: &Command, view: &dyn Read) -> Result<(), ApiError> {
-    let needed = command.format();
+pub(super) fn check_format(command: &Command, view: &dyn StoreReader) -> Result<(), ApiError> {
+    let needed = command.required_format();
     // Every cluster supports the first data format, so there is no need to read the state.
     if needed == FORMAT_V1 {
         return Ok(());

@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 use pushrail_machine::query::quota;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::ids::TenantId;
 use pushrail_model::quota::Quota;
 use pushrail_model::tenant::Tenant;
@@ -31,11 +31,16 @@ pub(crate) struct Quotas {
 
 impl Quotas {
     /// Fails if the tenant has used up its quota at `now`.
-    pub(crate) fn check(&self, view: &dyn Read, tenant: &Tenant, now: Timestamp) -> Result<(), ApiError> {
+    pub(crate) fn check(
+        &self,
+        view: &dyn StoreReader,
+        tenant: &Tenant,
+        now: Timestamp,
+    ) -> Result<(), ApiError> {
         if tenant.quota == Quota::default() {
             return Ok(());
         }
-        let used = quota::used(view, tenant)?;
+        let used = quota::recent_usage(view, tenant)?;
         for (until, limit, what) in [
             (
                 used.events_until,
@@ -72,8 +77,8 @@ impl Quotas {
         Ok(())
     }
 
-    fn count(&self, view: &dyn Read, tenant: &Tenant, now: Timestamp) -> Result<u64, ApiError> {
-        let waiting = quota::waiting(view, tenant)?;
+    fn count(&self, view: &dyn StoreReader, tenant: &Tenant, now: Timestamp) -> Result<u64, ApiError> {
+        let waiting = quota::count_scheduled(view, tenant)?;
         let mut known = self.lock();
         if known.len() >= TENANTS_MAX {
             known.clear();

@@ -6,7 +6,7 @@ use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 
 use pushrail_machine::query::config;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{DestinationNo, LogIndex, TenantId, TenantNo};
 use pushrail_model::route::{DecisionReason, NOTICE_PREFIX, Pattern, Route, RoutingDecision};
@@ -148,14 +148,22 @@ pub(crate) struct RoutingTables {
 
 impl RoutingTables {
     /// Returns the tenant's routes in `view`; `None` if there is no such tenant.
-    pub(crate) fn of(&self, view: &dyn Read, id: &TenantId) -> Result<Option<Arc<Routing>>, StoreError> {
+    pub(crate) fn of(
+        &self,
+        view: &dyn StoreReader,
+        id: &TenantId,
+    ) -> Result<Option<Arc<Routing>>, StoreError> {
         config::tenant(view, id)?
             .map(|tenant| self.of_tenant(view, &tenant))
             .transpose()
     }
 
     /// Like [`RoutingTables::of`], but for a tenant whose row has already been read from `view`.
-    pub(crate) fn of_tenant(&self, view: &dyn Read, tenant: &Tenant) -> Result<Arc<Routing>, StoreError> {
+    pub(crate) fn of_tenant(
+        &self,
+        view: &dyn StoreReader,
+        tenant: &Tenant,
+    ) -> Result<Arc<Routing>, StoreError> {
         let id = &tenant.id;
         let known = self.lock().get(id).map(Arc::clone);
         if let Some(known) = known

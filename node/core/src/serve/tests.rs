@@ -14,7 +14,7 @@ use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use pushrail_adapters::registry;
 use pushrail_machine::command::{
-    AcceptEvents, Command, PutDestination, PutTenant, SetDestinationState, WantedState,
+    AcceptEvents, Command, DesiredState, PutDestination, PutTenant, SetDestinationState,
 };
 use pushrail_machine::query;
 use pushrail_model::attempt::AttemptRecord;
@@ -220,11 +220,11 @@ impl World {
         event
     }
 
-    async fn set(&self, wanted: WantedState, request: &str) -> LogIndex {
+    async fn set(&self, wanted: DesiredState, request: &str) -> LogIndex {
         let command = Command::SetDestinationState(SetDestinationState {
             tenant: tenant_id(),
             destination: destination_id(),
-            wanted,
+            desired: wanted,
             request_id: request.to_owned(),
             actor: None,
         });
@@ -326,7 +326,7 @@ async fn a_retry_waits_for_the_states_time_and_not_for_ours() {
 async fn a_paused_destination_starts_nothing_over_a_restart_too_until_it_is_resumed() {
     let dir = tempfile::tempdir().unwrap();
     let mut world = World::new(dir.path(), policy(&[])).await;
-    let paused = world.set(WantedState::Paused, "p").await;
+    let paused = world.set(DesiredState::Paused, "p").await;
     let shard = world.destination.shard;
     let replica = world.running.replica().clone();
     replica.await_fence(shard, paused, SOON).await.unwrap();
@@ -342,7 +342,7 @@ async fn a_paused_destination_starts_nothing_over_a_restart_too_until_it_is_resu
     })
     .await;
     assert_eq!(world.receiver.count(), 0);
-    world.set(WantedState::Active, "r").await;
+    world.set(DesiredState::Active, "r").await;
     let (state, _) = world.ends(event).await;
 
     assert!(matches!(state, DeliveryState::Delivered { .. }));

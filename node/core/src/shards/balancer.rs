@@ -62,7 +62,7 @@ pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
             // Read the assignment on a blocking thread. Its rows are few and usually in memory, but the store may
             // block.
             let view = replica.view();
-            assignment = match tokio::task::spawn_blocking(move || query::assignment::all(&view)).await {
+            assignment = match tokio::task::spawn_blocking(move || query::assignment::list_all(&view)).await {
                 Ok(Ok(rows)) => rows.into_iter().collect(),
                 Ok(Err(error)) => return chain(&error),
                 Err(error) => return error.to_string(),
@@ -89,7 +89,7 @@ async fn apply_moves(
 ) {
     let losing: BTreeSet<NodeId> = moves
         .iter()
-        .filter(|shard_move| shard_move.how == MoveKind::Give)
+        .filter(|shard_move| shard_move.kind == MoveKind::Give)
         .filter_map(|shard_move| assignment.get(&shard_move.shard))
         .map(|ownership| ownership.owner)
         .collect();
@@ -124,7 +124,7 @@ async fn await_pending(replica: &Replica, term: u64) {
 async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
     let given = moves
         .iter()
-        .filter(|shard_move| shard_move.how == MoveKind::Give)
+        .filter(|shard_move| shard_move.kind == MoveKind::Give)
         .count();
     let command = Command::AssignShards(AssignShards {
         moves: moves.to_vec(),
@@ -256,7 +256,7 @@ fn choose_moves(
             shard,
             from_epoch,
             to,
-            how,
+            kind: how,
         });
     }
     // If a shard's owner was asked to release it and the owner's lease has since expired, complete the move.
@@ -269,7 +269,7 @@ fn choose_moves(
                 shard: *shard,
                 from_epoch: ownership.epoch,
                 to,
-                how: MoveKind::Give,
+                kind: MoveKind::Give,
             });
         }
     }
@@ -309,7 +309,7 @@ fn choose_swaps(
         shard,
         from_epoch: assignment[&shard].epoch,
         to,
-        how: MoveKind::Ask,
+        kind: MoveKind::Ask,
     };
     swaps.into_iter().flatten().map(ask).collect()
 }

@@ -1,7 +1,7 @@
 //! Deletes expired time buckets: hourly buckets of idempotency keys, requests and counts, and daily buckets of
 //! attempts.
 
-use pushrail_machine::command::{Bucketed, Command};
+use pushrail_machine::command::{BucketKind, Command};
 use pushrail_machine::query::upkeep::buckets;
 
 use crate::upkeep::{Interrupted, RetentionRun};
@@ -12,22 +12,22 @@ const COMMANDS_MAX: usize = 256;
 /// Deletes all expired buckets. Returns one total for everything that was deleted. Each idempotency key, request, day
 /// of attempts and hour of counts adds one to it.
 pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupted> {
-    let keys = drop_those(retention, Bucketed::IdempotencyKeys, "idempotency_keys").await?;
-    let attempts = drop_those(retention, Bucketed::Attempts, "attempt_days").await?;
-    let requests = drop_those(retention, Bucketed::Requests, "requests").await?;
-    let minutes = drop_those(retention, Bucketed::Minutes, "minutes").await?;
+    let keys = drop_those(retention, BucketKind::IdempotencyKeys, "idempotency_keys").await?;
+    let attempts = drop_those(retention, BucketKind::Attempts, "attempt_days").await?;
+    let requests = drop_those(retention, BucketKind::Requests, "requests").await?;
+    let minutes = drop_those(retention, BucketKind::Minutes, "minutes").await?;
     Ok(keys + attempts + requests + minutes)
 }
 
 async fn drop_those(
     retention: &RetentionRun,
-    rows: Bucketed,
+    rows: BucketKind,
     what: &'static str,
 ) -> Result<u64, Interrupted> {
     let mut dropped = 0;
     loop {
         let commands = retention
-            .query(move |keepers, read, now| buckets::over(read, rows, keepers, now, COMMANDS_MAX))
+            .query(move |keepers, read, now| buckets::find_expired(read, rows, keepers, now, COMMANDS_MAX))
             .await?;
         let mut moved = false;
         for command in commands {

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use metrics::counter;
-use pushrail_machine::command::{Command, Rewrap, RewrapCredentials};
-use pushrail_machine::query::config::{self, Placed};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::command::{Command, RewrapCredentials, RewrappedCredential};
+use pushrail_machine::query::config::{self, TenantDestination};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination::PreviousCredential;
 use pushrail_model::hint::{DestinationRef, Hint};
 use pushrail_model::limits;
@@ -141,11 +141,11 @@ enum Why {
 /// Returns a destination's rewritten credentials, if they need rewriting. Credentials that this node cannot decrypt are
 /// left unchanged, because the next leader may have the key.
 fn rewrap(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     keyring: &Keyring,
-    (partition, tenant, destination): &Placed,
+    (partition, tenant, destination): &TenantDestination,
     now: Timestamp,
-) -> Result<Option<(Why, Rewrap)>, StoreError> {
+) -> Result<Option<(Why, RewrappedCredential)>, StoreError> {
     let living = || {
         destination
             .previous
@@ -168,7 +168,7 @@ fn rewrap(
         keyring.seal(&owner.id, &destination.id, &plain)
     };
     let all = || {
-        Ok::<_, Locked>(Rewrap {
+        Ok::<_, Locked>(RewrappedCredential {
             partition: *partition,
             tenant: *tenant,
             destination: destination.number,

@@ -1,7 +1,7 @@
 //! Expires dead letters whose retention period has ended.
 
 use pushrail_machine::command::{Command, ExpireDeadLetters};
-use pushrail_machine::query::upkeep::letters;
+use pushrail_machine::query::upkeep::expired_dead_letters;
 use pushrail_model::change::Actor;
 
 use crate::upkeep::{Interrupted, RetentionRun};
@@ -20,7 +20,7 @@ pub(super) async fn expire(retention: &RetentionRun) -> Result<u64, Interrupted>
     };
     loop {
         let commands = retention
-            .query(|keepers, read, now| letters::over(read, keepers, now))
+            .query(|keepers, read, now| expired_dead_letters::find_expired(read, keepers, now))
             .await?;
         let mut moved = false;
         for command in commands {

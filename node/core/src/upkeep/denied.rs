@@ -7,13 +7,13 @@ use crate::upkeep::{Interrupted, RetentionRun};
 
 /// Deletes old records, if there are any.
 pub(super) async fn drop_all(retention: &RetentionRun) -> Result<(), Interrupted> {
-    let is_due = retention.query(|_, read, now| api_keys::has_old_denied(read, now));
+    let is_due = retention.query(|_, read, now| api_keys::has_expired_denials(read, now));
     if !is_due.await? {
         return Ok(());
     }
     let command = Command::RecordDenied(RecordDenied {
         node: retention.replica.node(),
-        minute: api_keys::minute(retention.now),
+        minute: api_keys::epoch_minute(retention.now),
         denied: Vec::new(),
     });
     let proposed = retention.replica.propose_leading(retention.term, command).await;

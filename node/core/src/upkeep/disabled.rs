@@ -18,7 +18,7 @@ const ACTOR: &str = "pushrail";
 /// Disables the destinations whose attempts have all failed for their configured period.
 pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted> {
     let found = retention
-        .query(|_, read, now| failing::too_long(read, now))
+        .query(|_, read, now| failing::find_to_disable(read, now))
         .await?;
     for failing in found {
         let last = failing.last.map(convert::health::failure).unwrap_or_default();
@@ -28,7 +28,7 @@ pub(super) async fn disable(retention: &RetentionRun) -> Result<(), Interrupted>
             tenant: failing.tenant,
             destination: failing.destination,
             failing_since: failing.since,
-            why: format!("no successful delivery for {after}: {last}"),
+            reason: format!("no successful delivery for {after}: {last}"),
             actor: Some(Actor {
                 name: ACTOR.to_owned(),
                 address: String::new(),
@@ -48,7 +48,7 @@ pub(super) async fn give_up_held(retention: &RetentionRun) -> Result<(), Interru
     let node = retention.replica.node();
     loop {
         let commands = retention
-            .query(move |keepers, read, now| held::over(read, keepers, now, node))
+            .query(move |keepers, read, now| held::find_expired(read, keepers, now, node))
             .await?;
         let mut given_up = 0;
         for command in commands {

@@ -1,8 +1,8 @@
 //! Deletes expired events, tenant by tenant, in the order in which they were accepted.
 
 use pushrail_machine::command::{Command, DropEvents};
-use pushrail_machine::query::upkeep::{Keeper, events};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::query::upkeep::{TenantRetention, events};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::time::Timestamp;
 
 use crate::upkeep::{Interrupted, RetentionRun};
@@ -28,13 +28,13 @@ pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupte
 
 /// Finds the first tenant with expired events, starting at the index `place`.
 fn first_from(
-    read: &dyn Read,
-    keepers: &[Keeper],
+    read: &dyn StoreReader,
+    keepers: &[TenantRetention],
     place: usize,
     now: Timestamp,
 ) -> Result<Option<(usize, DropEvents)>, StoreError> {
     for (of, keeper) in keepers.iter().enumerate().skip(place) {
-        if let Some(command) = events::over(read, keeper, now)? {
+        if let Some(command) = events::find_expired(read, keeper, now)? {
             return Ok(Some((of, command)));
         }
     }

@@ -12,10 +12,10 @@ use std::time::{Duration, Instant};
 
 use pushrail_adapters::registry;
 use pushrail_machine::command::{AdvanceJob, Command, CountCauses};
-use pushrail_machine::query::jobs::JobPlace;
-use pushrail_machine::query::upkeep::index::{self, Indexing};
+use pushrail_machine::query::jobs::JobRef;
+use pushrail_machine::query::upkeep::index::{self, IndexingState};
 use pushrail_machine::query::{self, config, dead_letters, due, jobs, replays};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::health::AttemptCounters;
 use pushrail_model::hint::QueueKey;
@@ -113,21 +113,21 @@ struct Memory {
     heads: HashMap<QueueKey, (Timestamp, EventSeq)>,
     /// The last job of the previous round. The next round starts after this job, so that waiting jobs do not block the
     /// others.
-    last: Option<JobPlace>,
+    last: Option<JobRef>,
     /// The rate limiter of each job that has a rate limit.
-    paces: HashMap<JobPlace, Pace>,
+    paces: HashMap<JobRef, Pace>,
     /// The backfills that may take a step now, each with the maximum number of events for that step.
-    backfills: Vec<(JobPlace, usize)>,
+    backfills: Vec<(JobRef, usize)>,
 }
 
 /// Returns the steps that can be taken now, one for each job.
-fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, StoreError> {
+fn next_steps(view: &dyn StoreReader, memory: &mut Memory) -> Result<Vec<Command>, StoreError> {
     let mut steps = Vec::new();
     if query::cluster(view)?.is_none() {
         return Ok(steps);
     }
     if !memory.counted {
-        match dead_letters::counted_to(view)? {
+        match dead_letters::counting_cursor(view)? {
             None => memory.counted = true,
             Some(from) => steps.push(Command::CountCauses(CountCauses {
                 from,
@@ -137,12 +137,12 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
     }
     if !memory.indexed {
         match index::next_step(view)? {
-            Indexing::NotYet => {}
-            Indexing::Step(step) => steps.push(Command::IndexAttempts(step)),
-            Indexing::Done => memory.indexed = true,
+            IndexingState::NotYet => {}
+            IndexingState::Step(step) => steps.push(Command::IndexAttempts(step)),
+            IndexingState::Done => memory.indexed = true,
         }
     }
-    let running = jobs::running(view, memory.last, JOBS_MAX)?;
+    let running = jobs::list_running(view, memory.last, JOBS_MAX)?;
     memory.last = running
         .last()
         .map(|(partition, tenant, job)| (*partition, *tenant, job.number));
@@ -183,7 +183,7 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
                 from: job.cursor,
                 taken_max: bound(taken_max),
                 read_max: bound(limits::JOB_STEP_READ_MAX),
-                passed_by: replays::passed_by(view, (partition, tenant), &job, READ_AHEAD_MAX)?,
+                skipped_range: replays::find_skipped_range(view, (partition, tenant), &job, READ_AHEAD_MAX)?,
             }));
         }
     }
@@ -202,7 +202,7 @@ fn next_steps(view: &dyn Read, memory: &mut Memory) -> Result<Vec<Command>, Stor
 
 /// Whether a job is a backfill whose destination still exists. If the destination has been deleted, an ordinary job
 /// step ends the backfill.
-fn is_backfilling(view: &dyn Read, of: (Partition, TenantNo), job: &Job) -> Result<bool, StoreError> {
+fn is_backfilling(view: &dyn StoreReader, of: (Partition, TenantNo), job: &Job) -> Result<bool, StoreError> {
     if job.kind != JobKind::Backfill {
         return Ok(false);
     }
@@ -212,20 +212,20 @@ fn is_backfilling(view: &dyn Read, of: (Partition, TenantNo), job: &Job) -> Resu
 
 /// Returns how many deliveries a backfill may add. A backfill uses at most half of the tenant's quota of waiting
 /// deliveries, so that the tenant can still publish.
-fn room_in_quota(view: &dyn Read, of: (Partition, TenantNo)) -> Result<usize, StoreError> {
+fn room_in_quota(view: &dyn StoreReader, of: (Partition, TenantNo)) -> Result<usize, StoreError> {
     let tenant = config::tenant_by_number(view, of.0, of.1)?;
     let Some(tenant) = tenant.filter(|tenant| tenant.quota.deliveries_waiting > 0) else {
         return Ok(usize::MAX);
     };
     let share = tenant.quota.deliveries_waiting.div_ceil(2);
-    let room = share.saturating_sub(query::quota::waiting(view, &tenant)?);
+    let room = share.saturating_sub(query::quota::count_scheduled(view, &tenant)?);
     Ok(usize::try_from(room).unwrap_or(usize::MAX))
 }
 
 /// Returns how many deliveries a job's next step may make due at its current destination. If that destination was
 /// deleted, the step is still allowed, so that it can end the job.
 fn room(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     job: &Job,
     memory: &Memory,
@@ -251,11 +251,11 @@ fn room(
         .copied()
         .unwrap_or((Timestamp::ZERO, EventSeq::ZERO));
     let now = query::clock(view)?;
-    let due = due::after(view, queue, from, now, DUE_AHEAD_MAX + 1)?;
+    let due = due::list_after(view, queue, from, now, DUE_AHEAD_MAX + 1)?;
     // Remember where the next read can start. If nothing is due, that is the state's current time, because new
     // deliveries cannot become due earlier.
     heads.insert(queue, due.first().copied().unwrap_or((now, EventSeq::ZERO)));
-    let recent = query::health::recent(view, (partition, tenant), destination.number, now)?;
+    let recent = query::health::recent_counts(view, (partition, tenant), destination.number, now)?;
     let ahead = in_a_second(&destination.spec, recent).min(DUE_AHEAD_MAX);
     Ok(if due.len() <= ahead { ahead } else { 0 })
 }

@@ -21,7 +21,7 @@ const APPLIED_WITHIN: Duration = Duration::from_secs(2);
 /// Continues the removals of tenants. An error means that the node cannot read its state.
 pub(crate) async fn advance_tenants(replica: &Replica, term: u64) -> Result<(), String> {
     for _ in 0..STEPS {
-        let Some(step) = read(replica, |view| query::removals::tenant_step(view)).await? else {
+        let Some(step) = read(replica, |view| query::removals::next_tenant_step(view)).await? else {
             break;
         };
         let proposed = replica.propose_leading(term, Command::AdvanceTenantRemoval(step));
@@ -37,7 +37,10 @@ pub(crate) async fn advance_tenants(replica: &Replica, term: u64) -> Result<(), 
 
 /// Continues the removals of destinations. An error means that the node cannot read its state.
 pub(crate) async fn advance(replica: &Replica, term: u64) -> Result<(), String> {
-    let steps = read(replica, |view| query::removals::steps(view, DESTINATIONS)).await?;
+    let steps = read(replica, |view| {
+        query::removals::next_destination_steps(view, DESTINATIONS)
+    })
+    .await?;
     let mut taken = 0;
     for step in steps {
         loop {

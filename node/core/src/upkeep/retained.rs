@@ -1,8 +1,8 @@
 //! Deletes events that were retained past their expiry, once they are no longer needed.
 
 use pushrail_machine::command::{Command, DropRetained};
-use pushrail_machine::query::upkeep::{Keeper, retained};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::query::upkeep::{TenantRetention, retained};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::ids::EventSeq;
 use pushrail_model::time::Timestamp;
 
@@ -43,13 +43,13 @@ pub(super) async fn drop_all(retention: &RetentionRun) -> Result<u64, Interrupte
 /// Continues the scan at `place`. Returns the position at which to continue afterwards and the next command to propose,
 /// or `None` if the scan is complete.
 fn next_from(
-    read: &dyn Read,
-    keepers: &[Keeper],
+    read: &dyn StoreReader,
+    keepers: &[TenantRetention],
     mut place: Place,
     now: Timestamp,
 ) -> Result<Option<(Place, Option<DropRetained>)>, StoreError> {
     while let Some(keeper) = keepers.get(place.tenant) {
-        let looked = retained::look(read, keeper, place.after, EVENTS_MAX, now)?;
+        let looked = retained::scan_retained(read, keeper, place.after, EVENTS_MAX, now)?;
         place = match looked.next {
             Some(after) => Place {
                 after: Some(after),

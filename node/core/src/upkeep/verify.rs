@@ -45,10 +45,10 @@ pub(crate) async fn run(replica: Replica, every: Duration) -> String {
 fn is_due(replica: &Replica, every: Duration) -> Result<bool, StoreError> {
     let view = replica.view();
     let is_running = replica.comparison().is_some_and(|latest| !latest.finished);
-    if is_running || query::format(&view)? < Command::VerifyState(VerifyState).format() {
+    if is_running || query::format(&view)? < Command::VerifyState(VerifyState).required_format() {
         return Ok(false);
     }
-    let last = query::verification(&view)?
+    let last = query::last_verification(&view)?
         .map(|last| last.at)
         .or(query::cluster(&view)?.map(|row| row.created));
     Ok(last.is_some_and(|last| replica.lease().state_now().since(last).as_duration() >= every))

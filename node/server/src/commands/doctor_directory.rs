@@ -54,7 +54,7 @@ fn stopped_node(report: &mut Report, node: &StoppedNode) {
     report.fact("node", node.node().0);
     report.fact("cluster", node.cluster().map(|cluster| format!("{cluster:032x}")));
     let mut applied = (0, 0);
-    match node.read_state(|view| Ok((Summary::of(view)?, query::restored(view)?))) {
+    match node.read_state(|view| Ok((Summary::of(view)?, query::restore_origin(view)?))) {
         Ok((state, restored)) => {
             applied = (state.term, state.index);
             state_facts(report, &state);

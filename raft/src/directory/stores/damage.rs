@@ -10,7 +10,7 @@ use openraft::EntryPayload;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::type_config::TypeConfigExt;
 use pushrail_machine::codec::encode_entry_payload;
-use pushrail_machine::store::{Change, Changes, KeyRange, Read, Table};
+use pushrail_machine::store::{KeyRange, StoreReader, Table, WriteOp, WriteSet};
 use pushrail_model::time::Timestamp;
 use pushrail_rocks::ScrubPlace;
 
@@ -65,7 +65,7 @@ async fn stopped_after(node: u64, purged: Option<u64>) -> tempfile::TempDir {
                 // The values are the same on every node, as replicated data always is. Only the layout of the files
                 // differs between nodes.
                 let value = format!("{index} {row} ").repeat(50 + usize::try_from(row).unwrap() * 300);
-                Change::Put {
+                WriteOp::Put {
                     table,
                     key: [index.to_be_bytes(), row.to_be_bytes()].concat(),
                     value: value.into(),
@@ -74,7 +74,7 @@ async fn stopped_after(node: u64, purged: Option<u64>) -> tempfile::TempDir {
         });
         let meta = crate::state::meta(&id(index), None);
         let store = &stores.state.current().store;
-        store.commit(&Changes(rows.collect()), &meta).unwrap();
+        store.commit(&WriteSet(rows.collect()), &meta).unwrap();
         if index == LAST / (1 + node) {
             stores.state.flush().unwrap();
         }

@@ -6,9 +6,9 @@
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
-use pushrail_machine::answers::Answers;
 use pushrail_machine::codec;
 use pushrail_machine::command::Batch;
+use pushrail_machine::responses::BatchResponses;
 use pushrail_model::ids::BatchNumber;
 use pushrail_model::token::ConsistencyToken;
 use tokio::time::Instant;
@@ -141,7 +141,7 @@ impl Open {
     }
 
     /// Sends each caller its response.
-    pub(super) fn settle(self, number: BatchNumber, answers: Answers, token: ConsistencyToken) {
+    pub(super) fn settle(self, number: BatchNumber, answers: BatchResponses, token: ConsistencyToken) {
         let commands: usize = self.commands.iter().sum();
         if answers.responses.len() != commands {
             let why = format!(

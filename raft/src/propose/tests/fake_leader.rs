@@ -77,7 +77,7 @@ impl FakeLeader {
     }
 
     pub(super) fn answer(&self, copy: &Copy, index: u64) {
-        let answers = Answers {
+        let answers = BatchResponses {
             index: LogIndex(index),
             responses: copy.batch.commands.iter().map(|_| Response::Done).collect(),
         };

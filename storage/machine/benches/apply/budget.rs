@@ -15,7 +15,7 @@ const INSIDE: &str = "--under-callgrind";
 
 /// Runs `work` in a copy of this process under Callgrind. Fails if a measurement exceeds its budget or is below half of
 /// it.
-pub(crate) fn check(events: usize, work: impl FnOnce()) {
+pub(crate) fn check_budgets(events: usize, work: impl FnOnce()) {
     if std::env::args().any(|argument| argument == INSIDE) {
         return work();
     }
@@ -32,18 +32,18 @@ pub(crate) fn check(events: usize, work: impl FnOnce()) {
         .status();
     assert!(status.expect("valgrind is installed").success());
     let mut missed = Vec::new();
-    for (part, what, budget) in BUDGETS {
+    for (part, label, budget) in BUDGETS {
         let text = std::fs::read_to_string(dir.path().join(format!("part.{part}"))).unwrap();
         let total = text
             .lines()
             .find_map(|line| line.strip_prefix("totals: "))
             .unwrap();
         let used = total.parse::<usize>().unwrap() / events;
-        println!("{what:<28} {used:>6} instructions of {budget:>6}");
+        println!("{label:<28} {used:>6} instructions of {budget:>6}");
         // An instruction count below half the budget also fails the check. It means that nothing was counted, or that
         // the budget is too loose to catch regressions.
         if !(budget / 2..=budget).contains(&used) {
-            missed.push(what);
+            missed.push(label);
         }
     }
     assert!(

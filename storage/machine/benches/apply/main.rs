@@ -25,7 +25,7 @@ use pushrail_machine::command::{
 };
 use pushrail_machine::memory::MemoryStore;
 use pushrail_machine::txn::Txn;
-use pushrail_machine::{BatchAnswer, apply, query};
+use pushrail_machine::{BatchResult, apply, query};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::DestinationSpec;
@@ -54,31 +54,31 @@ fn main() {
         return;
     }
     if std::env::args().any(|argument| argument == "--budget") {
-        return budget::check(EVENTS, || {
+        return budget::check_budgets(EVENTS, || {
             for events_in_entry in [64, 1] {
-                measure(events_in_entry, Sort::Plain, FORMAT_V2);
+                measure(events_in_entry, Workload::Plain, FORMAT_V2);
             }
         });
     }
-    let joined = measure(64, Sort::Plain, FORMAT_V2);
-    let alone = measure(1, Sort::Plain, FORMAT_V2);
-    for (what, joined, alone) in [
-        ("event accepted", joined.accept, alone.accept),
-        ("attempt recorded", joined.record, alone.record),
+    let batched = measure(64, Workload::Plain, FORMAT_V2);
+    let unbatched = measure(1, Workload::Plain, FORMAT_V2);
+    for (label, batched, unbatched) in [
+        ("event accepted", batched.accept, unbatched.accept),
+        ("attempt recorded", batched.record, unbatched.record),
     ] {
         println!(
-            "{what}: {joined:?} among 64 to an entry, {alone:?} alone: {} % of it",
-            joined.as_nanos() * 100 / alone.as_nanos().max(1),
+            "{label}: {batched:?} among 64 to an entry, {unbatched:?} alone: {} % of it",
+            batched.as_nanos() * 100 / unbatched.as_nanos().max(1),
         );
     }
-    for sort in [Sort::Plain, Sort::Found] {
-        let (with, without) = compare(sort);
-        for (what, with, without) in [
+    for workload in [Workload::Plain, Workload::Found] {
+        let (with, without) = compare_index_costs(workload);
+        for (label, with, without) in [
             ("accepted", with.accept, without.accept),
             ("recorded", with.record, without.record),
         ] {
             println!(
-                "{sort:?}, {what}: {with:?} with the indexes, {without:?} without: {:+.1} %",
+                "{workload:?}, {label}: {with:?} with the indexes, {without:?} without: {:+.1} %",
                 (with.as_secs_f64() / without.as_secs_f64() - 1.0) * 100.0,
             );
         }
@@ -87,7 +87,7 @@ fn main() {
 
 /// The workload: the kind of events, and the outcome of their attempts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Sort {
+enum Workload {
     /// Events without attributes or keys, all delivered.
     Plain,
     /// Events that have an attribute and an idempotency key, and whose attempts all fail.
@@ -96,31 +96,31 @@ enum Sort {
 
 /// Returns the lowest measured costs with and without the search indexes. The two kinds of run alternate, so that both
 /// are measured under the same machine load.
-fn compare(sort: Sort) -> (Costs, Costs) {
-    let least = |one: Costs, other: Costs| Costs {
-        accept: one.accept.min(other.accept),
-        record: one.record.min(other.record),
+fn compare_index_costs(workload: Workload) -> (ApplyCosts, ApplyCosts) {
+    let least = |left: ApplyCosts, right: ApplyCosts| ApplyCosts {
+        accept: left.accept.min(right.accept),
+        record: left.record.min(right.record),
     };
-    let rounds = (0..ROUNDS).map(|_| (measure(64, sort, FORMAT_V2), measure(64, sort, FORMAT_V1)));
-    let all = rounds.reduce(|one, other| (least(one.0, other.0), least(one.1, other.1)));
+    let rounds = (0..ROUNDS).map(|_| (measure(64, workload, FORMAT_V2), measure(64, workload, FORMAT_V1)));
+    let all = rounds.reduce(|left, right| (least(left.0, right.0), least(left.1, right.1)));
     all.expect("there are rounds")
 }
 
 #[derive(Clone, Copy)]
-struct Costs {
+struct ApplyCosts {
     accept: Duration,
     record: Duration,
 }
 
 /// An in-memory state that measures the time to decode each entry, apply it and collect its changes. Committing the
 /// changes is not timed.
-struct Log {
+struct TimedMachine {
     store: MemoryStore,
     index: u64,
     spent: Vec<Duration>,
 }
 
-impl Log {
+impl TimedMachine {
     fn apply(&mut self, command: Command) -> Response {
         self.index += 1;
         let batch = Batch {
@@ -142,15 +142,15 @@ impl Log {
         self.spent.push(start.elapsed());
 
         self.store.commit(&changes);
-        match applied.answers.into_iter().next() {
-            Some(BatchAnswer::Answered(answers)) => answers.responses.into_iter().next().unwrap(),
-            other => panic!("{other:?}"),
+        match applied.results.into_iter().next() {
+            Some(BatchResult::Applied(responses)) => responses.responses.into_iter().next().unwrap(),
+            right => panic!("{right:?}"),
         }
     }
 
     /// Returns the time per event for the entries that were applied since the last call. It uses the median of the
     /// entries' times, because other processes on the machine hardly affect the median.
-    fn lap(&mut self, events_in_entry: usize) -> Duration {
+    fn take_time_per_event(&mut self, events_in_entry: usize) -> Duration {
         budget::end_part();
         let mut spent = std::mem::take(&mut self.spent);
         spent.sort();
@@ -158,51 +158,60 @@ impl Log {
     }
 }
 
-fn measure(events_in_entry: usize, sort: Sort, format: u32) -> Costs {
-    let mut log = Log {
+fn measure(events_in_entry: usize, workload: Workload, format: u32) -> ApplyCosts {
+    let mut log = TimedMachine {
         store: MemoryStore::default(),
         index: 0,
         spent: Vec::new(),
     };
     log.apply(Command::RaiseFormat(RaiseFormat { format }));
     let tenant = set_up(&mut log);
-    log.lap(events_in_entry);
+    log.take_time_per_event(events_in_entry);
 
     let partition = Partition::for_tenant(&tenant.id);
     let mut first_of_entry = Vec::new();
     for entry in 0..EVENTS / events_in_entry {
         let first = entry * events_in_entry;
         let events = first..first + events_in_entry;
-        let events = events.map(|number| event(&tenant, sort, number)).collect();
+        let events = events.map(|number| event(&tenant, workload, number)).collect();
         let accepted = log.apply(Command::AcceptEvents(AcceptEvents { partition, events }));
-        let Response::Events(answers) = &accepted else {
+        let Response::Events(responses) = &accepted else {
             panic!("{accepted:?}");
         };
-        let Some(AcceptResult::Accepted { event, .. }) = answers.first() else {
-            panic!("{answers:?}");
+        let Some(AcceptResult::Accepted { event, .. }) = responses.first() else {
+            panic!("{responses:?}");
         };
         first_of_entry.push(event.seq.index);
     }
-    let accept = log.lap(events_in_entry);
+    let accept = log.take_time_per_event(events_in_entry);
 
     for index in first_of_entry {
         let attempts = (0..u32::try_from(events_in_entry).unwrap())
-            .map(|position| attempt(partition, &tenant, EventSeq { index, position }, log.index, sort))
+            .map(|position| {
+                attempt(
+                    partition,
+                    &tenant,
+                    EventSeq { index, position },
+                    log.index,
+                    workload,
+                )
+            })
             .collect();
         log.apply(Command::RecordAttempts(RecordAttempts { partition, attempts }));
     }
-    let record = log.lap(events_in_entry);
+    let record = log.take_time_per_event(events_in_entry);
 
-    let counts = query::counts::destination(&log.store, partition, tenant.number, DestinationNo(1)).unwrap();
+    let counts =
+        query::counts::for_destination(&log.store, partition, tenant.number, DestinationNo(1)).unwrap();
     assert_eq!(
         counts.delivered + counts.dead,
         u64::try_from(EVENTS).unwrap(),
         "all was done"
     );
-    Costs { accept, record }
+    ApplyCosts { accept, record }
 }
 
-fn set_up(log: &mut Log) -> Tenant {
+fn set_up(log: &mut TimedMachine) -> Tenant {
     let request_id = "r1".to_owned();
     log.apply(Command::PutTenant(PutTenant {
         id: "acme".parse().unwrap(),
@@ -245,7 +254,7 @@ fn set_up(log: &mut Log) -> Tenant {
             shard: ShardId::for_destination(partition, &"hook".parse().unwrap()),
             from_epoch: Epoch(0),
             to: NodeId(1),
-            how: MoveKind::Give,
+            kind: MoveKind::Give,
         }],
     }));
     query::config::tenant(&log.store, &"acme".parse().unwrap())
@@ -253,7 +262,7 @@ fn set_up(log: &mut Log) -> Tenant {
         .unwrap()
 }
 
-fn event(tenant: &Tenant, sort: Sort, number: usize) -> NewEvent {
+fn event(tenant: &Tenant, workload: Workload, number: usize) -> NewEvent {
     let number = number.to_string();
     let order = ("order".to_owned(), number.clone());
     let key = IdempotencyKey {
@@ -270,13 +279,16 @@ fn event(tenant: &Tenant, sort: Sort, number: usize) -> NewEvent {
             bytes: Bytes::from(vec![b'x'; PAYLOAD_BYTES]),
             plain_bytes: u32::try_from(PAYLOAD_BYTES).unwrap(),
         },
-        idempotency: (sort == Sort::Found).then_some(key),
+        idempotency: (workload == Workload::Found).then_some(key),
         routing_revision: tenant.routing_revision,
         decisions: Vec::new(),
         destinations: vec![DestinationNo(1)],
         received_by: NodeId(1),
         details: EventDetails {
-            attributes: (sort == Sort::Found).then_some(order).into_iter().collect(),
+            attributes: (workload == Workload::Found)
+                .then_some(order)
+                .into_iter()
+                .collect(),
             ..EventDetails::default()
         },
         filter_errors: Vec::new(),
@@ -284,10 +296,10 @@ fn event(tenant: &Tenant, sort: Sort, number: usize) -> NewEvent {
     }
 }
 
-fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, at: u64, sort: Sort) -> Attempt {
-    let (status, outcome, verdict) = match sort {
-        Sort::Plain => (200, Outcome::Delivered, Verdict::Settle),
-        Sort::Found => (401, failed(), Verdict::DeadLetter(DeathReason::Permanent)),
+fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, at: u64, workload: Workload) -> Attempt {
+    let (status, outcome, verdict) = match workload {
+        Workload::Plain => (200, Outcome::Delivered, Verdict::Settle),
+        Workload::Found => (401, failed_outcome(), Verdict::DeadLetter(DeathReason::Permanent)),
     };
     Attempt {
         exchange: None,
@@ -319,7 +331,7 @@ fn attempt(partition: Partition, tenant: &Tenant, seq: EventSeq, at: u64, sort: 
     }
 }
 
-fn failed() -> Outcome {
+fn failed_outcome() -> Outcome {
     Outcome::Failed(Failure {
         class: FailureClass::Permanent,
         cause: Cause::Auth,

@@ -11,7 +11,7 @@
     reason = "a benchmark prints its results"
 )]
 
-mod filled;
+mod populated_store;
 mod searches;
 
 use std::collections::BTreeMap;
@@ -20,25 +20,25 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use pushrail_machine::query::page::{Budget, Page};
+use pushrail_machine::query::page::{Page, PageBudget};
 use pushrail_machine::query::{attempts, config, dead_letters, deliveries, event};
-use pushrail_machine::store::{Direction, Read};
+use pushrail_machine::store::{Direction, StoreReader};
 use pushrail_model::ids::{DestinationNo, EventId, TenantNo};
 use pushrail_model::limits;
 use pushrail_model::outcome::Cause;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Span;
 
-use crate::filled::Filled;
+use crate::populated_store::PopulatedStore;
 
 /// How often each query is run.
-const QUESTIONS: u64 = 200;
+const RUNS_PER_QUERY: u64 = 200;
 /// The number of attempts in the small baseline store.
-const FEW: usize = 10_000;
+const BASELINE_ATTEMPTS: usize = 10_000;
 /// The interval between the writes that run in the background during the measurement. Each write stores
-/// [`MEANWHILE_EVENTS`] events and as many attempts.
-const MEANWHILE_EVERY: Duration = Duration::from_millis(50);
-const MEANWHILE_EVENTS: usize = 64;
+/// [`BACKGROUND_WRITE_EVENTS`] events and as many attempts.
+const BACKGROUND_WRITE_INTERVAL: Duration = Duration::from_millis(50);
+const BACKGROUND_WRITE_EVENTS: usize = 64;
 
 fn main() {
     if std::env::args().any(|argument| argument == "--list") {
@@ -46,20 +46,20 @@ fn main() {
         return;
     }
     let many = std::env::var("ATTEMPTS").map_or(1_000_000, |number| number.parse().unwrap());
-    let few = measure(FEW);
-    let many_took = measure(many);
+    let few = measure(BASELINE_ATTEMPTS);
+    let many_latencies = measure(many);
     println!(
         "{:<44} {:>12} {:>12} {:>12} {:>8}",
         "median of a call, while entries are applied",
-        format!("{FEW}"),
+        format!("{BASELINE_ATTEMPTS}"),
         format!("{many}"),
         "99 % below",
         "ratio"
     );
-    for (what, (median, high)) in &many_took {
-        let (before, _) = few[what];
+    for (label, (median, high)) in &many_latencies {
+        let (before, _) = few[label];
         println!(
-            "{what:<44} {:>12} {:>12} {:>12} {:>8.1}",
+            "{label:<44} {:>12} {:>12} {:>12} {:>8.1}",
             format!("{before:.1?}"),
             format!("{median:.1?}"),
             format!("{high:.1?}"),
@@ -68,61 +68,64 @@ fn main() {
     }
 }
 
-type Took = BTreeMap<&'static str, (Duration, Duration)>;
+type QueryLatencies = BTreeMap<&'static str, (Duration, Duration)>;
 
-fn measure(count: usize) -> Took {
-    let begun = Instant::now();
-    let mut filled = Filled::with(count);
-    println!("{count} attempts stored in {:.1?}", begun.elapsed());
-    let (store, of, ids) = (filled.store.clone(), filled.of(), filled.ids.clone());
+fn measure(count: usize) -> QueryLatencies {
+    let started_at = Instant::now();
+    let mut filled = PopulatedStore::with_attempts(count);
+    println!("{count} attempts stored in {:.1?}", started_at.elapsed());
+    let (store, tenant_key, ids) = (filled.store.clone(), filled.tenant_key(), filled.ids.clone());
     let ended = AtomicBool::new(false);
     thread::scope(|scope| {
         scope.spawn(|| {
             while !ended.load(Ordering::Relaxed) {
-                let begun = Instant::now();
-                filled.accept_and_record(MEANWHILE_EVENTS);
-                thread::sleep(MEANWHILE_EVERY.saturating_sub(begun.elapsed()));
+                let started_at = Instant::now();
+                filled.accept_and_record(BACKGROUND_WRITE_EVENTS);
+                thread::sleep(BACKGROUND_WRITE_INTERVAL.saturating_sub(started_at.elapsed()));
             }
         });
-        let asker = Asker { of, ids: &ids };
-        let mut took = Took::new();
-        for (what, ask) in asker.questions().into_iter().chain(asker.searches()) {
-            let mut times: Vec<Duration> = (0..QUESTIONS)
+        let runner = QueryRunner {
+            tenant_key,
+            ids: &ids,
+        };
+        let mut latencies = QueryLatencies::new();
+        for (label, run_query) in runner.list_queries().into_iter().chain(runner.search_queries()) {
+            let mut times: Vec<Duration> = (0..RUNS_PER_QUERY)
                 .map(|number| {
                     let view = store.view();
-                    let begun = Instant::now();
-                    ask(&view, number);
-                    begun.elapsed()
+                    let started_at = Instant::now();
+                    run_query(&view, number);
+                    started_at.elapsed()
                 })
                 .collect();
             times.sort();
             let at = |percent: usize| times[times.len() * percent / 100];
-            took.insert(what, (at(50), at(99)));
+            latencies.insert(label, (at(50), at(99)));
         }
         ended.store(true, Ordering::Relaxed);
-        took
+        latencies
     })
 }
 
 /// Runs queries as the API does: it fetches one page of the default size, and makes the additional lookups for each
 /// row.
-struct Asker<'a> {
-    of: (Partition, TenantNo),
+struct QueryRunner<'a> {
+    tenant_key: (Partition, TenantNo),
     ids: &'a [EventId],
 }
 
-type Question<'a> = Box<dyn Fn(&dyn Read, u64) + 'a>;
+type BenchQuery<'a> = Box<dyn Fn(&dyn StoreReader, u64) + 'a>;
 
-impl Asker<'_> {
-    fn questions(&self) -> Vec<(&'static str, Question<'_>)> {
+impl QueryRunner<'_> {
+    fn list_queries(&self) -> Vec<(&'static str, BenchQuery<'_>)> {
         let destination = |number: u64| {
             Some(DestinationNo(
-                u32::try_from(number % filled::DESTINATIONS).unwrap() + 1,
+                u32::try_from(number % populated_store::DESTINATIONS).unwrap() + 1,
             ))
         };
-        let none = attempts::Filter::default;
-        let owed = deliveries::Filter::default;
-        let letters = dead_letters::Filter::default;
+        let none = attempts::AttemptFilter::default;
+        let pending = deliveries::DeliveryFilter::default;
+        let letters = dead_letters::DeadLetterFilter::default;
         vec![
             (
                 "events explain",
@@ -130,14 +133,14 @@ impl Asker<'_> {
             ),
             (
                 "attempts list, of a tenant",
-                Box::new(move |view, _| self.attempts(view, none())),
+                Box::new(move |view, _| self.list_attempts(view, none())),
             ),
             (
                 "attempts list, of a destination",
                 Box::new(move |view, number| {
-                    self.attempts(
+                    self.list_attempts(
                         view,
-                        attempts::Filter {
+                        attempts::AttemptFilter {
                             destination: destination(number),
                             ..none()
                         },
@@ -147,10 +150,10 @@ impl Asker<'_> {
             (
                 "attempts list, in a span of time",
                 Box::new(move |view, number| {
-                    let since = self.accepted(view, number);
-                    self.attempts(
+                    let since = self.accepted_at(view, number);
+                    self.list_attempts(
                         view,
-                        attempts::Filter {
+                        attempts::AttemptFilter {
                             since,
                             until: since.plus(Span::HOUR),
                             ..none()
@@ -161,9 +164,9 @@ impl Asker<'_> {
             (
                 "attempts list, one in twenty matches",
                 Box::new(move |view, _| {
-                    self.attempts(
+                    self.list_attempts(
                         view,
-                        attempts::Filter {
+                        attempts::AttemptFilter {
                             cause: Some(Cause::Auth),
                             ..none()
                         },
@@ -173,9 +176,9 @@ impl Asker<'_> {
             (
                 "attempts list, nothing matches",
                 Box::new(move |view, _| {
-                    self.attempts(
+                    self.list_attempts(
                         view,
-                        attempts::Filter {
+                        attempts::AttemptFilter {
                             cause: Some(Cause::Throttle),
                             ..none()
                         },
@@ -186,21 +189,21 @@ impl Asker<'_> {
                 "attempts list, no event of the type",
                 Box::new(move |view, _| {
                     let event_type = Some("no.such".parse().unwrap());
-                    self.attempts(view, attempts::Filter { event_type, ..none() });
+                    self.list_attempts(view, attempts::AttemptFilter { event_type, ..none() });
                 }),
             ),
             (
                 "deliveries list, of a tenant",
-                Box::new(move |view, _| self.deliveries(view, owed())),
+                Box::new(move |view, _| self.list_deliveries(view, pending())),
             ),
             (
                 "deliveries list, of a destination",
                 Box::new(move |view, number| {
-                    self.deliveries(
+                    self.list_deliveries(
                         view,
-                        deliveries::Filter {
+                        deliveries::DeliveryFilter {
                             destination: destination(number),
-                            ..owed()
+                            ..pending()
                         },
                     );
                 }),
@@ -208,13 +211,13 @@ impl Asker<'_> {
             (
                 "deliveries list, in a span of time",
                 Box::new(move |view, number| {
-                    let since = self.accepted(view, number);
-                    self.deliveries(
+                    let since = self.accepted_at(view, number);
+                    self.list_deliveries(
                         view,
-                        deliveries::Filter {
+                        deliveries::DeliveryFilter {
                             since,
                             until: since.plus(Span::HOUR),
-                            ..owed()
+                            ..pending()
                         },
                     );
                 }),
@@ -222,13 +225,13 @@ impl Asker<'_> {
             (
                 "deliveries list, the dead of a destination",
                 Box::new(move |view, number| {
-                    let state = Some(deliveries::Standing::Dead);
-                    self.deliveries(
+                    let state = Some(deliveries::DeliveryStatus::Dead);
+                    self.list_deliveries(
                         view,
-                        deliveries::Filter {
+                        deliveries::DeliveryFilter {
                             destination: destination(number),
                             state,
-                            ..owed()
+                            ..pending()
                         },
                     );
                 }),
@@ -236,21 +239,21 @@ impl Asker<'_> {
             (
                 "deliveries list, nothing matches",
                 Box::new(move |view, _| {
-                    let state = Some(deliveries::Standing::Discarded);
-                    self.deliveries(view, deliveries::Filter { state, ..owed() });
+                    let state = Some(deliveries::DeliveryStatus::Discarded);
+                    self.list_deliveries(view, deliveries::DeliveryFilter { state, ..pending() });
                 }),
             ),
             (
                 "dlq list, of a tenant",
-                Box::new(move |view, _| self.letters(view, letters())),
+                Box::new(move |view, _| self.list_dead_letters(view, letters())),
             ),
             (
                 "dlq list, of a destination and a cause",
                 Box::new(move |view, number| {
                     let cause = Some(Cause::Missing);
-                    self.letters(
+                    self.list_dead_letters(
                         view,
-                        dead_letters::Filter {
+                        dead_letters::DeadLetterFilter {
                             destination: destination(number),
                             cause,
                             ..letters()
@@ -261,9 +264,9 @@ impl Asker<'_> {
             (
                 "dlq list, nothing matches",
                 Box::new(move |view, _| {
-                    self.letters(
+                    self.list_dead_letters(
                         view,
-                        dead_letters::Filter {
+                        dead_letters::DeadLetterFilter {
                             cause: Some(Cause::Throttle),
                             ..letters()
                         },
@@ -273,7 +276,9 @@ impl Asker<'_> {
             (
                 "dlq list, by cause",
                 Box::new(|view, _| {
-                    let page = dead_letters::causes(view, self.of, None, None, limits::PAGE_DEFAULT).unwrap();
+                    let page =
+                        dead_letters::count_by_cause(view, self.tenant_key, None, None, limits::PAGE_DEFAULT)
+                            .unwrap();
                     assert!(!page.rows.is_empty(), "causes are counted");
                 }),
             ),
@@ -281,53 +286,74 @@ impl Asker<'_> {
     }
 
     /// Returns a pseudo-random event. Consecutive values of `number` select events that are far apart in the store.
-    fn event(&self, number: u64) -> EventId {
-        let place = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16;
-        self.ids[usize::try_from(place).unwrap() % self.ids.len()]
+    fn pick_event(&self, number: u64) -> EventId {
+        let index = number.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 16;
+        self.ids[usize::try_from(index).unwrap() % self.ids.len()]
     }
 
-    fn accepted(&self, view: &dyn Read, number: u64) -> pushrail_model::time::Timestamp {
-        event::event(view, self.of.1, self.event(number))
+    fn accepted_at(&self, view: &dyn StoreReader, number: u64) -> pushrail_model::time::Timestamp {
+        event::event(view, self.tenant_key.1, self.pick_event(number))
             .unwrap()
             .unwrap()
             .accepted
     }
 
-    fn explain(&self, view: &dyn Read, number: u64) {
-        let explained = event::explain(view, self.of.1, self.event(number), usize::MAX)
+    fn explain(&self, view: &dyn StoreReader, number: u64) {
+        let explained = event::explain(view, self.tenant_key.1, self.pick_event(number), usize::MAX)
             .unwrap()
             .unwrap();
         assert_eq!(explained.deliveries[0].attempts.len(), 1);
         black_box(explained);
     }
 
-    fn attempts(&self, view: &dyn Read, filter: attempts::Filter) {
-        let page =
-            attempts::list(view, self.of, &filter, Direction::Descending, None, &mut budget()).unwrap();
+    fn list_attempts(&self, view: &dyn StoreReader, filter: attempts::AttemptFilter) {
+        let page = attempts::list(
+            view,
+            self.tenant_key,
+            &filter,
+            Direction::Descending,
+            None,
+            &mut budget(),
+        )
+        .unwrap();
         for record in &page.rows {
             let key = record.attempt.delivery;
             black_box(pushrail_machine::query::delivery::delivery(view, &key).unwrap());
         }
-        self.show(view, &page);
+        self.look_up_destinations(view, &page);
     }
 
-    fn deliveries(&self, view: &dyn Read, filter: deliveries::Filter) {
-        let page =
-            deliveries::list(view, self.of, &filter, Direction::Descending, None, &mut budget()).unwrap();
-        self.show(view, &page);
+    fn list_deliveries(&self, view: &dyn StoreReader, filter: deliveries::DeliveryFilter) {
+        let page = deliveries::list(
+            view,
+            self.tenant_key,
+            &filter,
+            Direction::Descending,
+            None,
+            &mut budget(),
+        )
+        .unwrap();
+        self.look_up_destinations(view, &page);
     }
 
-    fn letters(&self, view: &dyn Read, filter: dead_letters::Filter) {
-        let page =
-            dead_letters::list(view, self.of, &filter, Direction::Descending, None, &mut budget()).unwrap();
+    fn list_dead_letters(&self, view: &dyn StoreReader, filter: dead_letters::DeadLetterFilter) {
+        let page = dead_letters::list(
+            view,
+            self.tenant_key,
+            &filter,
+            Direction::Descending,
+            None,
+            &mut budget(),
+        )
+        .unwrap();
         assert!(page.rows.iter().all(|letter| letter.event_type.is_some()));
-        self.show(view, &page);
+        self.look_up_destinations(view, &page);
     }
 
     /// Looks up the destinations' names, as a service does to display a page.
-    fn show<T>(&self, view: &dyn Read, page: &Page<T>) {
-        let (partition, tenant) = self.of;
-        for number in 1..=filled::DESTINATIONS {
+    fn look_up_destinations<T>(&self, view: &dyn StoreReader, page: &Page<T>) {
+        let (partition, tenant) = self.tenant_key;
+        for number in 1..=populated_store::DESTINATIONS {
             let number = DestinationNo(u32::try_from(number).unwrap());
             black_box(config::destination_by_number(view, partition, tenant, number).unwrap());
         }
@@ -335,8 +361,8 @@ impl Asker<'_> {
     }
 }
 
-fn budget() -> Budget {
-    Budget {
+fn budget() -> PageBudget {
+    PageBudget {
         rows: limits::PAGE_DEFAULT,
         reads: limits::LIST_READS_MAX,
     }

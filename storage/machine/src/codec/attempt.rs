@@ -11,7 +11,7 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, Wire, choice, chosen, message, message_fields};
+use crate::codec::wire::{WireField, WireMessage, choice, message, message_fields, require_oneof};
 
 choice!(FailureClass = FailureClass { Transient, Permanent });
 choice!(
@@ -146,7 +146,7 @@ pub(crate) fn encode_attempt_record(
 }
 
 /// An outcome is encoded as an optional failure, which is absent if the attempt succeeded.
-impl Field<Option<proto::Failure>> for Outcome {
+impl WireField<Option<proto::Failure>> for Outcome {
     fn to_field(&self) -> Option<proto::Failure> {
         match self {
             Self::Delivered => None,
@@ -161,7 +161,7 @@ impl Field<Option<proto::Failure>> for Outcome {
     }
 }
 
-impl Wire for Verdict {
+impl WireMessage for Verdict {
     type Message = proto::Verdict;
 
     fn to_wire(&self) -> proto::Verdict {
@@ -187,16 +187,16 @@ impl Wire for Verdict {
 
     fn from_wire(message: proto::Verdict) -> Result<Self, DecodeError> {
         use proto::verdict::Verdict as Kind;
-        Ok(match chosen(message.verdict, "verdict")? {
+        Ok(match require_oneof(message.verdict, "verdict")? {
             Kind::Settle(proto::Settle {}) => Self::Settle,
             Kind::Cancel(proto::Cancel {}) => Self::Cancel,
             Kind::Exclude(proto::Cancel {}) => Self::Exclude,
             Kind::Retry(retry) => Self::Retry {
-                after: Field::from_field(retry.after, "after")?,
-                window: Field::from_field(retry.window, "window")?,
+                after: WireField::from_field(retry.after, "after")?,
+                window: WireField::from_field(retry.window, "window")?,
                 retries_max: retry.retries_max,
             },
-            Kind::DeadLetter(reason) => Self::DeadLetter(Field::from_field(reason, "death reason")?),
+            Kind::DeadLetter(reason) => Self::DeadLetter(WireField::from_field(reason, "death reason")?),
         })
     }
 }

@@ -5,7 +5,7 @@ use pushrail_model::ids::{DeliveryId, TenantId};
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, Wire, choice, chosen, message, message_fields};
+use crate::codec::wire::{WireField, WireMessage, choice, message, message_fields, require_oneof};
 
 choice!(
     Action = ChangeAction {
@@ -76,7 +76,7 @@ message!(
     }
 );
 
-impl Wire for ObjectState {
+impl WireMessage for ObjectState {
     type Message = proto::ObjectState;
 
     fn to_wire(&self) -> proto::ObjectState {
@@ -144,46 +144,46 @@ impl Wire for ObjectState {
 
     fn from_wire(message: proto::ObjectState) -> Result<Self, DecodeError> {
         use proto::object_state::Object as Kind;
-        Ok(match chosen(message.object, "image")? {
+        Ok(match require_oneof(message.object, "image")? {
             Kind::Tenant(tenant) => Self::Tenant {
                 description: tenant.description,
                 recipients: tenant.recipients,
-                profile: Field::from_field(tenant.profile, "profile")?,
-                retention: Field::from_field(tenant.retention, "retention")?,
-                quota: Field::from_field(tenant.quota, "quota")?,
+                profile: WireField::from_field(tenant.profile, "profile")?,
+                retention: WireField::from_field(tenant.retention, "retention")?,
+                quota: WireField::from_field(tenant.quota, "quota")?,
             },
             Kind::Destination(destination) => Self::Destination {
-                spec: Box::new(Field::from_field(destination.spec, "destination spec")?),
-                state: Field::from_field(destination.state, "destination state")?,
+                spec: Box::new(WireField::from_field(destination.spec, "destination spec")?),
+                state: WireField::from_field(destination.state, "destination state")?,
             },
             Kind::Route(route) => Self::Route {
                 filter: route.filter,
-                patterns: Field::from_field(route.pattern, "pattern")?,
+                patterns: WireField::from_field(route.pattern, "pattern")?,
                 disabled: route.disabled,
-                destination: Field::from_field(route.destination, "destination id")?,
+                destination: WireField::from_field(route.destination, "destination id")?,
             },
             Kind::Job(job) => Self::Job {
-                kind: Field::from_field(job.kind, "kind of job")?,
-                cause: Field::from_field(job.cause, "cause")?,
-                state: Field::from_field(job.state, "job state")?,
+                kind: WireField::from_field(job.kind, "kind of job")?,
+                cause: WireField::from_field(job.cause, "cause")?,
+                state: WireField::from_field(job.state, "job state")?,
                 total: job.total,
                 retransform: job.retransform,
                 taken: job.taken,
                 passed: job.passed,
-                window: Field::from_field(job.window, "window")?,
+                window: WireField::from_field(job.window, "window")?,
             },
-            Kind::EventType(registered) => Self::EventType(Wire::from_wire(registered)?),
-            Kind::Portal(settings) => Self::Portal(Box::new(Wire::from_wire(settings)?)),
+            Kind::EventType(registered) => Self::EventType(WireMessage::from_wire(registered)?),
+            Kind::Portal(settings) => Self::Portal(Box::new(WireMessage::from_wire(settings)?)),
             Kind::Issuer(proto::IssuerObject { url, keys }) => Self::Issuer { url, keys },
             Kind::Member(addresses) => Self::Member {
-                addresses: Wire::from_wire(addresses)?,
+                addresses: WireMessage::from_wire(addresses)?,
             },
-            Kind::ApiKey(key) => Self::ApiKey(Box::new(Wire::from_wire(key)?)),
+            Kind::ApiKey(key) => Self::ApiKey(Box::new(WireMessage::from_wire(key)?)),
         })
     }
 }
 
-impl Wire for ChangeDetails {
+impl WireMessage for ChangeDetails {
     type Message = proto::ChangeDetails;
 
     fn to_wire(&self) -> proto::ChangeDetails {
@@ -208,18 +208,18 @@ impl Wire for ChangeDetails {
             // A change that concerns the whole cluster, such as a new member, is stored with an empty tenant id.
             tenant: match message.tenant.is_empty() {
                 true => TenantId::none(),
-                false => Field::from_field(message.tenant, "tenant id")?,
+                false => WireField::from_field(message.tenant, "tenant id")?,
             },
             object: message.object,
-            action: Field::from_field(message.action, "action")?,
+            action: WireField::from_field(message.action, "action")?,
             version: message.version,
-            before: Field::from_field(message.before, "before")?,
-            after: Field::from_field(message.after, "after")?,
+            before: WireField::from_field(message.before, "before")?,
+            after: WireField::from_field(message.after, "after")?,
             count: message.count,
-            deliveries: Field::from_field(message.deliveries, "deliveries")?,
-            overlap_until: Field::from_field(message.overlap_until, "overlap_until")?,
-            overlap_before: Field::from_field(message.overlap_before, "overlap_before")?,
-            job: Field::from_field(message.job, "job")?,
+            deliveries: WireField::from_field(message.deliveries, "deliveries")?,
+            overlap_until: WireField::from_field(message.overlap_until, "overlap_until")?,
+            overlap_before: WireField::from_field(message.overlap_before, "overlap_before")?,
+            job: WireField::from_field(message.job, "job")?,
             refilter: message.refilter,
         })
     }

@@ -6,7 +6,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, Pair, chosen, message};
+use crate::codec::wire::{WireField, WireFieldPair, message, require_oneof};
 
 message!(
     AttemptMark = AttemptMark {
@@ -50,7 +50,7 @@ message!(
     }
 );
 
-impl Field<Option<proto::delivery::State>> for DeliveryState {
+impl WireField<Option<proto::delivery::State>> for DeliveryState {
     fn to_field(&self) -> Option<proto::delivery::State> {
         use proto::delivery::State;
         Some(match *self {
@@ -72,17 +72,17 @@ impl Field<Option<proto::delivery::State>> for DeliveryState {
 
     fn from_field(found: Option<proto::delivery::State>, name: &'static str) -> Result<Self, DecodeError> {
         use proto::delivery::State;
-        Ok(match chosen(found, name)? {
+        Ok(match require_oneof(found, name)? {
             State::Scheduled(proto::Scheduled { due }) => Self::Scheduled { due: Timestamp(due) },
             State::Delivered(proto::Delivered { at }) => Self::Delivered { at: Timestamp(at) },
             State::Dead(proto::Dead { at, reason }) => Self::Dead {
                 at: Timestamp(at),
-                reason: Field::from_field(reason, "death reason")?,
+                reason: WireField::from_field(reason, "death reason")?,
             },
             State::Expired(proto::Expired { at, died, reason }) => Self::Expired {
                 at: Timestamp(at),
                 died: Timestamp(died),
-                reason: Field::from_field(reason, "death reason")?,
+                reason: WireField::from_field(reason, "death reason")?,
             },
             State::Discarded(proto::Discarded { at }) => Self::Discarded { at: Timestamp(at) },
             State::Cancelled(proto::Cancelled { at }) => Self::Cancelled { at: Timestamp(at) },
@@ -90,7 +90,7 @@ impl Field<Option<proto::delivery::State>> for DeliveryState {
     }
 }
 
-impl Pair<bool, bool> for PayloadState {
+impl WireFieldPair<bool, bool> for PayloadState {
     fn split(&self) -> (bool, bool) {
         (*self == Self::Sealed, *self == Self::Expunged)
     }
@@ -104,7 +104,7 @@ impl Pair<bool, bool> for PayloadState {
     }
 }
 
-impl Pair<bool, bool> for FilteringState {
+impl WireFieldPair<bool, bool> for FilteringState {
     fn split(&self) -> (bool, bool) {
         (*self == Self::Pending, *self == Self::Excluded)
     }

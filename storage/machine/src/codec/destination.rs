@@ -6,7 +6,7 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, chosen, message};
+use crate::codec::wire::{WireField, message, require_oneof};
 
 message!(
     DestinationSpec = DestinationSpec {
@@ -49,7 +49,7 @@ message!(
     }
 );
 
-impl Field<Option<proto::retry_policy::Waits>> for RetryDelays {
+impl WireField<Option<proto::retry_policy::Waits>> for RetryDelays {
     fn to_field(&self) -> Option<proto::retry_policy::Waits> {
         use proto::retry_policy::Waits as Kind;
         Some(match self {
@@ -75,14 +75,14 @@ impl Field<Option<proto::retry_policy::Waits>> for RetryDelays {
         name: &'static str,
     ) -> Result<Self, DecodeError> {
         use proto::retry_policy::Waits as Kind;
-        Ok(match chosen(found, name)? {
+        Ok(match require_oneof(found, name)? {
             Kind::Exponential(waits) => Self::Exponential {
                 first: Span(waits.first),
                 factor: waits.factor,
                 cap: Span(waits.cap),
                 retries: waits.retries,
             },
-            Kind::Explicit(explicit) => Self::Explicit(Field::from_field(explicit.waits, name)?),
+            Kind::Explicit(explicit) => Self::Explicit(WireField::from_field(explicit.waits, name)?),
         })
     }
 }
@@ -91,7 +91,7 @@ impl Field<Option<proto::retry_policy::Waits>> for RetryDelays {
 /// two such types: one for the destination's row, and one for its snapshot in the change log.
 macro_rules! state {
     ($choice:ty) => {
-        impl Field<Option<$choice>> for DestinationState {
+        impl WireField<Option<$choice>> for DestinationState {
             fn to_field(&self) -> Option<$choice> {
                 type Kind = $choice;
                 Some(match self {
@@ -107,7 +107,7 @@ macro_rules! state {
 
             fn from_field(found: Option<$choice>, name: &'static str) -> Result<Self, DecodeError> {
                 type Kind = $choice;
-                Ok(match chosen(found, name)? {
+                Ok(match require_oneof(found, name)? {
                     Kind::Active(proto::DestinationActive {}) => Self::Active,
                     Kind::Paused(proto::DestinationPaused {}) => Self::Paused,
                     Kind::Disabled(proto::DestinationDisabled { why }) => Self::Disabled { why },

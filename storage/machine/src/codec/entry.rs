@@ -11,7 +11,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::Wire;
+use crate::codec::wire::WireMessage;
 use crate::command::{Batch, Entry};
 use crate::store::StoreError;
 
@@ -38,16 +38,16 @@ pub fn encode_entry_payload(time: Timestamp, batches: &[Bytes]) -> Bytes {
     payload.put_slice(&MAGIC);
     payload.put_u8(FORMAT);
     payload.put_u8(0);
-    payload.put_u32_le(length_of(batches.len()));
+    payload.put_u32_le(length_to_u32(batches.len()));
     payload.put_u64_le(time.0);
     for batch in batches {
-        payload.put_u32_le(length_of(batch.len()));
+        payload.put_u32_le(length_to_u32(batch.len()));
         payload.put_slice(batch);
     }
     payload.freeze()
 }
 
-fn length_of(length: usize) -> u32 {
+fn length_to_u32(length: usize) -> u32 {
     u32::try_from(length).expect("an entry is bounded by limits::ENTRY_BYTES_MAX")
 }
 
@@ -55,11 +55,11 @@ fn length_of(length: usize) -> u32 {
 /// Skipping an entry that it does not understand would make its state differ from the other nodes' states.
 pub fn decode_entry(term: u64, index: LogIndex, payload: &Bytes) -> Result<Entry, StoreError> {
     read_entry(term, index, payload.clone()).map_err(|error| {
-        let (index, what) = (index.0, error.in_full());
-        if error.is_of_later_version() {
-            StoreError::UnknownCommand { index, what }
+        let (index, detail) = (index.0, error.full_message());
+        if error.is_from_newer_version() {
+            StoreError::UnknownCommand { index, detail }
         } else {
-            StoreError::DamagedEntry { index, what }
+            StoreError::DamagedEntry { index, detail }
         }
     })
 }
@@ -70,10 +70,10 @@ fn read_entry(term: u64, index: LogIndex, mut rest: Bytes) -> Result<Entry, Deco
     for _ in 0..header.batches {
         let length = rest
             .try_get_u32_le()
-            .map_err(|_| cut("the length of a batch is truncated"))?;
-        let length = usize::try_from(length).map_err(|_| cut("a batch is truncated"))?;
+            .map_err(|_| malformed_entry_error("the length of a batch is truncated"))?;
+        let length = usize::try_from(length).map_err(|_| malformed_entry_error("a batch is truncated"))?;
         if rest.len() < length {
-            return Err(cut("a batch is truncated"));
+            return Err(malformed_entry_error("a batch is truncated"));
         }
         batches.push(decode_batch(rest.split_to(length))?);
     }
@@ -90,14 +90,14 @@ fn read_entry(term: u64, index: LogIndex, mut rest: Bytes) -> Result<Entry, Deco
     })
 }
 
-struct Header {
+struct EntryHeader {
     batches: u32,
     time: Timestamp,
 }
 
-fn read_header(rest: &mut Bytes) -> Result<Header, DecodeError> {
+fn read_header(rest: &mut Bytes) -> Result<EntryHeader, DecodeError> {
     if rest.len() < HEADER_BYTES {
-        return Err(cut("its header is truncated"));
+        return Err(malformed_entry_error("its header is truncated"));
     }
     let magic = [rest.get_u8(), rest.get_u8()];
     if magic != MAGIC {
@@ -110,14 +110,14 @@ fn read_header(rest: &mut Bytes) -> Result<Header, DecodeError> {
         return Err(DecodeError::UnknownFormat { format });
     }
     rest.advance(1);
-    Ok(Header {
+    Ok(EntryHeader {
         batches: rest.get_u32_le(),
         time: Timestamp(rest.get_u64_le()),
     })
 }
 
-fn cut(what: &'static str) -> DecodeError {
-    DecodeError::Entry { what }
+fn malformed_entry_error(detail: &'static str) -> DecodeError {
+    DecodeError::Entry { what: detail }
 }
 
 #[cfg(test)]
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     /// Builds an entry with one attempt that failed with `cause`.
-    fn with_attempt(cause: i32, verdict: Option<proto::Verdict>) -> Bytes {
+    fn entry_with_attempt(cause: i32, verdict: Option<proto::Verdict>) -> Bytes {
         let attempt = proto::Attempt {
             delivery: Some(proto::DeliveryKey::default()),
             failure: Some(proto::Failure {
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_later_version_may_add_is_unknown_and_what_it_may_not_is_damage() {
+    fn distinguishes_newer_version_from_corruption() {
         let network = proto::Cause::Network.into();
         let settles = || {
             Some(proto::Verdict {
@@ -159,19 +159,22 @@ mod tests {
             })
         };
         let read = |entry: Bytes| decode_entry(1, LogIndex(7), &entry);
-        assert!(read(with_attempt(network, settles())).is_ok());
+        assert!(read(entry_with_attempt(network, settles())).is_ok());
 
-        for of_tomorrow in [
-            with_attempt(99, settles()),
-            with_attempt(network, Some(proto::Verdict { verdict: None })),
+        for newer_entry in [
+            entry_with_attempt(99, settles()),
+            entry_with_attempt(network, Some(proto::Verdict { verdict: None })),
         ] {
-            let error = read(of_tomorrow).unwrap_err();
+            let error = read(newer_entry).unwrap_err();
             assert!(
                 matches!(error, StoreError::UnknownCommand { index: 7, .. }),
                 "{error}"
             );
         }
-        for damaged in [with_attempt(0, settles()), with_attempt(network, None)] {
+        for damaged in [
+            entry_with_attempt(0, settles()),
+            entry_with_attempt(network, None),
+        ] {
             let error = read(damaged).unwrap_err();
             assert!(
                 matches!(error, StoreError::DamagedEntry { index: 7, .. }),

@@ -27,10 +27,10 @@ pub enum DecodeError {
         field: &'static str,
     },
     /// A batch holds a command that this version does not know.
-    #[error("command {place} has a type that this version does not support")]
+    #[error("command {index} has a type that this version does not support")]
     UnknownCommand {
         /// The command's index in the batch.
-        place: usize,
+        index: usize,
     },
     /// The log entry's header names a format that this version does not know.
     #[error("this version does not support entry format {format}")]
@@ -48,7 +48,7 @@ pub enum DecodeError {
 
 impl DecodeError {
     /// Whether decoding failed because a newer version wrote the bytes. If not, the bytes are corrupt.
-    pub(crate) fn is_of_later_version(&self) -> bool {
+    pub(crate) fn is_from_newer_version(&self) -> bool {
         match self {
             Self::Unknown { .. } | Self::UnknownCommand { .. } | Self::UnknownFormat { .. } => true,
             Self::Protobuf(_) | Self::Missing { .. } | Self::Invalid { .. } | Self::Entry { .. } => false,
@@ -56,7 +56,7 @@ impl DecodeError {
     }
 
     /// Formats the error and its source on one line, for error types that cannot store a source.
-    pub(crate) fn in_full(&self) -> String {
+    pub(crate) fn full_message(&self) -> String {
         match self {
             Self::Protobuf(source) => format!("{self}: {source}"),
             Self::Missing { .. }

@@ -14,7 +14,7 @@ use pushrail_model::trace::TraceContext;
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, Wire, choice, message, message_fields};
+use crate::codec::wire::{WireField, WireMessage, choice, message, message_fields};
 
 choice!(Encoding = Encoding { Identity, Lz4, Age });
 choice!(
@@ -80,7 +80,7 @@ pub(crate) fn decode_event(id: EventId, bytes: Bytes) -> Result<Event, DecodeErr
     let row = proto::Event::decode(bytes)?;
     Ok(Event {
         id,
-        new: Field::from_field(row.new, "event")?,
+        new: WireField::from_field(row.new, "event")?,
         accepted: Timestamp(row.accepted),
         stripped: row.stripped.map(Timestamp),
     })
@@ -89,10 +89,10 @@ pub(crate) fn decode_event(id: EventId, bytes: Bytes) -> Result<Event, DecodeErr
 /// Decodes only the event type from the output of [`encode_event`], without copying the payload.
 pub(crate) fn decode_event_type(row: &[u8]) -> Result<EventType, DecodeError> {
     let head = proto::EventHead::decode(row)?;
-    Field::from_field(head.new.unwrap_or_default().event_type, "event type")
+    WireField::from_field(head.new.unwrap_or_default().event_type, "event type")
 }
 
-impl Wire for NewEvent {
+impl WireMessage for NewEvent {
     type Message = proto::NewEvent;
 
     fn to_wire(&self) -> proto::NewEvent {
@@ -115,33 +115,33 @@ impl Wire for NewEvent {
             time: self.details.time.to_field(),
             deliver_at: self.details.deliver_at.to_field(),
             expires_at: self.details.expires_at.to_field(),
-            trace: self.details.trace.as_deref().map(Wire::to_wire),
+            trace: self.details.trace.as_deref().map(WireMessage::to_wire),
         }
     }
 
     fn from_wire(message: proto::NewEvent) -> Result<Self, DecodeError> {
         Ok(Self {
-            tenant: Field::from_field(message.tenant, "tenant")?,
-            event_type: Field::from_field(message.event_type, "event type")?,
+            tenant: WireField::from_field(message.tenant, "tenant")?,
+            event_type: WireField::from_field(message.event_type, "event type")?,
             content_type: message.content_type,
             payload: Payload {
-                encoding: Field::from_field(message.payload_encoding, "payload encoding")?,
+                encoding: WireField::from_field(message.payload_encoding, "payload encoding")?,
                 bytes: message.payload,
                 plain_bytes: message.payload_plain_bytes,
             },
-            idempotency: Field::from_field(message.idempotency, "idempotency key")?,
-            routing_revision: Field::from_field(message.routing_revision, "routing revision")?,
-            decisions: Field::from_field(message.decisions, "decisions")?,
-            destinations: Field::from_field(message.destinations, "destinations")?,
-            received_by: Field::from_field(message.received_by, "received_by")?,
+            idempotency: WireField::from_field(message.idempotency, "idempotency key")?,
+            routing_revision: WireField::from_field(message.routing_revision, "routing revision")?,
+            decisions: WireField::from_field(message.decisions, "decisions")?,
+            destinations: WireField::from_field(message.destinations, "destinations")?,
+            received_by: WireField::from_field(message.received_by, "received_by")?,
             filter_errors: message.filter_errors,
-            working_key: Field::from_field(message.working_key, "working key")?,
+            working_key: WireField::from_field(message.working_key, "working key")?,
             details: EventDetails {
-                attributes: Field::from_field(message.attributes, "attributes")?,
+                attributes: WireField::from_field(message.attributes, "attributes")?,
                 ordering_key: message.ordering_key,
-                time: Field::from_field(message.time, "time")?,
-                deliver_at: Field::from_field(message.deliver_at, "deliver_at")?,
-                expires_at: Field::from_field(message.expires_at, "expires_at")?,
+                time: WireField::from_field(message.time, "time")?,
+                deliver_at: WireField::from_field(message.deliver_at, "deliver_at")?,
+                expires_at: WireField::from_field(message.expires_at, "expires_at")?,
                 trace: message
                     .trace
                     .map(TraceContext::from_wire)

@@ -17,11 +17,11 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, Pair, invalid, message};
+use crate::codec::wire::{WireField, WireFieldPair, invalid_field_error, message};
 
 macro_rules! as_it_is {
     ($($type:ty),+) => {$(
-        impl Field<$type> for $type {
+        impl WireField<$type> for $type {
             fn to_field(&self) -> $type {
                 self.clone()
             }
@@ -37,7 +37,7 @@ as_it_is!(bool, u32, u64, String, Bytes);
 
 macro_rules! numbers {
     ($($number:ty: $($type:ident)+;)+) => {$($(
-        impl Field<$number> for $type {
+        impl WireField<$number> for $type {
             fn to_field(&self) -> $number {
                 self.0
             }
@@ -56,13 +56,13 @@ numbers! {
 
 macro_rules! texts {
     ($($type:ty),+) => {$(
-        impl Field<String> for $type {
+        impl WireField<String> for $type {
             fn to_field(&self) -> String {
                 self.to_string()
             }
 
             fn from_field(found: String, name: &'static str) -> Result<Self, DecodeError> {
-                found.parse().map_err(|error| invalid(name, error))
+                found.parse().map_err(|error| invalid_field_error(name, error))
             }
         }
     )+};
@@ -70,49 +70,49 @@ macro_rules! texts {
 
 texts!(TenantId, ApiKeyId, DestinationId, RouteId, EventType, Patterns);
 
-impl Field<u32> for u8 {
+impl WireField<u32> for u8 {
     fn to_field(&self) -> u32 {
         (*self).into()
     }
 
     fn from_field(found: u32, name: &'static str) -> Result<Self, DecodeError> {
-        Self::try_from(found).map_err(|_| invalid(name, found))
+        Self::try_from(found).map_err(|_| invalid_field_error(name, found))
     }
 }
 
-impl Field<u32> for u16 {
+impl WireField<u32> for u16 {
     fn to_field(&self) -> u32 {
         (*self).into()
     }
 
     fn from_field(found: u32, name: &'static str) -> Result<Self, DecodeError> {
-        Self::try_from(found).map_err(|_| invalid(name, found))
+        Self::try_from(found).map_err(|_| invalid_field_error(name, found))
     }
 }
 
-impl Field<u32> for Partition {
+impl WireField<u32> for Partition {
     fn to_field(&self) -> u32 {
         self.number().into()
     }
 
     fn from_field(found: u32, name: &'static str) -> Result<Self, DecodeError> {
-        Self::new(Field::from_field(found, name)?).ok_or_else(|| invalid(name, found))
+        Self::new(WireField::from_field(found, name)?).ok_or_else(|| invalid_field_error(name, found))
     }
 }
 
-impl Field<u32> for ShardId {
+impl WireField<u32> for ShardId {
     fn to_field(&self) -> u32 {
         self.number().into()
     }
 
     fn from_field(found: u32, name: &'static str) -> Result<Self, DecodeError> {
-        Self::new(Field::from_field(found, name)?).ok_or_else(|| invalid(name, found))
+        Self::new(WireField::from_field(found, name)?).ok_or_else(|| invalid_field_error(name, found))
     }
 }
 
-impl<P, T: Field<P>> Field<Option<P>> for Option<T> {
+impl<P, T: WireField<P>> WireField<Option<P>> for Option<T> {
     fn to_field(&self) -> Option<P> {
-        self.as_ref().map(Field::to_field)
+        self.as_ref().map(WireField::to_field)
     }
 
     fn from_field(found: Option<P>, name: &'static str) -> Result<Self, DecodeError> {
@@ -120,9 +120,9 @@ impl<P, T: Field<P>> Field<Option<P>> for Option<T> {
     }
 }
 
-impl<P, T: Field<P>> Field<Vec<P>> for Vec<T> {
+impl<P, T: WireField<P>> WireField<Vec<P>> for Vec<T> {
     fn to_field(&self) -> Vec<P> {
-        self.iter().map(Field::to_field).collect()
+        self.iter().map(WireField::to_field).collect()
     }
 
     fn from_field(found: Vec<P>, name: &'static str) -> Result<Self, DecodeError> {
@@ -132,7 +132,7 @@ impl<P, T: Field<P>> Field<Vec<P>> for Vec<T> {
 }
 
 /// The log positions are encoded as two parallel lists of numbers, which is more compact than a list of pairs.
-impl Field<Option<proto::EventSeqs>> for Vec<EventSeq> {
+impl WireField<Option<proto::EventSeqs>> for Vec<EventSeq> {
     fn to_field(&self) -> Option<proto::EventSeqs> {
         Some(proto::EventSeqs {
             indexes: self.iter().map(|seq| seq.index).collect(),
@@ -143,7 +143,7 @@ impl Field<Option<proto::EventSeqs>> for Vec<EventSeq> {
     fn from_field(found: Option<proto::EventSeqs>, name: &'static str) -> Result<Self, DecodeError> {
         let found = found.ok_or(DecodeError::Missing { field: name })?;
         if found.indexes.len() != found.positions.len() {
-            return Err(invalid(name, "lists of different lengths"));
+            return Err(invalid_field_error(name, "lists of different lengths"));
         }
         let pairs = found.indexes.into_iter().zip(found.positions);
         let seqs = pairs.map(|(index, position)| EventSeq { index, position });
@@ -152,7 +152,7 @@ impl Field<Option<proto::EventSeqs>> for Vec<EventSeq> {
 }
 
 /// A map of strings is encoded as name-value pairs, sorted by name.
-impl Field<Vec<proto::Attribute>> for BTreeMap<String, String> {
+impl WireField<Vec<proto::Attribute>> for BTreeMap<String, String> {
     fn to_field(&self) -> Vec<proto::Attribute> {
         let attributes = self.iter().map(|(name, value)| proto::Attribute {
             name: name.clone(),
@@ -170,7 +170,7 @@ impl Field<Vec<proto::Attribute>> for BTreeMap<String, String> {
 }
 
 /// The protobuf field is omitted if all retention periods have their defaults.
-impl Field<Option<proto::Retention>> for Retention {
+impl WireField<Option<proto::Retention>> for Retention {
     fn to_field(&self) -> Option<proto::Retention> {
         (*self != Self::default()).then(|| proto::Retention {
             attempts: self.attempts.to_field(),
@@ -192,7 +192,7 @@ impl Field<Option<proto::Retention>> for Retention {
 }
 
 /// The protobuf field is omitted if the quota sets no limits.
-impl Field<Option<proto::Quota>> for Quota {
+impl WireField<Option<proto::Quota>> for Quota {
     fn to_field(&self) -> Option<proto::Quota> {
         (*self != Self::default()).then_some(proto::Quota {
             events_per_second: self.events_per_second,
@@ -212,7 +212,7 @@ impl Field<Option<proto::Quota>> for Quota {
 }
 
 /// Protobuf has no 128-bit integer, so a `u128` is encoded as its upper and its lower 64 bits.
-impl Pair<u64, u64> for u128 {
+impl WireFieldPair<u64, u64> for u128 {
     fn split(&self) -> (u64, u64) {
         let [a, b, c, d, e, f, g, h, i, j, k, l, m, n, o, p] = self.to_be_bytes();
         (
@@ -226,7 +226,7 @@ impl Pair<u64, u64> for u128 {
     }
 }
 
-impl Pair<u64, u32> for EventSeq {
+impl WireFieldPair<u64, u32> for EventSeq {
     fn split(&self) -> (u64, u32) {
         (self.index, self.position)
     }

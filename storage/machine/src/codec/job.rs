@@ -8,7 +8,7 @@ use pushrail_model::outcome::Cause;
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, choice, invalid, message};
+use crate::codec::wire::{WireField, choice, invalid_field_error, message};
 
 choice!(
     JobKind = JobKind {
@@ -95,7 +95,7 @@ message!(
 );
 
 /// `None` is encoded as an empty string, and means that the job covers all of the tenant's destinations.
-impl Field<String> for Option<DestinationId> {
+impl WireField<String> for Option<DestinationId> {
     fn to_field(&self) -> String {
         self.as_ref().map(ToString::to_string).unwrap_or_default()
     }
@@ -104,12 +104,15 @@ impl Field<String> for Option<DestinationId> {
         if found.is_empty() {
             return Ok(None);
         }
-        found.parse().map(Some).map_err(|error| invalid(name, error))
+        found
+            .parse()
+            .map(Some)
+            .map_err(|error| invalid_field_error(name, error))
     }
 }
 
 /// `None` is encoded as `Unspecified`, and means that the job covers dead letters with any cause.
-impl Field<i32> for Option<Cause> {
+impl WireField<i32> for Option<Cause> {
     fn to_field(&self) -> i32 {
         self.map_or(proto::Cause::Unspecified.into(), |cause| cause.to_field())
     }

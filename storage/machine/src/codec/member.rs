@@ -5,11 +5,11 @@ use pushrail_model::member::{DesiredMember, DesiredStatus, NodeAddresses};
 
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, Wire, message};
+use crate::codec::wire::{WireField, WireMessage, message};
 
 message!(NodeAddresses = NodeAddresses { peer, client, http });
 
-impl Wire for DesiredMember {
+impl WireMessage for DesiredMember {
     type Message = proto::MemberWish;
 
     fn to_wire(&self) -> proto::MemberWish {
@@ -28,7 +28,7 @@ impl Wire for DesiredMember {
     fn from_wire(message: proto::MemberWish) -> Result<Self, DecodeError> {
         let successor = Some(message.successor).filter(|node| *node != 0).map(NodeId);
         Ok(Self {
-            addresses: Field::from_field(message.addresses, "a member's addresses")?,
+            addresses: WireField::from_field(message.addresses, "a member's addresses")?,
             status: if message.retired {
                 DesiredStatus::Retired { successor }
             } else {

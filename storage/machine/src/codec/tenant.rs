@@ -5,7 +5,7 @@ use pushrail_model::route::Route;
 use pushrail_model::shard::Ownership;
 use pushrail_model::tenant::{Profile, Tenant};
 
-use crate::codec::wire::{Field, message};
+use crate::codec::wire::{WireField, message};
 use crate::codec::{DecodeError, proto};
 
 message!(
@@ -32,7 +32,7 @@ message!(
 );
 
 /// The protobuf field is omitted if the profile is empty.
-impl Field<Option<proto::TenantProfile>> for Profile {
+impl WireField<Option<proto::TenantProfile>> for Profile {
     fn to_field(&self) -> Option<proto::TenantProfile> {
         (*self != Self::default()).then(|| proto::TenantProfile {
             display_name: self.display_name.clone(),
@@ -44,7 +44,7 @@ impl Field<Option<proto::TenantProfile>> for Profile {
         let found = found.unwrap_or_default();
         Ok(Self {
             display_name: found.display_name,
-            labels: Field::from_field(found.labels, "labels")?,
+            labels: WireField::from_field(found.labels, "labels")?,
         })
     }
 }

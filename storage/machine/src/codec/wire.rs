@@ -7,7 +7,7 @@ use prost::Message;
 use crate::codec::error::DecodeError;
 
 /// A type that has a protobuf message.
-pub(crate) trait Wire: Sized {
+pub(crate) trait WireMessage: Sized {
     /// The protobuf message type.
     type Message;
 
@@ -19,7 +19,7 @@ pub(crate) trait Wire: Sized {
 }
 
 /// A type that is stored in a protobuf field of type `P`.
-pub(crate) trait Field<P>: Sized {
+pub(crate) trait WireField<P>: Sized {
     /// Converts to the field's value.
     fn to_field(&self) -> P;
 
@@ -28,7 +28,7 @@ pub(crate) trait Field<P>: Sized {
 }
 
 /// A type that is stored in two protobuf fields.
-pub(crate) trait Pair<A, B> {
+pub(crate) trait WireFieldPair<A, B> {
     /// Splits the value into the two fields.
     fn split(&self) -> (A, B);
 
@@ -37,23 +37,23 @@ pub(crate) trait Pair<A, B> {
 }
 
 /// Encodes `value` as protobuf.
-pub(crate) fn encode<T: Wire<Message: Message>>(value: &T) -> Bytes {
+pub(crate) fn encode<T: WireMessage<Message: Message>>(value: &T) -> Bytes {
     value.to_wire().encode_to_vec().into()
 }
 
 /// Decodes the output of [`encode`]. The decoded byte fields are slices of `bytes`, not copies.
-pub(crate) fn decode<T: Wire<Message: Message + Default>>(bytes: Bytes) -> Result<T, DecodeError> {
+pub(crate) fn decode<T: WireMessage<Message: Message + Default>>(bytes: Bytes) -> Result<T, DecodeError> {
     T::from_wire(T::Message::decode(bytes)?)
 }
 
 /// Unwraps a protobuf `oneof`, or returns `DecodeError::Unknown` if it is `None`. Every version sets the `oneof`, so
 /// `None` means that a newer version wrote a variant that prost does not know.
-pub(crate) fn chosen<T>(choice: Option<T>, name: &'static str) -> Result<T, DecodeError> {
+pub(crate) fn require_oneof<T>(choice: Option<T>, name: &'static str) -> Result<T, DecodeError> {
     choice.ok_or(DecodeError::Unknown { field: name })
 }
 
 /// Returns the error for an invalid value in the field `name`.
-pub(crate) fn invalid(name: &'static str, found: impl ToString) -> DecodeError {
+pub(crate) fn invalid_field_error(name: &'static str, found: impl ToString) -> DecodeError {
     DecodeError::Invalid {
         field: name,
         found: found.to_string(),
@@ -80,21 +80,21 @@ macro_rules! message {
         $crate::codec::wire::message!(@ $model, $proto, [$($one)* ($field $field)] [$($two)*] $($rest)*);
     };
     (@ $model:ty, $proto:ident, [$(($field:tt $there:ident))*] [$(($wide:tt $high:ident $low:ident))*]) => {
-        impl $crate::codec::wire::Wire for $model {
+        impl $crate::codec::wire::WireMessage for $model {
             type Message = $crate::codec::proto::$proto;
 
             fn to_wire(&self) -> Self::Message {
-                $(let ($high, $low) = $crate::codec::wire::Pair::split(&self.$wide);)*
+                $(let ($high, $low) = $crate::codec::wire::WireFieldPair::split(&self.$wide);)*
                 $crate::codec::proto::$proto {
-                    $($there: $crate::codec::wire::Field::to_field(&self.$field),)*
+                    $($there: $crate::codec::wire::WireField::to_field(&self.$field),)*
                     $($high, $low,)*
                 }
             }
 
             fn from_wire(message: Self::Message) -> Result<Self, $crate::codec::DecodeError> {
                 Ok(Self {
-                    $($field: $crate::codec::wire::Field::from_field(message.$there, stringify!($there))?,)*
-                    $($wide: $crate::codec::wire::Pair::join(message.$high, message.$low),)*
+                    $($field: $crate::codec::wire::WireField::from_field(message.$there, stringify!($there))?,)*
+                    $($wide: $crate::codec::wire::WireFieldPair::join(message.$high, message.$low),)*
                 })
             }
         }
@@ -103,33 +103,33 @@ macro_rules! message {
     };
 }
 
-/// Implements `Field` for types that implement `Wire`, so that they can be nested in other messages.
+/// Implements `WireField` for types that implement `WireMessage`, so that they can be nested in other messages.
 macro_rules! message_fields {
     ($($model:ty),+ $(,)?) => {$(
-        impl $crate::codec::wire::Field<<$model as $crate::codec::wire::Wire>::Message> for $model {
-            fn to_field(&self) -> <$model as $crate::codec::wire::Wire>::Message {
-                $crate::codec::wire::Wire::to_wire(self)
+        impl $crate::codec::wire::WireField<<$model as $crate::codec::wire::WireMessage>::Message> for $model {
+            fn to_field(&self) -> <$model as $crate::codec::wire::WireMessage>::Message {
+                $crate::codec::wire::WireMessage::to_wire(self)
             }
 
             fn from_field(
-                found: <$model as $crate::codec::wire::Wire>::Message,
+                found: <$model as $crate::codec::wire::WireMessage>::Message,
                 _: &'static str,
             ) -> Result<Self, $crate::codec::DecodeError> {
-                $crate::codec::wire::Wire::from_wire(found)
+                $crate::codec::wire::WireMessage::from_wire(found)
             }
         }
 
-        impl $crate::codec::wire::Field<Option<<$model as $crate::codec::wire::Wire>::Message>> for $model {
-            fn to_field(&self) -> Option<<$model as $crate::codec::wire::Wire>::Message> {
-                Some($crate::codec::wire::Wire::to_wire(self))
+        impl $crate::codec::wire::WireField<Option<<$model as $crate::codec::wire::WireMessage>::Message>> for $model {
+            fn to_field(&self) -> Option<<$model as $crate::codec::wire::WireMessage>::Message> {
+                Some($crate::codec::wire::WireMessage::to_wire(self))
             }
 
             fn from_field(
-                found: Option<<$model as $crate::codec::wire::Wire>::Message>,
+                found: Option<<$model as $crate::codec::wire::WireMessage>::Message>,
                 name: &'static str,
             ) -> Result<Self, $crate::codec::DecodeError> {
                 let found = found.ok_or($crate::codec::DecodeError::Missing { field: name })?;
-                $crate::codec::wire::Wire::from_wire(found)
+                $crate::codec::wire::WireMessage::from_wire(found)
             }
         }
     )+};
@@ -139,7 +139,7 @@ macro_rules! message_fields {
 /// as coming from a newer version.
 macro_rules! choice {
     ($model:ty = $proto:ident { $($variant:ident),+ $(,)? }) => {
-        impl $crate::codec::wire::Field<i32> for $model {
+        impl $crate::codec::wire::WireField<i32> for $model {
             fn to_field(&self) -> i32 {
                 match self {
                     $(Self::$variant => $crate::codec::proto::$proto::$variant.into(),)+
@@ -149,7 +149,7 @@ macro_rules! choice {
             fn from_field(found: i32, name: &'static str) -> Result<Self, $crate::codec::DecodeError> {
                 match $crate::codec::proto::$proto::try_from(found) {
                     $(Ok($crate::codec::proto::$proto::$variant) => Ok(Self::$variant),)+
-                    Ok($crate::codec::proto::$proto::Unspecified) => Err($crate::codec::wire::invalid(name, found)),
+                    Ok($crate::codec::proto::$proto::Unspecified) => Err($crate::codec::wire::invalid_field_error(name, found)),
                     Err(_) => Err($crate::codec::DecodeError::Unknown { field: name }),
                 }
             }

@@ -9,15 +9,15 @@ use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
-use crate::context::{Context, DestinationContext};
-use crate::erasure::{self, Erased};
+use crate::context::{ApplyContext, DestinationContext};
+use crate::erasure::{self, ErasureKind};
 use crate::event_index;
-use crate::keys::{KeptKeyKey, QuotaUseKey};
+use crate::keys::{IdempotencyRecordKey, QuotaUseKey};
 use crate::lifecycle;
 use crate::ordering;
 use crate::reject;
 use crate::store::StoreError;
-use crate::tables::idempotency::KeptKey;
+use crate::tables::idempotency::IdempotencyRecord;
 use crate::tables::{self, events, quota};
 use crate::working_keys;
 
@@ -32,7 +32,10 @@ pub struct AcceptEvents {
 
 message!(AcceptEvents = AcceptEvents { partition, events });
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &AcceptEvents) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &AcceptEvents,
+) -> Result<Response, StoreError> {
     if command.events.len() > limits::COMMAND_EVENTS_MAX {
         let limit = u64::try_from(limits::COMMAND_EVENTS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("events in a command", limit));
@@ -40,25 +43,25 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AcceptEvents) -> R
     if command.events.iter().any(|event| event.working_key.is_some()) {
         // The command contains the encryption keys of private events, so those keys are in the Raft log even if no
         // delivery needs them. Tell the nodes to erase this entry from their logs.
-        erasure::note(context, Erased::Keys);
+        erasure::record_erasure(context, ErasureKind::Keys);
     }
-    let answers = command
+    let responses = command
         .events
         .iter()
-        .map(|event| accept(context, command.partition, event))
+        .map(|event| accept_event(context, command.partition, event))
         .collect::<Result<_, _>>()?;
-    Ok(Response::Events(answers))
+    Ok(Response::Events(responses))
 }
 
-fn accept(
-    context: &mut Context<'_, '_>,
+fn accept_event(
+    context: &mut ApplyContext<'_, '_>,
     partition: Partition,
     event: &NewEvent,
 ) -> Result<AcceptResult, StoreError> {
     let held = match &event.idempotency {
         None => None,
         Some(idempotency) => {
-            let key = KeptKeyKey {
+            let key = IdempotencyRecordKey {
                 partition,
                 tenant: event.tenant,
                 hash: idempotency.key_hash,
@@ -68,7 +71,7 @@ fn accept(
             if let Some(kept) = &kept
                 && context.now.since(kept.accepted) < window
             {
-                return Ok(answer_of_first(kept, idempotency));
+                return Ok(duplicate_or_conflict(kept, idempotency));
             }
             Some((key, idempotency, kept))
         }
@@ -81,7 +84,7 @@ fn accept(
     if revision != event.routing_revision {
         return Ok(AcceptResult::RoutingChanged(revision));
     }
-    let Some(targets) = targets(context, partition, event)? else {
+    let Some(targets) = resolve_destinations(context, partition, event)? else {
         // The event's list of destinations is invalid for this routing revision. Respond as if the routes had changed,
         // so that the proposing node routes the event again and gets a correct list.
         return Ok(AcceptResult::RoutingChanged(revision));
@@ -96,7 +99,7 @@ fn accept(
         tenant: event.tenant,
     };
     let bytes = u64::from(event.payload.plain_bytes);
-    quota::spend(context, &used, &tenant_context.quota, bytes)?;
+    quota::record_usage(context, &used, &tenant_context.quota, bytes)?;
     let deliveries = u32::try_from(targets.len()).unwrap_or(u32::MAX);
     events::put(context.txn, id, event, context.now);
     event_index::put(context, id, event);
@@ -104,26 +107,26 @@ fn accept(
         .details
         .deliver_at
         .map_or(context.now, |at| at.max(context.now));
-    let group = ordering::of(&event.details.ordering_key);
+    let group = ordering::group_id(&event.details.ordering_key);
     let content = if event.working_key.is_some() {
         PayloadState::Sealed
     } else {
         PayloadState::Plain
     };
-    for (place, (destination, target)) in (0..).zip(targets) {
+    for (index, (destination, target)) in (0..).zip(targets) {
         let key = DeliveryKey {
             partition,
             tenant: event.tenant,
             destination,
             seq: id.seq,
         };
-        if let (0, Some(working_key)) = (place, &event.working_key) {
-            working_keys::keep(context, &key, working_key);
+        if let (0, Some(working_key)) = (index, &event.working_key) {
+            working_keys::insert(context, &key, working_key);
         }
-        lifecycle::begin(context, target, &key, place, due, group, content)?;
+        lifecycle::create_delivery(context, target, &key, index, due, group, content)?;
     }
-    if let Some((key, idempotency, outlived)) = held {
-        keep_key(context, &key, idempotency, outlived, id, deliveries);
+    if let Some((key, idempotency, expired)) = held {
+        store_idempotency_key(context, &key, idempotency, expired, id, deliveries);
     }
     Ok(AcceptResult::Accepted {
         event: id,
@@ -133,8 +136,8 @@ fn accept(
 }
 
 /// Returns the result for an idempotency key that is already in use: a duplicate or a conflict.
-fn answer_of_first(kept: &KeptKey, asked: &IdempotencyKey) -> AcceptResult {
-    if kept.content_hash == asked.content_hash && kept.key == asked.key {
+fn duplicate_or_conflict(kept: &IdempotencyRecord, requested: &IdempotencyKey) -> AcceptResult {
+    if kept.content_hash == requested.content_hash && kept.key == requested.key {
         AcceptResult::Accepted {
             event: kept.event,
             deliveries: kept.deliveries,
@@ -147,8 +150,8 @@ fn answer_of_first(kept: &KeptKey, asked: &IdempotencyKey) -> AcceptResult {
 
 /// Looks up the event's destinations. Returns `None` if a destination no longer exists or is listed twice, or if the
 /// list is longer than the maximum number of routes.
-fn targets(
-    context: &mut Context<'_, '_>,
+fn resolve_destinations(
+    context: &mut ApplyContext<'_, '_>,
     partition: Partition,
     event: &NewEvent,
 ) -> Result<Option<Vec<(DestinationNo, DestinationContext)>>, StoreError> {
@@ -157,30 +160,30 @@ fn targets(
     }
     let mut targets = Vec::with_capacity(event.destinations.len());
     for &destination in &event.destinations {
-        let target = context.target(partition, event.tenant, destination)?;
-        let twice = targets.iter().any(|&(other, _)| other == destination);
+        let target = context.destination_context(partition, event.tenant, destination)?;
+        let is_duplicate = targets.iter().any(|&(other, _)| other == destination);
         match target {
-            Some(target) if !twice && !target.removed => targets.push((destination, target)),
+            Some(target) if !is_duplicate && !target.removed => targets.push((destination, target)),
             Some(_) | None => return Ok(None),
         }
     }
     Ok(Some(targets))
 }
 
-/// Stores the idempotency key of the event `id`. If the same key was used before and has expired, `outlived` is the old
+/// Stores the idempotency key of the event `id`. If the same key was used before and has expired, `expired` is the old
 /// row for that key. That row is overwritten, and its entry in the expiry index is deleted.
-fn keep_key(
-    context: &mut Context<'_, '_>,
-    key: &KeptKeyKey,
+fn store_idempotency_key(
+    context: &mut ApplyContext<'_, '_>,
+    key: &IdempotencyRecordKey,
     idempotency: &IdempotencyKey,
-    outlived: Option<KeptKey>,
+    expired: Option<IdempotencyRecord>,
     id: EventId,
     deliveries: u32,
 ) {
-    if let Some(outlived) = outlived {
-        tables::delete(context.txn, &key.expiry(outlived.accepted));
+    if let Some(expired) = expired {
+        tables::delete(context.txn, &key.expiry_key(expired.accepted));
     }
-    let kept = KeptKey {
+    let kept = IdempotencyRecord {
         key: idempotency.key.clone(),
         content_hash: idempotency.content_hash,
         event: id,
@@ -188,5 +191,5 @@ fn keep_key(
         accepted: context.now,
     };
     tables::put(context.txn, key, &kept);
-    tables::mark(context.txn, &key.expiry(context.now));
+    tables::put_marker(context.txn, &key.expiry_key(context.now));
 }

@@ -11,12 +11,12 @@ use pushrail_model::response::Response;
 use pushrail_model::route::{DecisionReason, RoutingDecision};
 use pushrail_model::shard::Partition;
 
-use crate::backfill::Rules;
+use crate::backfill::BackfillRules;
 use crate::codec::wire::message;
-use crate::context::{Context, DestinationContext};
-use crate::keys::{BackfilledKey, JobKey};
+use crate::context::{ApplyContext, DestinationContext};
+use crate::keys::{BackfillWatermarkKey, JobKey};
 use crate::store::StoreError;
-use crate::tables::retained::Backfilled;
+use crate::tables::retained::BackfillWatermark;
 use crate::tables::{self, events};
 use crate::{event_index, job_outcome, jobs, lifecycle, ordering, reject};
 
@@ -76,7 +76,7 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &AdvanceBackfill,
 ) -> Result<Response, StoreError> {
     if command.events.len() > limits::JOB_STEP_TAKEN_MAX {
@@ -96,13 +96,13 @@ pub(super) fn handle(
     let is_current = (job.kind, job.state) == (JobKind::Backfill, JobState::Running)
         && job.cursor.seq == command.from
         && routing.is_some_and(|routing| routing.routing_revision == command.routing_revision);
-    let target = context.target(partition, tenant, job.destination)?;
+    let target = context.destination_context(partition, tenant, job.destination)?;
     let Some(target) = target.filter(|target| is_current && !target.removed) else {
-        return Ok(jobs::response(&job));
+        return Ok(jobs::job_response(&job));
     };
 
     let retention = context.retention(partition, tenant)?;
-    let rules = Rules::read(context.txn, (partition, tenant), retention, context.now)?;
+    let rules = BackfillRules::read(context.txn, (partition, tenant), retention, context.now)?;
     let mut skipped = job.skipped.unwrap_or_default().merge(command.skipped);
     let mut newest = None;
     for selected in &command.events {
@@ -114,30 +114,30 @@ pub(super) fn handle(
             skipped.increment(SkipReason::Expired);
             continue;
         };
-        if let Some(why) = rules.obstacle(&event, job.destination) {
-            skipped.increment(why);
+        if let Some(reason) = rules.skip_reason(&event, job.destination) {
+            skipped.increment(reason);
             continue;
         }
-        append(context, target, &job, event, selected)?;
+        append_destination(context, target, &job, event, selected)?;
         job.taken += 1;
         newest = newest.max(Some(selected.seq));
     }
     if let Some(newest) = newest {
-        tell_retention(context, &BackfilledKey { partition, tenant }, newest)?;
+        update_backfill_mark(context, &BackfillWatermarkKey { partition, tenant }, newest)?;
     }
     (job.skipped, job.passed) = (Some(skipped), skipped.total());
     job.cursor.seq = command.to;
     if command.last {
-        jobs::end(&mut job, JobState::Done, context.now, "");
-        jobs::record(context, &key, &job, job.audit_actor.as_ref(), &job.request_id)?;
+        jobs::mark_ended(&mut job, JobState::Done, context.now, "");
+        jobs::record_start_or_end(context, &key, &job, job.audit_actor.as_ref(), &job.request_id)?;
     }
     jobs::put(context, &key, &job);
-    Ok(jobs::response(&job))
+    Ok(jobs::job_response(&job))
 }
 
 /// Adds the job's destination and the routing decision to an event, and schedules the delivery.
-fn append(
-    context: &mut Context<'_, '_>,
+fn append_destination(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     job: &Job,
     mut event: Event,
@@ -145,9 +145,9 @@ fn append(
 ) -> Result<(), StoreError> {
     let new = &mut event.new;
     if new.destinations.is_empty() {
-        event_index::note_routed(context, event.id, new.tenant);
+        event_index::mark_routed(context, event.id, new.tenant);
     }
-    let place = u16::try_from(new.destinations.len()).unwrap_or(u16::MAX);
+    let index = u16::try_from(new.destinations.len()).unwrap_or(u16::MAX);
     new.destinations.push(job.destination);
     new.decisions.push(RoutingDecision {
         route: selected.route,
@@ -171,27 +171,27 @@ fn append(
         .details
         .deliver_at
         .map_or(context.now, |at| at.max(context.now));
-    let group = ordering::of(&new.details.ordering_key);
-    lifecycle::begin(context, target, &key, place, due, group, PayloadState::Plain)?;
+    let group = ordering::group_id(&new.details.ordering_key);
+    lifecycle::create_delivery(context, target, &key, index, due, group, PayloadState::Plain)?;
     if let Some(mut delivery) = tables::get(context.txn, &key)? {
-        job_outcome::follow(context, &key, &mut delivery, job)?;
-        lifecycle::remember(context, &key, &delivery);
+        job_outcome::track_delivery(context, &key, &mut delivery, job)?;
+        lifecycle::put_delivery(context, &key, &delivery);
     }
     Ok(())
 }
 
 /// Records that a backfill may have added a destination to the events up to `newest`. A `DropEvents` command that is
 /// already in flight may not list that destination.
-fn tell_retention(
-    context: &mut Context<'_, '_>,
-    key: &BackfilledKey,
+fn update_backfill_mark(
+    context: &mut ApplyContext<'_, '_>,
+    key: &BackfillWatermarkKey,
     newest: EventSeq,
 ) -> Result<(), StoreError> {
-    let Backfilled(before) = tables::get(context.txn, key)?.unwrap_or_default();
+    let BackfillWatermark(before) = tables::get(context.txn, key)?.unwrap_or_default();
     let after = EventSeq {
         position: newest.position + 1,
         ..newest
     };
-    tables::put(context.txn, key, &Backfilled(before.max(after)));
+    tables::put(context.txn, key, &BackfillWatermark(before.max(after)));
     Ok(())
 }

@@ -9,12 +9,12 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::erasure::{self, Erased};
-use crate::keys::{AttemptKey, EventKey, ExpungeKey, Key, prefix};
-use crate::query::page::just_after;
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::expunges::Expunge;
+use crate::context::ApplyContext;
+use crate::erasure::{self, ErasureKind};
+use crate::keys::{AttemptKey, EventKey, ExpungeKey, TableKey, prefix};
+use crate::query::page::successor_key;
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::expunges::ExpungeProgress;
 use crate::tables::{self, events, names};
 use crate::{changes, expunge};
 
@@ -30,7 +30,7 @@ pub struct AdvanceExpunge {
 message!(AdvanceExpunge = AdvanceExpunge { partition, tenant });
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &AdvanceExpunge,
 ) -> Result<Response, StoreError> {
     let key = ExpungeKey {
@@ -44,12 +44,12 @@ pub(super) fn handle(
 
     let rows = match progress.at_attempts {
         false => next_events(context, &key, &mut progress)?,
-        true => next_attempts(context, &key, &mut progress)?,
+        true => erase_next_attempts(context, &key, &mut progress)?,
     };
-    erasure::note(context, Erased::Payloads);
+    erasure::record_erasure(context, ErasureKind::Payloads);
     tables::put(context.txn, &key, &progress);
     if progress.ended.is_some() {
-        let tenant = names::of_tenant(context.txn, key.partition, key.tenant)?;
+        let tenant = names::tenant_id(context.txn, key.partition, key.tenant)?;
         let details = ChangeDetails::new(&tenant, "", Action::ExpungeDone);
         changes::record(context, Some(&progress.actor), &progress.request_id, details);
     }
@@ -60,28 +60,28 @@ pub(super) fn handle(
 }
 
 fn next_events(
-    context: &mut Context<'_, '_>,
-    of: &ExpungeKey,
-    progress: &mut Expunge,
+    context: &mut ApplyContext<'_, '_>,
+    expunge_key: &ExpungeKey,
+    progress: &mut ExpungeProgress,
 ) -> Result<usize, StoreError> {
-    let mut range = KeyRange::prefix(&prefix(&[&of.partition, &of.tenant]));
+    let mut range = KeyRange::prefix(&prefix(&[&expunge_key.partition, &expunge_key.tenant]));
     range.start = range.start.max(progress.from.to_vec());
     let (mut found, mut rows, mut bytes) = (Vec::new(), 0, 0);
     context.txn.scan(EventKey::TABLE, range, &mut |key, value| {
-        let event = events::of_row(&tables::key_of(key)?, value)?;
+        let event = events::decode_row(&tables::decode_key(key)?, value)?;
         if event.accepted > progress.started {
-            return Ok(tables::more(false));
+            return Ok(tables::continue_if(false));
         }
-        progress.from = just_after(key).into();
+        progress.from = successor_key(key).into();
         rows += 1 + event.new.destinations.len();
         bytes += value.len();
         found.push(event);
-        Ok(tables::more(
+        Ok(tables::continue_if(
             rows < limits::UPKEEP_EVENTS_MAX && bytes < limits::UPKEEP_BYTES_MAX,
         ))
     })?;
     for event in &found {
-        expunge::payload(context, event, &progress.actor.name)?;
+        expunge::erase_payload(context, event, &progress.actor.name)?;
         progress.events += u64::from(event.stripped.is_none());
     }
     if found.is_empty() {
@@ -93,31 +93,32 @@ fn next_events(
 /// Erases the receivers' responses from the next group of the tenant's attempt records, and returns the number of
 /// records read. One step covers at most one day, because records are sorted by day first, so a tenant's records are
 /// adjacent only within a day.
-fn next_attempts(
-    context: &mut Context<'_, '_>,
-    of: &ExpungeKey,
-    progress: &mut Expunge,
+fn erase_next_attempts(
+    context: &mut ApplyContext<'_, '_>,
+    expunge_key: &ExpungeKey,
+    progress: &mut ExpungeProgress,
 ) -> Result<usize, StoreError> {
     let rest = KeyRange {
         start: progress.from.to_vec(),
         ..KeyRange::prefix(&[])
     };
-    let Some((AttemptKey { day, .. }, _)) = tables::rows::<AttemptKey>(context.txn, rest, 1)?.pop() else {
+    let Some((AttemptKey { day, .. }, _)) = tables::read_rows::<AttemptKey>(context.txn, rest, 1)?.pop()
+    else {
         progress.ended = Some(context.now);
         return Ok(0);
     };
-    let mut range = KeyRange::prefix(&prefix(&[&day, &of.partition, &of.tenant]));
+    let mut range = KeyRange::prefix(&prefix(&[&day, &expunge_key.partition, &expunge_key.tenant]));
     range.start = range.start.max(progress.from.to_vec());
-    let found = tables::rows::<AttemptKey>(context.txn, range, limits::COMMAND_ATTEMPTS_MAX)?;
+    let found = tables::read_rows::<AttemptKey>(context.txn, range, limits::COMMAND_ATTEMPTS_MAX)?;
     for (key, record) in &found {
         // Attempts of events that were published after the erasure started keep their responses.
         let delivery = tables::get(context.txn, &record.attempt.delivery)?;
         if delivery.is_none_or(|delivery| delivery.content == PayloadState::Expunged) {
-            expunge::answer(context, key)?;
+            expunge::erase_recorded_response(context, key)?;
         }
     }
     progress.from = match found.get(limits::COMMAND_ATTEMPTS_MAX - 1) {
-        Some((last, _)) => just_after(&last.encode()).into(),
+        Some((last, _)) => successor_key(&last.encode()).into(),
         None => prefix(&[&(day + 1)]).into(),
     };
     Ok(found.len())

@@ -17,17 +17,17 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
-use crate::command::advance_job::step::{Bounds, Step};
-use crate::command::start_replay::{choose_filtering, forget_transform, why_not_again};
-use crate::context::Context;
+use crate::command::advance_job::step::{JobStep, StepLimits};
+use crate::command::start_replay::{clear_transform_result, replay_rejection, set_filtering};
+use crate::context::ApplyContext;
 use crate::job_outcome;
 use crate::jobs;
-use crate::keys::{DeadLetterKey, DestinationKey, JobKey, Key, prefix};
+use crate::keys::{DeadLetterKey, DestinationKey, JobKey, TableKey, prefix};
 use crate::lifecycle;
-use crate::query::page::just_after;
+use crate::query::page::successor_key;
 use crate::reject;
-use crate::store::{Direction, KeyRange, Read, StoreError};
-use crate::tables::{self, damaged, more};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if, damaged_error};
 
 /// Advances a job by one bounded step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,19 +46,19 @@ pub struct AdvanceJob {
     pub read_max: u32,
     /// Deliveries after the cursor that the leader has already scanned and found not to match the job. The step skips
     /// these deliveries without reading them.
-    pub passed_by: Option<PassedBy>,
+    pub skipped_range: Option<SkippedRange>,
 }
 
 /// Consecutive deliveries that a job skips.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct PassedBy {
+pub struct SkippedRange {
     /// The position of the last skipped delivery.
     pub to: JobCursor,
     /// The number of skipped deliveries.
     pub deliveries: u64,
 }
 
-message!(PassedBy = PassedBy { to, deliveries });
+message!(SkippedRange = PassedBy { to, deliveries });
 
 message!(
     AdvanceJob = AdvanceJob {
@@ -68,19 +68,22 @@ message!(
         from,
         taken_max,
         read_max,
-        passed_by
+        skipped_range: passed_by
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &AdvanceJob,
+) -> Result<Response, StoreError> {
     let key = JobKey {
         partition: command.partition,
         tenant: command.tenant,
         job: command.job,
     };
-    let bounds = Bounds {
-        taken: size(command.taken_max),
-        read: size(command.read_max),
+    let bounds = StepLimits {
+        taken: to_usize(command.taken_max),
+        read: to_usize(command.read_max),
     };
     if bounds.taken > limits::JOB_STEP_TAKEN_MAX || bounds.read > limits::JOB_STEP_READ_MAX {
         let limit = u64::try_from(limits::JOB_STEP_READ_MAX).unwrap_or(u64::MAX);
@@ -90,22 +93,22 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
         return Ok(reject::not_found("job", JobId(command.job)));
     };
     if job.state != JobState::Running || job.cursor != command.from {
-        return Ok(jobs::response(&job));
+        return Ok(jobs::job_response(&job));
     }
     if job.destination != DestinationNo(0)
         && context
-            .target(key.partition, key.tenant, job.destination)?
+            .destination_context(key.partition, key.tenant, job.destination)?
             .is_none_or(|target| target.removed)
     {
         // The job's destination was removed, together with its dead letters, so the job is cancelled.
-        jobs::end(&mut job, JobState::Cancelled, context.now, "");
-        let remover = remover(context, &key, &job)?;
-        jobs::record(context, &key, &job, remover.as_ref(), "")?;
+        jobs::mark_ended(&mut job, JobState::Cancelled, context.now, "");
+        let remover = removal_actor(context, &key, &job)?;
+        jobs::record_start_or_end(context, &key, &job, remover.as_ref(), "")?;
         jobs::put(context, &key, &job);
-        return Ok(jobs::response(&job));
+        return Ok(jobs::job_response(&job));
     }
 
-    if let Some(PassedBy { to, deliveries }) = command.passed_by
+    if let Some(SkippedRange { to, deliveries }) = command.skipped_range
         && job.window.is_some()
         && to.destination == job.cursor.destination
         && to.seq > job.cursor.seq
@@ -116,40 +119,48 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AdvanceJob) -> Res
     let step = match (job.kind, &job.window) {
         // A backfill's steps are run by `AdvanceBackfill`. This command only cancels a backfill whose destination has
         // been removed.
-        (JobKind::Backfill, _) => return Ok(jobs::response(&job)),
-        (JobKind::Retry, _) => waiting::look(context, &key, &job, bounds)?,
-        (JobKind::Recover, _) if job.cursor.at_dead_letters => look(context.txn, &key, &job, bounds)?,
-        (JobKind::Recover, _) => recovery::then_dead_letters(waiting::look(context, &key, &job, bounds)?),
-        (JobKind::Replay | JobKind::Discard, Some(window)) => {
-            window::look(context.txn, &key, &job, window, bounds)?
+        (JobKind::Backfill, _) => return Ok(jobs::job_response(&job)),
+        (JobKind::Retry, _) => waiting::scan_waiting(context, &key, &job, bounds)?,
+        (JobKind::Recover, _) if job.cursor.at_dead_letters => {
+            scan_dead_letters(context.txn, &key, &job, bounds)?
         }
-        (JobKind::Replay | JobKind::Discard, None) => look(context.txn, &key, &job, bounds)?,
+        (JobKind::Recover, _) => {
+            recovery::continue_with_dead_letters(waiting::scan_waiting(context, &key, &job, bounds)?)
+        }
+        (JobKind::Replay | JobKind::Discard, Some(window)) => {
+            window::scan_window(context.txn, &key, &job, window, bounds)?
+        }
+        (JobKind::Replay | JobKind::Discard, None) => scan_dead_letters(context.txn, &key, &job, bounds)?,
     };
     let mut taken = 0;
     for delivery in &step.taken {
-        taken += usize::from(take(context, &job, delivery)?);
+        taken += usize::from(apply_job_action(context, &job, delivery)?);
     }
-    job.taken += count(taken);
-    job.passed += count(step.passed + step.taken.len() - taken);
+    job.taken += to_u64(taken);
+    job.passed += to_u64(step.passed + step.taken.len() - taken);
     let ends_waiting = match job.kind == JobKind::Recover {
         true => step.cursor.at_dead_letters && !job.cursor.at_dead_letters,
         false => step.last,
     };
     if ends_waiting {
-        recovery::follow_rest(context, &key, &mut job)?;
+        recovery::track_remaining(context, &key, &mut job)?;
     }
     job.cursor = step.cursor;
     if step.last {
-        jobs::end(&mut job, JobState::Done, context.now, "");
-        jobs::record(context, &key, &job, job.audit_actor.as_ref(), &job.request_id)?;
+        jobs::mark_ended(&mut job, JobState::Done, context.now, "");
+        jobs::record_start_or_end(context, &key, &job, job.audit_actor.as_ref(), &job.request_id)?;
     }
     jobs::put(context, &key, &job);
-    Ok(jobs::response(&job))
+    Ok(jobs::job_response(&job))
 }
 
 /// Returns the actor who removed the job's destination, or `None` if the job's start was not recorded in the change
 /// log. The returned `Actor` has a name but no address. The address is in the change log entry for the removal.
-fn remover(context: &Context<'_, '_>, key: &JobKey, job: &Job) -> Result<Option<Actor>, StoreError> {
+fn removal_actor(
+    context: &ApplyContext<'_, '_>,
+    key: &JobKey,
+    job: &Job,
+) -> Result<Option<Actor>, StoreError> {
     if job.audit_actor.is_none() {
         return Ok(None);
     }
@@ -171,8 +182,13 @@ fn remover(context: &Context<'_, '_>, key: &JobKey, job: &Job) -> Result<Option<
 }
 
 /// Scans the dead letters after the job's cursor, and selects those that the next step replays or discards.
-fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step, StoreError> {
-    let place = |died: Timestamp, cursor: JobCursor| DeadLetterKey {
+fn scan_dead_letters(
+    read: &dyn StoreReader,
+    key: &JobKey,
+    job: &Job,
+    bounds: StepLimits,
+) -> Result<JobStep, StoreError> {
+    let key_at = |died: Timestamp, cursor: JobCursor| DeadLetterKey {
         partition: key.partition,
         tenant: key.tenant,
         destination: job.destination,
@@ -182,7 +198,7 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
     let range = KeyRange {
         // Start the scan after the job's cursor. Previous steps deleted the dead letters before the cursor, so a scan
         // that started earlier would waste time on their tombstones (RocksDB's deletion markers).
-        start: just_after(&place(job.cursor.died, job.cursor).encode()),
+        start: successor_key(&key_at(job.cursor.died, job.cursor).encode()),
         end: Some(prefix(&[
             &key.partition,
             &key.tenant,
@@ -191,7 +207,7 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
         ])),
         direction: Direction::Ascending,
     };
-    let mut step = Step::from(job.cursor);
+    let mut step = JobStep::starting_at(job.cursor);
     tables::scan(read, range, |letter: DeadLetterKey, row| {
         if step.is_full(bounds) {
             return Ok(step.stop());
@@ -206,25 +222,29 @@ fn look(read: &dyn Read, key: &JobKey, job: &Job, bounds: Bounds) -> Result<Step
         } else {
             step.passed += 1;
         }
-        Ok(more(true))
+        Ok(continue_if(true))
     })?;
     Ok(step)
 }
 
 /// Applies the job's action to a delivery. Returns whether the delivery changed.
-fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<bool, StoreError> {
-    let damage = |what| damaged(DeliveryKey::TABLE, &key.encode(), what);
+fn apply_job_action(
+    context: &mut ApplyContext<'_, '_>,
+    job: &Job,
+    key: &DeliveryKey,
+) -> Result<bool, StoreError> {
+    let damage = |detail| damaged_error(DeliveryKey::TABLE, &key.encode(), detail);
     let delivery = tables::get(context.txn, key)?;
     let mut delivery = delivery.ok_or_else(|| damage("a job refers to it, but it is missing"))?;
-    let target = context.target_of_delivery(key)?;
+    let target = context.delivery_destination(key)?;
     if job.retransform {
-        forget_transform(&mut delivery);
+        clear_transform_result(&mut delivery);
     }
-    choose_filtering(&mut delivery, job.refilter);
+    set_filtering(&mut delivery, job.refilter);
     let takes_waiting =
         job.kind == JobKind::Retry || (job.kind == JobKind::Recover && !job.cursor.at_dead_letters);
     if job.window.is_some() {
-        if why_not_again(context, target, key, &delivery)?.is_some() {
+        if replay_rejection(context, target, key, &delivery)?.is_some() {
             return Ok(false);
         }
     } else if !takes_waiting && !matches!(delivery.state, DeliveryState::Dead { .. }) {
@@ -234,16 +254,16 @@ fn take(context: &mut Context<'_, '_>, job: &Job, key: &DeliveryKey) -> Result<b
         lifecycle::discard(context, target, key, delivery, &job.actor)?;
     } else {
         // Like a replay job, a retry job starts a new run of the delivery, which resets the retry count.
-        job_outcome::follow(context, key, &mut delivery, job)?;
-        lifecycle::run_again(context, target, key, delivery)?;
+        job_outcome::track_delivery(context, key, &mut delivery, job)?;
+        lifecycle::start_new_run(context, target, key, delivery)?;
     }
     Ok(true)
 }
 
-fn size(number: u32) -> usize {
+fn to_usize(number: u32) -> usize {
     usize::try_from(number).unwrap_or(usize::MAX)
 }
 
-fn count(number: usize) -> u64 {
+fn to_u64(number: usize) -> u64 {
     u64::try_from(number).unwrap_or(u64::MAX)
 }

@@ -15,7 +15,7 @@ use crate::command::{
     CancelJob, ExpungeTenant, RemoveApiKey, cancel_deliveries, cancel_job, expunge_tenant, remove_api_key,
     remove_destination, remove_route, remove_tenant,
 };
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{RemovalKey, TenantRemovalKey};
 use crate::query::{api_keys, config, expunges, removals};
 use crate::store::StoreError;
@@ -34,7 +34,7 @@ pub struct AdvanceTenantRemoval {
 message!(AdvanceTenantRemoval = AdvanceTenantRemoval { partition, tenant });
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &AdvanceTenantRemoval,
 ) -> Result<Response, StoreError> {
     let key = TenantRemovalKey {
@@ -47,7 +47,7 @@ pub(super) fn handle(
         return Ok(Response::Advanced { rows: 0, done: true });
     };
     let destinations = tenant.destinations;
-    step(context, &key, &mut tenant, removal)?;
+    run_step(context, &key, &mut tenant, removal)?;
     Ok(Response::Advanced {
         rows: destinations - tenant.destinations,
         done: tenant.removed.is_some(),
@@ -55,8 +55,8 @@ pub(super) fn handle(
 }
 
 /// Runs one step, and writes the tenant and the removal's progress.
-pub(super) fn step(
-    context: &mut Context<'_, '_>,
+pub(super) fn run_step(
+    context: &mut ApplyContext<'_, '_>,
     key: &TenantRemovalKey,
     tenant: &mut Tenant,
     mut removal: TenantRemoval,
@@ -78,7 +78,7 @@ pub(super) fn step(
             request_id: removal.request_id.clone(),
             actor: removal.actor.clone(),
         };
-        let keys = expunges::keys(context.txn, &tenant.id)?;
+        let keys = expunges::erasure_keys(context.txn, &tenant.id)?;
         expunge_tenant::start(context, &keys, &erasure);
         removal.erasure_due = false;
         tables::put(context.txn, key, &removal);
@@ -90,7 +90,7 @@ pub(super) fn step(
 }
 
 fn revoke_keys(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     tenant: &Tenant,
     removal: &mut TenantRemoval,
 ) -> Result<(), StoreError> {
@@ -99,7 +99,7 @@ fn revoke_keys(
     if removal.keys_revoked {
         return Ok(());
     }
-    let keys = api_keys::of_tenant(context.txn, &tenant.id)?;
+    let keys = api_keys::list_for_tenant(context.txn, &tenant.id)?;
     removal.keys_revoked = keys.len() <= limits::REMOVAL_STEP_KEYS_MAX;
     for key in keys.into_iter().take(limits::REMOVAL_STEP_KEYS_MAX) {
         let revocation = RemoveApiKey {
@@ -112,17 +112,17 @@ fn revoke_keys(
 }
 
 fn cancel_jobs(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     key: &TenantRemovalKey,
     tenant: &Tenant,
     removal: &TenantRemoval,
 ) -> Result<(), StoreError> {
-    let all = jobs::of_tenant(context.txn, key.partition, key.tenant)?;
+    let all = jobs::list_for_tenant(context.txn, key.partition, key.tenant)?;
     for (_, job) in all.iter().filter(|(_, job)| !job.state.is_finished()) {
         let cancellation = CancelJob {
             tenant: tenant.id.clone(),
             job: job.number,
-            former_actor: String::new(),
+            legacy_actor: String::new(),
             request_id: removal.request_id.clone(),
             actor: Some(removal.actor.clone()),
         };
@@ -134,8 +134,8 @@ fn cancel_jobs(
 /// Removes the next destinations. It finds them by number, because a scan of their ids would iterate over the
 /// tombstones of all earlier steps.
 fn remove_destinations(
-    context: &mut Context<'_, '_>,
-    of: &TenantRemovalKey,
+    context: &mut ApplyContext<'_, '_>,
+    removal_key: &TenantRemovalKey,
     tenant: &mut Tenant,
     removal: &mut TenantRemoval,
 ) -> Result<(), StoreError> {
@@ -145,18 +145,19 @@ fn remove_destinations(
         .min(tenant.next_destination);
     let (request_id, actor) = (removal.request_id.as_str(), Some(&removal.actor));
     for number in (first..end).map(DestinationNo) {
-        let found = config::destination_by_number(context.txn, of.partition, of.tenant, number)?;
+        let found =
+            config::destination_by_number(context.txn, removal_key.partition, removal_key.tenant, number)?;
         let Some(mut destination) = found.filter(|destination| !destination.is_removed()) else {
             continue;
         };
         remove_destination::remove(context, tenant, &mut destination, request_id, actor);
         let key = RemovalKey {
-            partition: of.partition,
-            tenant: of.tenant,
+            partition: removal_key.partition,
+            tenant: removal_key.tenant,
             destination: number,
         };
         // Cancelling takes at least one command for each destination, so skip those that have nothing to cancel.
-        if cancel_deliveries::has_any(context, &key)? {
+        if cancel_deliveries::has_open_deliveries(context, &key)? {
             remove_destination::start_cancelling(context, tenant, &destination, request_id, actor);
         }
     }

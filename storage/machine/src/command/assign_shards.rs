@@ -6,8 +6,8 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::{Ownership, ShardId};
 
 use crate::codec::wire::{choice, message};
-use crate::context::Context;
-use crate::keys::{AssignmentKey, RestoredKey};
+use crate::context::ApplyContext;
+use crate::keys::{AssignmentKey, RestoreOriginKey};
 use crate::store::StoreError;
 use crate::tables;
 
@@ -37,7 +37,7 @@ pub struct ShardMove {
     /// The new owner.
     pub to: NodeId,
     /// How the shard moves.
-    pub how: MoveKind,
+    pub kind: MoveKind,
 }
 
 message!(AssignShards = AssignShards { moves });
@@ -47,19 +47,27 @@ message!(
         shard,
         from_epoch,
         to,
-        how
+        kind: how
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &AssignShards) -> Result<Response, StoreError> {
-    if tables::exists(context.txn, &RestoredKey {})? {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &AssignShards,
+) -> Result<Response, StoreError> {
+    if tables::exists(context.txn, &RestoreOriginKey {})? {
         return Ok(Response::Shards(0));
     }
     let mut changed = 0;
-    for wish in &command.moves {
-        let present = tables::get(context.txn, &AssignmentKey { shard: wish.shard })?;
-        if let Some(next) = moved(present, *wish) {
-            context.put_ownership(wish.shard, &next);
+    for shard_move in &command.moves {
+        let current = tables::get(
+            context.txn,
+            &AssignmentKey {
+                shard: shard_move.shard,
+            },
+        )?;
+        if let Some(next) = ownership_after_move(current, *shard_move) {
+            context.put_ownership(shard_move.shard, &next);
             changed += 1;
         }
     }
@@ -67,21 +75,23 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &AssignShards) -> R
 }
 
 /// Returns the assignment after the move, or `None` if the move has no effect.
-fn moved(present: Option<Ownership>, wish: ShardMove) -> Option<Ownership> {
-    let epoch = present.map_or(Epoch(0), |ownership| ownership.epoch);
-    if epoch != wish.from_epoch {
+fn ownership_after_move(current: Option<Ownership>, shard_move: ShardMove) -> Option<Ownership> {
+    let epoch = current.map_or(Epoch(0), |ownership| ownership.epoch);
+    if epoch != shard_move.from_epoch {
         return None;
     }
-    match wish.how {
+    match shard_move.kind {
         MoveKind::Give => Some(Ownership {
-            owner: wish.to,
+            owner: shard_move.to,
             epoch: Epoch(epoch.0 + 1),
             moving_to: None,
         }),
-        MoveKind::Ask => present
-            .filter(|ownership| ownership.owner != wish.to && ownership.moving_to != Some(wish.to))
+        MoveKind::Ask => current
+            .filter(|ownership| {
+                ownership.owner != shard_move.to && ownership.moving_to != Some(shard_move.to)
+            })
             .map(|ownership| Ownership {
-                moving_to: Some(wish.to),
+                moving_to: Some(shard_move.to),
                 ..ownership
             }),
     }

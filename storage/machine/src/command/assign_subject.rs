@@ -7,7 +7,7 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::reject;
 use crate::store::StoreError;
 use crate::tables::names;
@@ -23,8 +23,11 @@ pub struct AssignSubject {
 
 message!(AssignSubject = AssignSubject { tenant, subject });
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &AssignSubject) -> Result<Response, StoreError> {
-    let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &AssignSubject,
+) -> Result<Response, StoreError> {
+    let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     if tenant.subject.is_empty() {

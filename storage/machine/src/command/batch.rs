@@ -3,7 +3,7 @@
 use pushrail_model::ids::{BatchNumber, BootId, LogIndex, NodeId};
 use pushrail_model::time::Timestamp;
 
-use crate::codec::wire::{Field, Wire};
+use crate::codec::wire::{WireField, WireMessage};
 use crate::codec::{DecodeError, proto};
 use crate::command::Command;
 
@@ -36,7 +36,7 @@ pub struct Batch {
     pub commands: Vec<Command>,
 }
 
-impl Wire for Batch {
+impl WireMessage for Batch {
     type Message = proto::Batch;
 
     fn to_wire(&self) -> proto::Batch {
@@ -57,10 +57,10 @@ impl Wire for Batch {
             number: BatchNumber(message.number),
             lowest_open: BatchNumber(message.lowest_open),
             commands: commands
-                .map(|(place, command)| match command.command {
+                .map(|(index, command)| match command.command {
                     Some(kind) => Command::from_kind(kind),
                     // prost decodes an unknown `oneof` variant as `None`, so this command comes from a newer version.
-                    None => Err(DecodeError::UnknownCommand { place }),
+                    None => Err(DecodeError::UnknownCommand { index }),
                 })
                 .collect::<Result<_, _>>()?,
         })

@@ -11,13 +11,13 @@ use pushrail_model::time::Timestamp;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::{Context, DestinationContext};
-use crate::keys::{DeadLetterKey, DestinationKey, Key, RemovalKey, prefix};
+use crate::context::{ApplyContext, DestinationContext};
+use crate::keys::{DeadLetterKey, DestinationKey, RemovalKey, TableKey, prefix};
 use crate::lifecycle;
 use crate::query::due;
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::removed::Reached;
-use crate::tables::{self, damaged};
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::removed::RemovalCursor;
+use crate::tables::{self, damaged_error};
 
 /// Cancels some of a removed destination's open deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &CancelDeliveries,
 ) -> Result<Response, StoreError> {
     let key = RemovalKey {
@@ -51,17 +51,17 @@ pub(super) fn handle(
         return Ok(Response::Advanced { rows: 0, done: true });
     };
     let target = context
-        .target(command.partition, command.tenant, command.destination)?
-        .ok_or_else(|| missing(command))?;
+        .destination_context(command.partition, command.tenant, command.destination)?
+        .ok_or_else(|| missing_destination_error(command))?;
 
     // Read one extra row to learn whether any remain after this step.
     let limit = limits::COMMAND_CANCELS_MAX + 1;
-    let waiting = due::after(context.txn, target.queue, removal.waiting, Timestamp::MAX, limit)?;
-    let dead = letters(context.txn, &key, removal.dead, limit - waiting.len())?;
+    let waiting = due::list_after(context.txn, target.queue, removal.waiting, Timestamp::MAX, limit)?;
+    let dead = next_dead_letters(context.txn, &key, removal.dead, limit - waiting.len())?;
     let done = waiting.len() + dead.len() < limit;
     let mut rows = 0;
     for &(_, seq) in waiting.iter().chain(&dead).take(limits::COMMAND_CANCELS_MAX) {
-        cancel(context, target, command, seq)?;
+        cancel_delivery(context, target, command, seq)?;
         rows += 1;
     }
     removal.cancelled += u64::from(rows);
@@ -90,21 +90,30 @@ pub(super) fn handle(
 }
 
 /// Whether a destination has scheduled deliveries or dead letters.
-pub(super) fn has_any(context: &mut Context<'_, '_>, key: &RemovalKey) -> Result<bool, StoreError> {
-    let Some(target) = context.target(key.partition, key.tenant, key.destination)? else {
+pub(super) fn has_open_deliveries(
+    context: &mut ApplyContext<'_, '_>,
+    key: &RemovalKey,
+) -> Result<bool, StoreError> {
+    let Some(target) = context.destination_context(key.partition, key.tenant, key.destination)? else {
         return Ok(false);
     };
-    let waiting = due::after(context.txn, target.queue, Reached::default(), Timestamp::MAX, 1)?;
-    Ok(!waiting.is_empty() || !letters(context.txn, key, Reached::default(), 1)?.is_empty())
+    let waiting = due::list_after(
+        context.txn,
+        target.queue,
+        RemovalCursor::default(),
+        Timestamp::MAX,
+        1,
+    )?;
+    Ok(!waiting.is_empty() || !next_dead_letters(context.txn, key, RemovalCursor::default(), 1)?.is_empty())
 }
 
 /// Returns the positions of up to `limit` dead letters of the removed destination, starting at `(died, seq)`.
-fn letters(
-    read: &dyn Read,
+fn next_dead_letters(
+    read: &dyn StoreReader,
     removal: &RemovalKey,
-    (died, seq): Reached,
+    (died, seq): RemovalCursor,
     limit: usize,
-) -> Result<Vec<Reached>, StoreError> {
+) -> Result<Vec<RemovalCursor>, StoreError> {
     let (partition, tenant, destination) = (removal.partition, removal.tenant, removal.destination);
     let range = KeyRange {
         start: prefix(&[&partition, &tenant, &destination, &died, &seq]),
@@ -114,14 +123,14 @@ fn letters(
     if limit > 0 {
         tables::scan_keys(read, range, |key: DeadLetterKey| {
             letters.push((key.died, key.seq));
-            Ok(tables::more(letters.len() < limit))
+            Ok(tables::continue_if(letters.len() < limit))
         })?;
     }
     Ok(letters)
 }
 
-fn cancel(
-    context: &mut Context<'_, '_>,
+fn cancel_delivery(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     command: &CancelDeliveries,
     seq: EventSeq,
@@ -133,7 +142,7 @@ fn cancel(
         seq,
     };
     let delivery = tables::get(context.txn, &key)?.ok_or_else(|| {
-        damaged(
+        damaged_error(
             DeliveryKey::TABLE,
             &key.encode(),
             "the delivery of a due row or a dead letter is missing",
@@ -142,13 +151,13 @@ fn cancel(
     lifecycle::cancel(context, target, &key, delivery)
 }
 
-fn missing(command: &CancelDeliveries) -> StoreError {
+fn missing_destination_error(command: &CancelDeliveries) -> StoreError {
     let key = DestinationKey {
         partition: command.partition,
         tenant: command.tenant,
         destination: command.destination,
     };
-    damaged(
+    damaged_error(
         DestinationKey::TABLE,
         &key.encode(),
         "the destination of a removal is missing",

@@ -8,7 +8,7 @@ use pushrail_model::shard::Partition;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::jobs;
 use crate::keys::JobKey;
 use crate::reject;
@@ -24,7 +24,7 @@ pub struct CancelJob {
     pub job: JobNo,
     /// The caller's name. Only commands from older versions, which have no `actor`, set this field. It is empty in
     /// newer commands.
-    pub former_actor: String,
+    pub legacy_actor: String,
     /// The request id, for the change log.
     pub request_id: String,
     /// The caller. If `None`, no change log entry is written.
@@ -35,14 +35,17 @@ message!(
     CancelJob = CancelJob {
         tenant,
         job,
-        former_actor,
+        legacy_actor: former_actor,
         request_id,
         actor
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &CancelJob) -> Result<Response, StoreError> {
-    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &CancelJob,
+) -> Result<Response, StoreError> {
+    let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let key = JobKey {
@@ -54,10 +57,10 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &CancelJob) -> Resu
         return Ok(reject::not_found("job", JobId(command.job)));
     };
     if !job.state.is_finished() {
-        let name = changes::name_of(command.actor.as_ref(), &command.former_actor);
-        jobs::end(&mut job, JobState::Cancelled, context.now, name);
-        jobs::record(context, &key, &job, command.actor.as_ref(), &command.request_id)?;
+        let name = changes::actor_name_or(command.actor.as_ref(), &command.legacy_actor);
+        jobs::mark_ended(&mut job, JobState::Cancelled, context.now, name);
+        jobs::record_start_or_end(context, &key, &job, command.actor.as_ref(), &command.request_id)?;
         jobs::put(context, &key, &job);
     }
-    Ok(jobs::response(&job))
+    Ok(jobs::job_response(&job))
 }

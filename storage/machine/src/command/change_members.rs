@@ -10,9 +10,9 @@ use pushrail_model::member::{DesiredMember, DesiredStatus, NodeAddresses};
 use pushrail_model::response::{Rejection, Response};
 
 use crate::changes;
-use crate::codec::wire::{Field, chosen, message};
+use crate::codec::wire::{WireField, message, require_oneof};
 use crate::codec::{DecodeError, proto};
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::MemberKey;
 use crate::query::members;
 use crate::store::StoreError;
@@ -65,12 +65,12 @@ pub enum MemberChange {
 
 message!(ChangeMembers = ChangeMembers { change, seen, actor });
 
-impl Field<Option<proto::change_members::Change>> for MemberChange {
+impl WireField<Option<proto::change_members::Change>> for MemberChange {
     fn to_field(&self) -> Option<proto::change_members::Change> {
         use proto::change_members::Change;
         Some(match self {
-            Self::Add { node, addresses } => Change::Add(member(*node, addresses)),
-            Self::Move { node, addresses } => Change::Move(member(*node, addresses)),
+            Self::Add { node, addresses } => Change::Add(member_to_proto(*node, addresses)),
+            Self::Move { node, addresses } => Change::Move(member_to_proto(*node, addresses)),
             Self::Remove { node } => Change::Remove(node.0),
             Self::Replace {
                 node,
@@ -78,7 +78,7 @@ impl Field<Option<proto::change_members::Change>> for MemberChange {
                 addresses,
             } => Change::Replace(proto::ReplaceMember {
                 node: node.0,
-                successor: Some(member(*successor, addresses)),
+                successor: Some(member_to_proto(*successor, addresses)),
             }),
         })
     }
@@ -88,19 +88,19 @@ impl Field<Option<proto::change_members::Change>> for MemberChange {
         name: &'static str,
     ) -> Result<Self, DecodeError> {
         use proto::change_members::Change;
-        Ok(match chosen(found, name)? {
+        Ok(match require_oneof(found, name)? {
             Change::Add(added) => {
-                let (node, addresses) = member_from(added)?;
+                let (node, addresses) = member_from_proto(added)?;
                 Self::Add { node, addresses }
             }
             Change::Move(moved) => {
-                let (node, addresses) = member_from(moved)?;
+                let (node, addresses) = member_from_proto(moved)?;
                 Self::Move { node, addresses }
             }
             Change::Remove(node) => Self::Remove { node: NodeId(node) },
             Change::Replace(replaced) => {
                 let missing = DecodeError::Missing { field: "successor" };
-                let (successor, addresses) = member_from(replaced.successor.ok_or(missing)?)?;
+                let (successor, addresses) = member_from_proto(replaced.successor.ok_or(missing)?)?;
                 Self::Replace {
                     node: NodeId(replaced.node),
                     successor,
@@ -111,63 +111,66 @@ impl Field<Option<proto::change_members::Change>> for MemberChange {
     }
 }
 
-fn member(node: NodeId, addresses: &NodeAddresses) -> proto::MemberAt {
+fn member_to_proto(node: NodeId, addresses: &NodeAddresses) -> proto::MemberAt {
     proto::MemberAt {
         node: node.0,
         addresses: addresses.to_field(),
     }
 }
 
-fn member_from(message: proto::MemberAt) -> Result<(NodeId, NodeAddresses), DecodeError> {
-    let addresses = Field::from_field(message.addresses, "a member's addresses")?;
+fn member_from_proto(message: proto::MemberAt) -> Result<(NodeId, NodeAddresses), DecodeError> {
+    let addresses = WireField::from_field(message.addresses, "a member's addresses")?;
     Ok((NodeId(message.node), addresses))
 }
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &ChangeMembers) -> Result<Response, StoreError> {
-    let present = members::wishes(context.txn)?;
-    let wanted = wanted(&command.change, &present);
-    let gone = |node: &NodeId| present.get(node).is_some_and(DesiredMember::is_retired);
-    if let Some((node, _, _)) = wanted
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &ChangeMembers,
+) -> Result<Response, StoreError> {
+    let current = members::desired_members(context.txn)?;
+    let desired_rows = desired_members(&command.change, &current);
+    let is_retired = |node: &NodeId| current.get(node).is_some_and(DesiredMember::is_retired);
+    if let Some((node, _, _)) = desired_rows
         .iter()
-        .find(|(node, wish, _)| gone(node) && !wish.is_retired())
+        .find(|(node, desired, _)| is_retired(node) && !desired.is_retired())
     {
         return Ok(Response::Rejected(Rejection::RemovedSince {
             kind: "node".to_owned(),
             id: node.to_string(),
         }));
     }
-    let new: Vec<(NodeId, DesiredMember, Action)> = wanted
+    let new: Vec<(NodeId, DesiredMember, Action)> = desired_rows
         .into_iter()
-        .filter(|(node, wish, _)| {
-            let known = present.get(node);
-            known.is_none_or(|known| (&known.addresses, known.status) != (&wish.addresses, wish.status))
+        .filter(|(node, desired, _)| {
+            let known = current.get(node);
+            known.is_none_or(|known| (&known.addresses, known.status) != (&desired.addresses, desired.status))
         })
         .collect();
     if new.is_empty() {
         return Ok(Response::Done);
     }
-    let last = present
+    let last = current
         .values()
-        .map(|wish| wish.changed)
+        .map(|desired| desired.changed)
         .max()
         .unwrap_or_default();
     if last > command.seen {
         return Ok(Response::Rejected(Rejection::VersionMoved { current: last.0 }));
     }
-    for (node, wish, action) in new {
+    for (node, desired, action) in new {
         let object = |addresses: &NodeAddresses| ObjectState::Member {
             addresses: addresses.clone(),
         };
         let details = ChangeDetails {
-            before: present.get(&node).map(|known| object(&known.addresses)),
-            after: (!wish.is_retired()).then(|| object(&wish.addresses)),
+            before: current.get(&node).map(|known| object(&known.addresses)),
+            after: (!desired.is_retired()).then(|| object(&desired.addresses)),
             ..ChangeDetails::new(&TenantId::none(), &node.to_string(), action)
         };
         let changed = context.index;
         tables::put(
             context.txn,
             &MemberKey { node },
-            &DesiredMember { changed, ..wish },
+            &DesiredMember { changed, ..desired },
         );
         changes::record(context, command.actor.as_ref(), "", details);
     }
@@ -175,26 +178,26 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ChangeMembers) -> 
 }
 
 /// Returns the member rows that `change` would write, each with its action for the change log.
-fn wanted(
+fn desired_members(
     change: &MemberChange,
-    present: &BTreeMap<NodeId, DesiredMember>,
+    current: &BTreeMap<NodeId, DesiredMember>,
 ) -> Vec<(NodeId, DesiredMember, Action)> {
     let stays = |node: NodeId, addresses: &NodeAddresses, action| {
-        let wish = DesiredMember {
+        let desired = DesiredMember {
             addresses: addresses.clone(),
             status: DesiredStatus::Active,
             changed: LogIndex(0),
         };
-        (node, wish, action)
+        (node, desired, action)
     };
     let leaves = |node: NodeId, successor| {
-        let known = present.get(&node);
-        let wish = DesiredMember {
+        let known = current.get(&node);
+        let desired = DesiredMember {
             addresses: known.map(|known| known.addresses.clone()).unwrap_or_default(),
             status: DesiredStatus::Retired { successor },
             changed: LogIndex(0),
         };
-        (node, wish, Action::MemberRemoved)
+        (node, desired, Action::MemberRemoved)
     };
     match change {
         MemberChange::Add { node, addresses } => vec![stays(*node, addresses, Action::MemberAdded)],

@@ -8,13 +8,13 @@ use pushrail_model::limits;
 use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::keys::{CauseCountKey, DeadLetterKey, Key};
-use crate::query::page::just_after;
+use crate::context::ApplyContext;
+use crate::keys::{CauseCountKey, DeadLetterKey, TableKey};
+use crate::query::page::successor_key;
 use crate::reject;
 use crate::store::{KeyRange, StoreError};
 use crate::tables;
-use crate::tables::counts::CauseCounting;
+use crate::tables::counts::CauseCountProgress;
 
 /// Runs one step of counting existing dead letters by cause. The steps go through the dead letters in key order. Once a
 /// step has covered a key range, adding or removing a dead letter in that range also updates the counters.
@@ -29,26 +29,31 @@ pub struct CountCauses {
 
 message!(CountCauses = CountCauses { from, read_max });
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &CountCauses) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &CountCauses,
+) -> Result<Response, StoreError> {
     let read_max = usize::try_from(command.read_max).unwrap_or(usize::MAX);
     if read_max > limits::JOB_STEP_READ_MAX {
         let limit = u64::try_from(limits::JOB_STEP_READ_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("dead letters in a step", limit));
     }
-    let counting = context.counting()?;
+    let counting = context.cause_counting()?;
     if counting.done || counting.counted_to != command.from {
         return Ok(Response::Done);
     }
 
     let mut range = KeyRange::prefix(&[]);
     if !command.from.is_empty() {
-        range.start = just_after(&command.from);
+        range.start = successor_key(&command.from);
     }
-    let letters = tables::rows::<DeadLetterKey>(context.txn, range, read_max)?;
+    let letters = tables::read_rows::<DeadLetterKey>(context.txn, range, read_max)?;
     for (key, letter) in &letters {
-        context.tally.letter_enters(CauseCountKey::of(key, letter.cause));
+        context
+            .tally
+            .increment_cause(CauseCountKey::for_dead_letter(key, letter.cause));
     }
-    context.put_counting(CauseCounting {
+    context.put_cause_counting(CauseCountProgress {
         counted_to: letters
             .last()
             .map_or_else(|| command.from.clone(), |(key, _)| key.encode().into()),

@@ -10,7 +10,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{DestinationCountsKey, DestinationKey};
 use crate::store::StoreError;
 use crate::tables::{self, names};
@@ -28,7 +28,7 @@ pub struct DisableDestination {
     /// no effect if a delivery has succeeded since the leader read that state.
     pub failing_since: Timestamp,
     /// A human-readable reason.
-    pub why: String,
+    pub reason: String,
     /// The actor for the change log.
     pub actor: Option<Actor>,
 }
@@ -39,13 +39,13 @@ message!(
         tenant,
         destination,
         failing_since,
-        why,
+        reason: why,
         actor
     }
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &DisableDestination,
 ) -> Result<Response, StoreError> {
     let DisableDestination {
@@ -54,7 +54,7 @@ pub(super) fn handle(
         destination,
         ..
     } = *command;
-    let place = DestinationKey {
+    let destination_key = DestinationKey {
         partition,
         tenant,
         destination,
@@ -65,13 +65,19 @@ pub(super) fn handle(
         destination,
     };
     let since = tables::get(context.txn, &counts)?.and_then(|counts| counts.latest.failing_since);
-    let found = tables::get(context.txn, &place)?;
+    let found = tables::get(context.txn, &destination_key)?;
     let found = found.filter(|found| found.state == DestinationState::Active);
     let still_failing = found.filter(|_| since == Some(command.failing_since));
     let disabled = still_failing.is_some();
     if let Some(destination) = still_failing {
-        let why = command.why.clone();
-        disable(context, &place, destination, why, command.actor.as_ref())?;
+        let reason = command.reason.clone();
+        disable(
+            context,
+            &destination_key,
+            destination,
+            reason,
+            command.actor.as_ref(),
+        )?;
     }
     Ok(Response::Swept {
         dropped: u64::from(disabled),
@@ -82,22 +88,22 @@ pub(super) fn handle(
 
 /// Disables a destination, which stops its deliveries until it is resumed.
 pub(super) fn disable(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     key: &DestinationKey,
     mut destination: Destination,
-    why: String,
+    reason: String,
     actor: Option<&Actor>,
 ) -> Result<(), StoreError> {
-    let before = changes::destination(&destination);
-    destination.state = DestinationState::Disabled { why };
+    let before = changes::destination_snapshot(&destination);
+    destination.state = DestinationState::Disabled { why: reason };
     destination.held_since = destination.held_since.or(Some(context.now));
     destination.version += 1;
     context.put_destination(key.partition, key.tenant, &destination);
-    let tenant = names::of_tenant(context.txn, key.partition, key.tenant)?;
+    let tenant = names::tenant_id(context.txn, key.partition, key.tenant)?;
     let details = ChangeDetails {
         version: destination.version,
         before,
-        after: changes::destination(&destination),
+        after: changes::destination_snapshot(&destination),
         ..ChangeDetails::new(&tenant, destination.id.as_str(), Action::DestinationDisabled)
     };
     changes::record(context, actor, "", details);

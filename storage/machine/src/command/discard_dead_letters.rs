@@ -9,9 +9,9 @@ use pushrail_model::replay::DiscardOutcome;
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
-use crate::changes::{self, Chosen};
+use crate::changes::{self, SelectedDelivery};
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::lifecycle;
 use crate::reject;
 use crate::store::StoreError;
@@ -25,7 +25,7 @@ pub struct DiscardDeadLetters {
     pub tenant: TenantId,
     /// The caller's name. Only commands from older versions, which have no `actor`, set this field. It is empty in
     /// newer commands.
-    pub former_actor: String,
+    pub legacy_actor: String,
     /// The tenant's deliveries to discard, at most [`pushrail_model::limits::COMMAND_DISCARDS_MAX`].
     pub deliveries: Vec<DeliveryKey>,
     /// The request id, for the change log.
@@ -37,7 +37,7 @@ pub struct DiscardDeadLetters {
 message!(
     DiscardDeadLetters = DiscardDeadLetters {
         tenant,
-        former_actor,
+        legacy_actor: former_actor,
         deliveries,
         request_id,
         actor
@@ -45,26 +45,26 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &DiscardDeadLetters,
 ) -> Result<Response, StoreError> {
-    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+    let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     if command.deliveries.len() > limits::COMMAND_DISCARDS_MAX {
         let limit = u64::try_from(limits::COMMAND_DISCARDS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("deliveries in a discard", limit));
     }
-    let of_tenant = (Partition::for_tenant(&tenant.id), tenant.number);
+    let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
     let mut discarded = Vec::new();
-    let answers = command.deliveries.iter().map(|key| {
-        if (key.partition, key.tenant) == of_tenant {
+    let responses = command.deliveries.iter().map(|key| {
+        if (key.partition, key.tenant) == tenant_key {
             discard(context, command, key, &mut discarded)
         } else {
             Ok(DiscardOutcome::Unknown)
         }
     });
-    let answers = answers.collect::<Result<_, _>>()?;
+    let responses = responses.collect::<Result<_, _>>()?;
     changes::record_by_destination(
         context,
         command.actor.as_ref(),
@@ -73,23 +73,23 @@ pub(super) fn handle(
         &discarded,
         false,
     )?;
-    Ok(Response::Discards(answers))
+    Ok(Response::Discards(responses))
 }
 
 fn discard(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &DiscardDeadLetters,
     key: &DeliveryKey,
-    discarded: &mut Vec<Chosen>,
+    discarded: &mut Vec<SelectedDelivery>,
 ) -> Result<DiscardOutcome, StoreError> {
     let Some(delivery) = tables::get(context.txn, key)? else {
         return Ok(DiscardOutcome::Unknown);
     };
     match delivery.state {
         DeliveryState::Dead { .. } => {
-            let target = context.target_of_delivery(key)?;
-            discarded.push(Chosen::of(key, delivery.destination_index));
-            let actor = changes::name_of(command.actor.as_ref(), &command.former_actor);
+            let target = context.delivery_destination(key)?;
+            discarded.push(SelectedDelivery::from_key(key, delivery.destination_index));
+            let actor = changes::actor_name_or(command.actor.as_ref(), &command.legacy_actor);
             lifecycle::discard(context, target, key, delivery, actor)?;
             Ok(DiscardOutcome::Discarded)
         }

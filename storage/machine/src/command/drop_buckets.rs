@@ -13,12 +13,12 @@ use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::{choice, message};
-use crate::context::Context;
-use crate::keys::{KeptKeyExpiryKey, KeptKeyKey, Key, RequestExpiryKey, prefix};
-use crate::purge::Run;
+use crate::context::ApplyContext;
+use crate::keys::{IdempotencyExpiryKey, IdempotencyRecordKey, RequestExpiryKey, TableKey, prefix};
+use crate::purge::RangeDeleter;
 use crate::reject;
 use crate::retention;
-use crate::store::{KeyRange, Read, StoreError, Table, prefix_end};
+use crate::store::{KeyRange, StoreError, StoreReader, Table, prefix_end};
 use crate::tables;
 
 /// Deletes one day or hour of expired rows, for some tenants of one partition.
@@ -27,7 +27,7 @@ pub struct DropBuckets {
     /// The partition.
     pub partition: Partition,
     /// The kind of rows to delete.
-    pub rows: Bucketed,
+    pub rows: BucketKind,
     /// The bucket's day or hour, counted from the Unix epoch.
     pub bucket: u32,
     /// The tenants whose rows are deleted, at most [`pushrail_model::limits::UPKEEP_TENANTS_MAX`]. A tenant is skipped
@@ -38,7 +38,7 @@ pub struct DropBuckets {
 
 /// The kinds of rows that are grouped by day or hour, so that a whole group (a bucket) can be deleted at once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Bucketed {
+pub enum BucketKind {
     /// The attempt log, by the day on which an attempt began.
     Attempts,
     /// Idempotency keys, by the hour in which they would expire under the default retention.
@@ -59,7 +59,7 @@ message!(
     }
 );
 choice!(
-    Bucketed = Bucketed {
+    BucketKind = Bucketed {
         Attempts,
         IdempotencyKeys,
         Requests,
@@ -67,33 +67,40 @@ choice!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &DropBuckets,
+) -> Result<Response, StoreError> {
     if command.tenants.len() > limits::UPKEEP_TENANTS_MAX {
         let limit = u64::try_from(limits::UPKEEP_TENANTS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("tenants in a drop of buckets", limit));
     }
-    let mut over = BTreeSet::new();
+    let mut expired_tenants = BTreeSet::new();
     for &tenant in &command.tenants {
         let retention = context.retention(command.partition, tenant)?;
-        if retention::bucket_over(command.rows, command.bucket, &retention, context.now) {
-            over.insert(tenant);
+        if retention::is_bucket_expired(command.rows, command.bucket, &retention, context.now) {
+            expired_tenants.insert(tenant);
         }
     }
     match command.rows {
-        Bucketed::Attempts => drop_attempts(context, command, &over),
-        Bucketed::IdempotencyKeys => drop_keys(context, command, &over),
-        Bucketed::Requests => drop_requests(context, command),
-        Bucketed::Minutes => drop_minutes(context, command),
+        BucketKind::Attempts => drop_attempts(context, command, &expired_tenants),
+        BucketKind::IdempotencyKeys => drop_idempotency_keys(context, command, &expired_tenants),
+        BucketKind::Requests => drop_requests(context, command),
+        BucketKind::Minutes => drop_minute_counters(context, command),
     }
 }
 
 /// Deletes an hour of per-minute counters for all tenants of the partition.
-fn drop_minutes(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<Response, StoreError> {
+fn drop_minute_counters(
+    context: &mut ApplyContext<'_, '_>,
+    command: &DropBuckets,
+) -> Result<Response, StoreError> {
     let start = prefix(&[&command.bucket, &command.partition]);
-    let is_over = retention::bucket_over(command.rows, command.bucket, &Retention::default(), context.now);
+    let is_over =
+        retention::is_bucket_expired(command.rows, command.bucket, &Retention::default(), context.now);
     let mut dropped = 0;
     if let Some(end) = prefix_end(&start).filter(|_| is_over)
-        && any(context.txn, Table::MinuteCounts, &start, &end)?
+        && has_rows(context.txn, Table::MinuteCounts, &start, &end)?
     {
         context.txn.delete_range(Table::MinuteCounts, start, end);
         dropped = 1;
@@ -107,21 +114,21 @@ fn drop_minutes(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<
 
 /// Deletes one hour of stored request results for all tenants of the partition. The results are keyed by tenant id and
 /// not by tenant number, because a result can outlive its tenant.
-fn drop_requests(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result<Response, StoreError> {
+fn drop_requests(context: &mut ApplyContext<'_, '_>, command: &DropBuckets) -> Result<Response, StoreError> {
     let mut expired = Vec::new();
-    if retention::bucket_over(command.rows, command.bucket, &Retention::default(), context.now) {
+    if retention::is_bucket_expired(command.rows, command.bucket, &Retention::default(), context.now) {
         let range = KeyRange::prefix(&prefix(&[&command.bucket, &command.partition]));
         tables::scan_keys(context.txn, range, |key: RequestExpiryKey| {
             expired.push(key);
-            Ok(tables::more(expired.len() < limits::UPKEEP_ROWS_MAX))
+            Ok(tables::continue_if(expired.len() < limits::UPKEEP_ROWS_MAX))
         })?;
     }
-    let mut run = Run::default();
+    let mut run = RangeDeleter::default();
     for key in &expired {
-        tables::delete(context.txn, &key.request());
+        tables::delete(context.txn, &key.request_key());
         run.add(key.encode());
     }
-    run.end(context.txn, RequestExpiryKey::TABLE);
+    run.flush(context.txn, RequestExpiryKey::TABLE);
     Ok(Response::Swept {
         dropped: u64::try_from(expired.len()).unwrap_or(u64::MAX),
         retained: 0,
@@ -129,29 +136,29 @@ fn drop_requests(context: &mut Context<'_, '_>, command: &DropBuckets) -> Result
     })
 }
 
-/// Deletes one day of attempts for the tenants in `over`.
+/// Deletes one day of attempts for the tenants in `expired_tenants`.
 ///
 /// Keys of the attempt log and its indexes start with the day, the partition and the tenant, so a tenant's day is one
 /// key range in each table. Adjacent ranges are merged. If all tenants of a partition have the same retention, deleting
 /// a day therefore takes only one range deletion per table.
 fn drop_attempts(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &DropBuckets,
-    over: &BTreeSet<TenantNo>,
+    expired_tenants: &BTreeSet<TenantNo>,
 ) -> Result<Response, StoreError> {
     let mut dropped = 0;
     let mut runs: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
-    for tenant in over {
+    for tenant in expired_tenants {
         let start = prefix(&[&command.bucket, &command.partition, tenant]);
         let Some(end) = prefix_end(&start) else {
             continue;
         };
-        if !any_attempts(context.txn, &start, &end)? {
+        if !has_attempts(context.txn, &start, &end)? {
             continue;
         }
         dropped += 1;
         match runs.last_mut() {
-            Some(run) if !any_attempts(context.txn, &run.1, &start)? => run.1 = end,
+            Some(run) if !has_attempts(context.txn, &run.1, &start)? => run.1 = end,
             Some(_) | None => runs.push((start, end)),
         }
     }
@@ -166,7 +173,7 @@ fn drop_attempts(
         }
         // The `AttemptsByRecord` table has rows only from data format 2 on. Delete the key range from that table only
         // if the range contains rows.
-        if any(context.txn, Table::AttemptsByRecord, &start, &end)? {
+        if has_rows(context.txn, Table::AttemptsByRecord, &start, &end)? {
             context
                 .txn
                 .delete_range(Table::AttemptsByRecord, start.clone(), end.clone());
@@ -183,11 +190,11 @@ fn drop_attempts(
 /// Whether the `Attempts` table or its index `AttemptsByRecord` has a row in this key range. The index can have a row
 /// even if the table has none: an attempt that starts before midnight and is recorded after midnight is indexed under
 /// the next day.
-fn any_attempts(read: &dyn Read, start: &[u8], end: &[u8]) -> Result<bool, StoreError> {
-    Ok(any(read, Table::Attempts, start, end)? || any(read, Table::AttemptsByRecord, start, end)?)
+fn has_attempts(read: &dyn StoreReader, start: &[u8], end: &[u8]) -> Result<bool, StoreError> {
+    Ok(has_rows(read, Table::Attempts, start, end)? || has_rows(read, Table::AttemptsByRecord, start, end)?)
 }
 
-fn any(read: &dyn Read, table: Table, start: &[u8], end: &[u8]) -> Result<bool, StoreError> {
+fn has_rows(read: &dyn StoreReader, table: Table, start: &[u8], end: &[u8]) -> Result<bool, StoreError> {
     let mut any = false;
     let range = KeyRange {
         end: Some(end.to_vec()),
@@ -196,7 +203,7 @@ fn any(read: &dyn Read, table: Table, start: &[u8], end: &[u8]) -> Result<bool, 
     if !range.is_empty() {
         read.scan(table, range, &mut |_, _| {
             any = true;
-            Ok(tables::more(false))
+            Ok(tables::continue_if(false))
         })?;
     }
     Ok(any)
@@ -204,26 +211,26 @@ fn any(read: &dyn Read, table: Table, start: &[u8], end: &[u8]) -> Result<bool, 
 
 /// Deletes expired idempotency keys. Their rows are sorted by hash and not by time, so they are deleted one by one. The
 /// expiry index contains each key's hash, so the rows need not be read first.
-fn drop_keys(
-    context: &mut Context<'_, '_>,
+fn drop_idempotency_keys(
+    context: &mut ApplyContext<'_, '_>,
     command: &DropBuckets,
-    over: &BTreeSet<TenantNo>,
+    expired_tenants: &BTreeSet<TenantNo>,
 ) -> Result<Response, StoreError> {
     let mut expired = Vec::new();
-    for tenant in over {
-        let wanted = limits::UPKEEP_ROWS_MAX - expired.len();
-        if wanted == 0 {
+    for tenant in expired_tenants {
+        let remaining = limits::UPKEEP_ROWS_MAX - expired.len();
+        if remaining == 0 {
             break;
         }
         let range = KeyRange::prefix(&prefix(&[&command.bucket, &command.partition, tenant]));
-        let end = expired.len() + wanted;
-        tables::scan_keys(context.txn, range, |key: KeptKeyExpiryKey| {
+        let end = expired.len() + remaining;
+        tables::scan_keys(context.txn, range, |key: IdempotencyExpiryKey| {
             expired.push(key);
-            Ok(tables::more(expired.len() < end))
+            Ok(tables::continue_if(expired.len() < end))
         })?;
     }
     for key in &expired {
-        let kept = KeptKeyKey {
+        let kept = IdempotencyRecordKey {
             partition: key.partition,
             tenant: key.tenant,
             hash: key.hash,
@@ -232,12 +239,12 @@ fn drop_keys(
     }
     // Delete the expiry rows tenant by tenant. A range across tenants could include another tenant's rows that have not
     // expired.
-    for of_tenant in expired.chunk_by(|one, next| one.tenant == next.tenant) {
-        let mut run = Run::default();
-        for key in of_tenant {
+    for tenant_rows in expired.chunk_by(|previous, next| previous.tenant == next.tenant) {
+        let mut run = RangeDeleter::default();
+        for key in tenant_rows {
             run.add(key.encode());
         }
-        run.end(context.txn, KeptKeyExpiryKey::TABLE);
+        run.flush(context.txn, IdempotencyExpiryKey::TABLE);
     }
     Ok(Response::Swept {
         dropped: u64::try_from(expired.len()).unwrap_or(u64::MAX),

@@ -10,15 +10,15 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::event_index::{self, EventIndexRow};
-use crate::keys::{BackfilledKey, EventCursorKey, EventKey, Key, RetainedKey, prefix};
-use crate::purge::{self, Run};
-use crate::query::page::just_after;
+use crate::keys::{BackfillWatermarkKey, EventCursorKey, EventKey, RetainedEventKey, TableKey, prefix};
+use crate::purge::{self, RangeDeleter};
+use crate::query::page::successor_key;
 use crate::reject;
-use crate::retention::{self, Need};
+use crate::retention::{self, RetentionNeed};
 use crate::store::{Direction, KeyRange, StoreError};
-use crate::tables::retained::{Backfilled, EventCursor, Retained};
+use crate::tables::retained::{BackfillWatermark, EventCursor, RetainedEvent};
 use crate::tables::{self, events, transformed};
 
 /// Deletes a tenant's oldest expired events, or marks them as retained.
@@ -51,23 +51,28 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropEvents) -> Result<Response, StoreError> {
-    if let Some(rejected) = beyond_bounds(command) {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &DropEvents,
+) -> Result<Response, StoreError> {
+    if let Some(rejected) = check_limits(command) {
         return Ok(rejected);
     }
-    if !due(context, command)? {
+    if !is_applicable(context, command)? {
         return Ok(Response::Swept {
             dropped: 0,
             retained: 0,
             more: false,
         });
     }
-    let deliveries = deliveries(context, command)?;
+    let deliveries = read_deliveries(context, command)?;
     let retention = context.retention(command.partition, command.tenant)?;
-    let needs = needs(&deliveries, |state| Need::of(state, &retention, context.now));
-    let need_of = |seq: &EventSeq| needs.get(seq).map_or(Need::Nothing, |(need, _)| *need);
+    let needs = collect_retention_needs(&deliveries, |state| {
+        RetentionNeed::for_state(state, &retention, context.now)
+    });
+    let need_of = |seq: &EventSeq| needs.get(seq).map_or(RetentionNeed::Nothing, |(need, _)| *need);
 
-    let mut run = Run::default();
+    let mut run = RangeDeleter::default();
     for &seq in &command.events {
         let key = EventKey {
             partition: command.partition,
@@ -75,24 +80,31 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropEvents) -> Res
             seq,
         };
         match need_of(&seq) {
-            Need::Nothing => run.add(key.encode()),
-            need @ (Need::Record | Need::All) => {
-                run.end(context.txn, EventKey::TABLE);
-                carry(context, command, seq, need, &needs)?;
+            RetentionNeed::Nothing => run.add(key.encode()),
+            need @ (RetentionNeed::Metadata | RetentionNeed::All) => {
+                run.flush(context.txn, EventKey::TABLE);
+                retain_event(context, command, seq, need, &needs)?;
             }
         }
     }
-    run.end(context.txn, EventKey::TABLE);
-    let of = (command.partition, command.tenant);
-    event_index::delete(context, of, &command.events, &command.index, |seq| {
-        need_of(seq) == Need::Nothing
+    run.flush(context.txn, EventKey::TABLE);
+    let tenant_key = (command.partition, command.tenant);
+    event_index::delete(context, tenant_key, &command.events, &command.index, |seq| {
+        need_of(seq) == RetentionNeed::Nothing
     });
     if let (Some(&first), Some(&last)) = (command.events.first(), command.events.last()) {
-        transformed::delete(context.txn, of, first..=last, |seq| need_of(seq) == Need::Nothing)?;
+        transformed::delete(context.txn, tenant_key, first..=last, |seq| {
+            need_of(seq) == RetentionNeed::Nothing
+        })?;
     }
-    forget_deliveries(context, &deliveries, |seq| need_of(seq) == Need::Nothing)?;
-    advance(context, command);
-    let retained = u64::try_from(needs.values().filter(|(need, _)| *need != Need::Nothing).count());
+    delete_deliveries(context, &deliveries, |seq| need_of(seq) == RetentionNeed::Nothing)?;
+    advance_cursor(context, command);
+    let retained = u64::try_from(
+        needs
+            .values()
+            .filter(|(need, _)| *need != RetentionNeed::Nothing)
+            .count(),
+    );
     let retained = retained.unwrap_or(u64::MAX);
     let all = u64::try_from(command.events.len()).unwrap_or(u64::MAX);
     Ok(Response::Swept {
@@ -102,7 +114,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropEvents) -> Res
     })
 }
 
-fn beyond_bounds(command: &DropEvents) -> Option<Response> {
+fn check_limits(command: &DropEvents) -> Option<Response> {
     let bounds = [
         (
             "events in a drop",
@@ -123,14 +135,14 @@ fn beyond_bounds(command: &DropEvents) -> Option<Response> {
     bounds
         .into_iter()
         .find(|(_, found, limit)| found > limit)
-        .map(|(what, _, limit)| reject::limit_reached(what, u64::try_from(limit).unwrap_or(u64::MAX)))
+        .map(|(resource, _, limit)| reject::limit_reached(resource, u64::try_from(limit).unwrap_or(u64::MAX)))
 }
 
 /// Whether the command starts at the tenant's deletion cursor, and its events are in order and have all expired. Events
 /// are sorted by acceptance time, so only the last event's expiry is checked.
-fn due(context: &mut Context<'_, '_>, command: &DropEvents) -> Result<bool, StoreError> {
+fn is_applicable(context: &mut ApplyContext<'_, '_>, command: &DropEvents) -> Result<bool, StoreError> {
     let EventCursor(cursor) = tables::get(context.txn, &cursor_key(command))?.unwrap_or_default();
-    let in_order = command.events.is_sorted_by(|one, next| one < next);
+    let in_order = command.events.is_sorted_by(|previous, next| previous < next);
     let (Some(first), Some(last)) = (command.events.first(), command.events.last()) else {
         return Ok(false);
     };
@@ -143,29 +155,32 @@ fn due(context: &mut Context<'_, '_>, command: &DropEvents) -> Result<bool, Stor
     };
     let retention = context.retention(command.partition, command.tenant)?;
     let event = events::get(context.txn, command.tenant, id)?;
-    Ok(event.is_some_and(|event| retention::event_over(event.accepted, &retention, context.now)))
+    Ok(event.is_some_and(|event| retention::is_event_expired(event.accepted, &retention, context.now)))
 }
 
-type Deliveries = BTreeMap<DestinationNo, Vec<(DeliveryKey, DeliveryState)>>;
+type DeliveriesByDestination = BTreeMap<DestinationNo, Vec<(DeliveryKey, DeliveryState)>>;
 
 /// Reads the events' deliveries, grouped by destination. A delivery's state can change between proposing and
 /// applying the command, so the states are read here.
-fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliveries, StoreError> {
-    let mut found = Deliveries::new();
+fn read_deliveries(
+    context: &ApplyContext<'_, '_>,
+    command: &DropEvents,
+) -> Result<DeliveriesByDestination, StoreError> {
+    let mut found = DeliveriesByDestination::new();
     let (Some(first), Some(last)) = (command.events.first(), command.events.last()) else {
         return Ok(found);
     };
-    for destination in &destinations(context, command)? {
-        let place = |seq: &EventSeq| prefix(&[&command.partition, &command.tenant, destination, seq]);
+    for destination in &event_destinations(context, command)? {
+        let key_at = |seq: &EventSeq| prefix(&[&command.partition, &command.tenant, destination, seq]);
         let range = KeyRange {
-            start: place(first),
-            end: Some(just_after(&place(last))),
+            start: key_at(first),
+            end: Some(successor_key(&key_at(last))),
             direction: Direction::Ascending,
         };
         let mut rows = Vec::new();
         tables::scan(context.txn, range, |key: DeliveryKey, delivery| {
             rows.push((key, delivery.state));
-            Ok(tables::more(true))
+            Ok(tables::continue_if(true))
         })?;
         found.insert(*destination, rows);
     }
@@ -174,13 +189,13 @@ fn deliveries(context: &Context<'_, '_>, command: &DropEvents) -> Result<Deliver
 
 /// Returns the events' destinations. A backfill may have added a destination since the command was proposed, so any
 /// event that a backfill could have changed is read again. For all other events, the command's list is complete.
-fn destinations(
-    context: &Context<'_, '_>,
+fn event_destinations(
+    context: &ApplyContext<'_, '_>,
     command: &DropEvents,
 ) -> Result<BTreeSet<DestinationNo>, StoreError> {
     let (partition, tenant) = (command.partition, command.tenant);
-    let backfilled = tables::get(context.txn, &BackfilledKey { partition, tenant })?;
-    let Backfilled(changed_before) = backfilled.unwrap_or_default();
+    let backfilled = tables::get(context.txn, &BackfillWatermarkKey { partition, tenant })?;
+    let BackfillWatermark(changed_before) = backfilled.unwrap_or_default();
     let mut all: BTreeSet<_> = command.destinations.iter().copied().collect();
     for &seq in command.events.iter().filter(|seq| **seq < changed_before) {
         if let Some(event) = events::get(context.txn, tenant, EventId { partition, seq })? {
@@ -191,10 +206,13 @@ fn destinations(
 }
 
 /// Maps each expired event to how much of it its deliveries still need, and to the destinations of those deliveries.
-type Needs = BTreeMap<EventSeq, (Need, Vec<DestinationNo>)>;
+type RetentionNeeds = BTreeMap<EventSeq, (RetentionNeed, Vec<DestinationNo>)>;
 
-fn needs(deliveries: &Deliveries, need: impl Fn(DeliveryState) -> Need) -> Needs {
-    let mut needs = Needs::new();
+fn collect_retention_needs(
+    deliveries: &DeliveriesByDestination,
+    need: impl Fn(DeliveryState) -> RetentionNeed,
+) -> RetentionNeeds {
+    let mut needs = RetentionNeeds::new();
     for (destination, rows) in deliveries {
         for (key, state) in rows {
             let (most, destinations) = needs.entry(key.seq).or_default();
@@ -205,28 +223,28 @@ fn needs(deliveries: &Deliveries, need: impl Fn(DeliveryState) -> Need) -> Needs
     needs
 }
 
-fn carry(
-    context: &mut Context<'_, '_>,
+fn retain_event(
+    context: &mut ApplyContext<'_, '_>,
     command: &DropEvents,
     seq: EventSeq,
-    need: Need,
-    needs: &Needs,
+    need: RetentionNeed,
+    needs: &RetentionNeeds,
 ) -> Result<(), StoreError> {
-    let stripped = need == Need::Record;
+    let stripped = need == RetentionNeed::Metadata;
     if stripped {
         let id = EventId {
             partition: command.partition,
             seq,
         };
-        events::strip(context.txn, command.tenant, id, context.now)?;
+        events::strip_payload(context.txn, command.tenant, id, context.now)?;
     }
-    let key = RetainedKey {
+    let key = RetainedEventKey {
         partition: command.partition,
         tenant: command.tenant,
         seq,
     };
     let destinations = needs.get(&seq).map(|(_, destinations)| destinations.clone());
-    let retained = Retained {
+    let retained = RetainedEvent {
         destinations: destinations.unwrap_or_default(),
         stripped,
     };
@@ -234,22 +252,22 @@ fn carry(
     Ok(())
 }
 
-fn forget_deliveries(
-    context: &mut Context<'_, '_>,
-    deliveries: &Deliveries,
-    goes: impl Fn(&EventSeq) -> bool,
+fn delete_deliveries(
+    context: &mut ApplyContext<'_, '_>,
+    deliveries: &DeliveriesByDestination,
+    should_delete: impl Fn(&EventSeq) -> bool,
 ) -> Result<(), StoreError> {
     for rows in deliveries.values() {
-        let mut run = Run::default();
+        let mut run = RangeDeleter::default();
         for (key, state) in rows {
-            if goes(&key.seq) {
-                purge::count_out(context, key, *state)?;
+            if should_delete(&key.seq) {
+                purge::count_deleted_delivery(context, key, *state)?;
                 run.add(key.encode());
             } else {
-                run.end(context.txn, DeliveryKey::TABLE);
+                run.flush(context.txn, DeliveryKey::TABLE);
             }
         }
-        run.end(context.txn, DeliveryKey::TABLE);
+        run.flush(context.txn, DeliveryKey::TABLE);
     }
     Ok(())
 }
@@ -261,7 +279,7 @@ fn cursor_key(command: &DropEvents) -> EventCursorKey {
     }
 }
 
-fn advance(context: &mut Context<'_, '_>, command: &DropEvents) {
+fn advance_cursor(context: &mut ApplyContext<'_, '_>, command: &DropEvents) {
     if let Some(last) = command.events.last() {
         let next = EventSeq {
             index: last.index,

@@ -9,15 +9,15 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
-use crate::codec::wire::{Field, chosen, message};
+use crate::codec::wire::{WireField, message, require_oneof};
 use crate::codec::{DecodeError, proto};
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::jobs;
-use crate::keys::{JobKey, Key, ReplayKey};
+use crate::keys::{JobKey, ReplayKey, TableKey};
 use crate::reject;
 use crate::retention;
 use crate::store::StoreError;
-use crate::tables::{self, Row};
+use crate::tables::{self, RowKey};
 
 /// Deletes expired replay results and finished jobs of one partition.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct DropRequests {
 
 /// A row that is kept to recognise a repeated request.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Left {
+pub enum RequestRowId {
     /// The results of a replay of selected deliveries, identified by its request id.
     Replay(String),
     /// A job that has ended.
@@ -43,13 +43,13 @@ pub struct RequestRow {
     /// The tenant.
     pub tenant: TenantNo,
     /// The row to delete.
-    pub left: Left,
+    pub id: RequestRowId,
 }
 
 message!(DropRequests = DropRequests { partition, rows });
-message!(RequestRow = RequestRow { tenant, left });
+message!(RequestRow = RequestRow { tenant, id: left });
 
-impl Field<Option<proto::request_row::Left>> for Left {
+impl WireField<Option<proto::request_row::Left>> for RequestRowId {
     fn to_field(&self) -> Option<proto::request_row::Left> {
         Some(match self {
             Self::Replay(request_id) => proto::request_row::Left::Replay(request_id.clone()),
@@ -58,14 +58,17 @@ impl Field<Option<proto::request_row::Left>> for Left {
     }
 
     fn from_field(found: Option<proto::request_row::Left>, name: &'static str) -> Result<Self, DecodeError> {
-        Ok(match chosen(found, name)? {
+        Ok(match require_oneof(found, name)? {
             proto::request_row::Left::Replay(request_id) => Self::Replay(request_id),
             proto::request_row::Left::Job(job) => Self::Job(JobNo(job)),
         })
     }
 }
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropRequests) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &DropRequests,
+) -> Result<Response, StoreError> {
     if command.rows.len() > limits::UPKEEP_REQUESTS_MAX {
         let limit = u64::try_from(limits::UPKEEP_REQUESTS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("rows in a drop of requests", limit));
@@ -85,21 +88,21 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropRequests) -> R
 
 /// Deletes the row if it has expired. Returns whether it was deleted.
 fn drop_row(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &DropRequests,
     row: &RequestRow,
 ) -> Result<bool, StoreError> {
     let (partition, tenant) = (command.partition, row.tenant);
-    match &row.left {
-        Left::Replay(request_id) => {
+    match &row.id {
+        RequestRowId::Replay(request_id) => {
             let key = ReplayKey {
                 partition,
                 tenant,
                 request_id: request_id.clone(),
             };
-            drop_over(context, &key, |replay| Some(replay.started))
+            drop_if_expired(context, &key, |replay| Some(replay.started))
         }
-        Left::Job(job) => {
+        RequestRowId::Job(job) => {
             let key = JobKey {
                 partition,
                 tenant,
@@ -110,23 +113,23 @@ fn drop_row(
             if jobs::is_newest(context.txn, &key)? {
                 return Ok(false);
             }
-            drop_over(context, &key, |job| {
+            drop_if_expired(context, &key, |job| {
                 job.ended.filter(|_| job.state != JobState::Running)
             })
         }
     }
 }
 
-fn drop_over<K: Key + Row>(
-    context: &mut Context<'_, '_>,
+fn drop_if_expired<K: TableKey + RowKey>(
+    context: &mut ApplyContext<'_, '_>,
     key: &K,
     since: impl Fn(&K::Value) -> Option<Timestamp>,
 ) -> Result<bool, StoreError> {
     let row = tables::get(context.txn, key)?;
     let since = row.as_ref().and_then(since);
-    let over = since.is_some_and(|at| retention::request_over(at, context.now));
-    if over {
+    let is_expired = since.is_some_and(|at| retention::is_request_expired(at, context.now));
+    if is_expired {
         tables::delete(context.txn, key);
     }
-    Ok(over)
+    Ok(is_expired)
 }

@@ -11,14 +11,14 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::event_index::{self, EventIndexRow};
-use crate::keys::{EventKey, RetainedKey};
+use crate::keys::{EventKey, RetainedEventKey};
 use crate::purge;
 use crate::reject;
-use crate::retention::Need;
+use crate::retention::RetentionNeed;
 use crate::store::StoreError;
-use crate::tables::retained::Retained;
+use crate::tables::retained::RetainedEvent;
 use crate::tables::{self, events, transformed};
 
 /// Checks events that were kept past their retention, and deletes the events or payloads that no delivery needs
@@ -44,21 +44,24 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropRetained) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &DropRetained,
+) -> Result<Response, StoreError> {
     if command.events.len() > limits::UPKEEP_RETAINED_MAX {
         let limit = u64::try_from(limits::UPKEEP_RETAINED_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("retained events in a drop", limit));
     }
     let mut dropped = BTreeSet::new();
     for &seq in &command.events {
-        if let Some(retained) = tables::get(context.txn, &key_of(command, seq))?
-            && look_again(context, command, seq, retained)?
+        if let Some(retained) = tables::get(context.txn, &retained_key(command, seq))?
+            && recheck_event(context, command, seq, retained)?
         {
             dropped.insert(seq);
         }
     }
-    let of = (command.partition, command.tenant);
-    event_index::delete(context, of, &command.events, &command.index, |seq| {
+    let tenant_key = (command.partition, command.tenant);
+    event_index::delete(context, tenant_key, &command.events, &command.index, |seq| {
         dropped.contains(seq)
     });
     Ok(Response::Swept {
@@ -70,14 +73,14 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &DropRetained) -> R
 
 /// Checks one event that was kept past its retention, and deletes the event or its payload if no delivery needs it.
 /// Returns whether the whole event was deleted.
-fn look_again(
-    context: &mut Context<'_, '_>,
+fn recheck_event(
+    context: &mut ApplyContext<'_, '_>,
     command: &DropRetained,
     seq: EventSeq,
-    retained: Retained,
+    retained: RetainedEvent,
 ) -> Result<bool, StoreError> {
     let retention = context.retention(command.partition, command.tenant)?;
-    let mut most = Need::Nothing;
+    let mut most = RetentionNeed::Nothing;
     let mut deliveries = Vec::with_capacity(retained.destinations.len());
     for &destination in &retained.destinations {
         let key = DeliveryKey {
@@ -87,19 +90,19 @@ fn look_again(
             seq,
         };
         if let Some(delivery) = tables::get(context.txn, &key)? {
-            most = most.max(Need::of(delivery.state, &retention, context.now));
+            most = most.max(RetentionNeed::for_state(delivery.state, &retention, context.now));
             deliveries.push((key, delivery.state));
         }
     }
     match most {
-        Need::All => Ok(false),
-        Need::Record => {
-            strip(context, command, seq, retained)?;
+        RetentionNeed::All => Ok(false),
+        RetentionNeed::Metadata => {
+            strip_payload(context, command, seq, retained)?;
             Ok(false)
         }
-        Need::Nothing => {
+        RetentionNeed::Nothing => {
             for (key, state) in deliveries {
-                purge::count_out(context, &key, state)?;
+                purge::count_deleted_delivery(context, &key, state)?;
                 tables::delete(context.txn, &key);
             }
             let event = EventKey {
@@ -114,17 +117,17 @@ fn look_again(
                 seq..=seq,
                 |_| true,
             )?;
-            tables::delete(context.txn, &key_of(command, seq));
+            tables::delete(context.txn, &retained_key(command, seq));
             Ok(true)
         }
     }
 }
 
-fn strip(
-    context: &mut Context<'_, '_>,
+fn strip_payload(
+    context: &mut ApplyContext<'_, '_>,
     command: &DropRetained,
     seq: EventSeq,
-    retained: Retained,
+    retained: RetainedEvent,
 ) -> Result<(), StoreError> {
     if retained.stripped {
         return Ok(());
@@ -133,17 +136,17 @@ fn strip(
         partition: command.partition,
         seq,
     };
-    events::strip(context.txn, command.tenant, id, context.now)?;
-    let retained = Retained {
+    events::strip_payload(context.txn, command.tenant, id, context.now)?;
+    let retained = RetainedEvent {
         stripped: true,
         ..retained
     };
-    tables::put(context.txn, &key_of(command, seq), &retained);
+    tables::put(context.txn, &retained_key(command, seq), &retained);
     Ok(())
 }
 
-fn key_of(command: &DropRetained, seq: EventSeq) -> RetainedKey {
-    RetainedKey {
+fn retained_key(command: &DropRetained, seq: EventSeq) -> RetainedEventKey {
+    RetainedEventKey {
         partition: command.partition,
         tenant: command.tenant,
         seq,

@@ -13,7 +13,7 @@ use pushrail_model::time::Timestamp;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::lifecycle;
 use crate::reject;
 use crate::retention;
@@ -26,14 +26,14 @@ pub struct ExpireDeadLetters {
     /// The partition.
     pub partition: Partition,
     /// The dead letters, at most [`pushrail_model::limits::UPKEEP_DEAD_LETTERS_MAX`]. Those that have not expired are kept.
-    pub letters: Vec<LetterRef>,
+    pub letters: Vec<DeadLetterRef>,
     /// The actor for the change log. If `None`, no change log entry is written.
     pub actor: Option<Actor>,
 }
 
 /// Identifies a dead letter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct LetterRef {
+pub struct DeadLetterRef {
     /// The delivery.
     pub delivery: DeliveryKey,
     /// When the delivery became a dead letter. If the delivery is replayed and fails again before the command is
@@ -48,10 +48,10 @@ message!(
         actor
     }
 );
-message!(LetterRef = LetterRef { delivery, died });
+message!(DeadLetterRef = LetterRef { delivery, died });
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &ExpireDeadLetters,
 ) -> Result<Response, StoreError> {
     if command.letters.len() > limits::UPKEEP_DEAD_LETTERS_MAX {
@@ -67,7 +67,7 @@ pub(super) fn handle(
             *expired.entry((key.tenant, key.destination)).or_default() += 1;
         }
     }
-    put_on_record(context, command, &expired)?;
+    record_changes(context, command, &expired)?;
     Ok(Response::Swept {
         dropped,
         retained: 0,
@@ -77,8 +77,8 @@ pub(super) fn handle(
 
 /// Writes one change log entry per destination, with the number of dead letters that expired. The delivery rows also
 /// record the expiry, but retention deletes those rows later.
-fn put_on_record(
-    context: &mut Context<'_, '_>,
+fn record_changes(
+    context: &mut ApplyContext<'_, '_>,
     command: &ExpireDeadLetters,
     expired: &BTreeMap<(TenantNo, DestinationNo), u64>,
 ) -> Result<(), StoreError> {
@@ -86,11 +86,11 @@ fn put_on_record(
         return Ok(());
     }
     for (&(tenant, destination), &count) in expired {
-        let of = names::of_tenant(context.txn, command.partition, tenant)?;
-        let object = names::of_destination(context.txn, command.partition, tenant, destination)?;
+        let tenant_id = names::tenant_id(context.txn, command.partition, tenant)?;
+        let object = names::destination_id(context.txn, command.partition, tenant, destination)?;
         let details = ChangeDetails {
             count,
-            ..ChangeDetails::new(&of, object.as_str(), Action::DeadLettersExpired)
+            ..ChangeDetails::new(&tenant_id, object.as_str(), Action::DeadLettersExpired)
         };
         changes::record(context, command.actor.as_ref(), "", details);
     }
@@ -99,10 +99,10 @@ fn put_on_record(
 
 /// Expires a dead letter, and returns `true` if it did. Nothing changes if, since the command was proposed, the dead
 /// letter has been replayed or discarded or the tenant's retention has been extended.
-fn expire(context: &mut Context<'_, '_>, letter: &LetterRef) -> Result<bool, StoreError> {
+fn expire(context: &mut ApplyContext<'_, '_>, letter: &DeadLetterRef) -> Result<bool, StoreError> {
     let key = &letter.delivery;
     let retention = context.retention(key.partition, key.tenant)?;
-    if !retention::letter_over(letter.died, &retention, context.now) {
+    if !retention::is_dead_letter_expired(letter.died, &retention, context.now) {
         return Ok(false);
     }
     let Some(delivery) = tables::get(context.txn, key)? else {
@@ -111,7 +111,7 @@ fn expire(context: &mut Context<'_, '_>, letter: &LetterRef) -> Result<bool, Sto
     let DeliveryState::Dead { at, reason } = delivery.state else {
         return Ok(false);
     };
-    let Some(target) = context.target(key.partition, key.tenant, key.destination)? else {
+    let Some(target) = context.destination_context(key.partition, key.tenant, key.destination)? else {
         return Ok(false);
     };
     if at != letter.died {

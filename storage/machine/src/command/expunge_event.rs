@@ -6,7 +6,7 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::query::event::delivery_keys;
 use crate::store::StoreError;
 use crate::tables::{events, names};
@@ -25,8 +25,11 @@ pub struct ExpungeEvent {
 
 message!(ExpungeEvent = ExpungeEvent { tenant, event, actor });
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeEvent) -> Result<Response, StoreError> {
-    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &ExpungeEvent,
+) -> Result<Response, StoreError> {
+    let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let event = events::get(context.txn, tenant.number, command.event)?;
@@ -36,9 +39,9 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeEvent) -> R
         return Ok(reject::not_found("event", command.event));
     };
 
-    let discarded = expunge::payload(context, &event, &command.actor.name)?;
+    let discarded = expunge::erase_payload(context, &event, &command.actor.name)?;
     for key in delivery_keys(&event) {
-        expunge::answers(context, &key)?;
+        expunge::erase_responses(context, &key)?;
     }
     let details = ChangeDetails {
         count: discarded,

@@ -8,9 +8,9 @@ use pushrail_model::ids::TenantId;
 use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::ExpungeKey;
-use crate::query::expunges::{self, Expunge};
+use crate::query::expunges::{self, ExpungeProgress};
 use crate::store::StoreError;
 use crate::{changes, reject, tables};
 
@@ -33,14 +33,17 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeTenant) -> Result<Response, StoreError> {
-    let keys = expunges::keys(context.txn, &command.tenant)?;
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &ExpungeTenant,
+) -> Result<Response, StoreError> {
+    let keys = expunges::erasure_keys(context.txn, &command.tenant)?;
     let Some(first) = keys.first() else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let begun = Response::Advanced { rows: 0, done: false };
     let before = tables::get(context.txn, first)?;
-    if before.is_some_and(|before| reject::repeats(&command.request_id, &before.request_id)) {
+    if before.is_some_and(|before| reject::is_repeated_request(&command.request_id, &before.request_id)) {
         return Ok(begun);
     }
 
@@ -50,8 +53,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ExpungeTenant) -> 
 
 /// Starts an erasure for each of `keys`. There is one key for each current or removed tenant with the command's tenant
 /// id.
-pub(super) fn start(context: &mut Context<'_, '_>, keys: &[ExpungeKey], command: &ExpungeTenant) {
-    let expunge = Expunge {
+pub(super) fn start(context: &mut ApplyContext<'_, '_>, keys: &[ExpungeKey], command: &ExpungeTenant) {
+    let expunge = ExpungeProgress {
         request_id: command.request_id.clone(),
         actor: command.actor.clone(),
         started: context.now,
@@ -65,5 +68,5 @@ pub(super) fn start(context: &mut Context<'_, '_>, keys: &[ExpungeKey], command:
     }
     let details = ChangeDetails::new(&command.tenant, "", Action::ExpungeStarted);
     changes::record(context, Some(&command.actor), &command.request_id, details);
-    context.tick();
+    context.advance_clock();
 }

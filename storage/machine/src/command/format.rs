@@ -16,7 +16,7 @@ use crate::command::{
 impl Command {
     /// Returns the oldest data format that supports this command. The result also depends on the ids in the command,
     /// because data format 1 allows only shorter ids with a smaller set of characters.
-    pub fn format(&self) -> u32 {
+    pub fn required_format(&self) -> u32 {
         let names: &[&str] = match self {
             Self::InitCluster(command) => return command.format,
             Self::RaiseFormat(command) => return command.format,
@@ -48,18 +48,20 @@ impl Command {
                 return FORMAT_V2;
             }
             Self::StartReplay(command) if command.refilter => return FORMAT_V3,
-            Self::StartJob(command) if command.needs_third_format() => return FORMAT_V3,
+            Self::StartJob(command) if command.needs_format_v3() => return FORMAT_V3,
             Self::AdvanceBackfill(_) => return FORMAT_V3,
             Self::RecordCertificateWarning(_) => return FORMAT_V3,
             Self::RotateCredential(command) if command.certificate_expires.is_some() => return FORMAT_V3,
-            Self::RecordAttempts(command) if command.attempts.iter().any(needs_third_format) => {
+            Self::RecordAttempts(command) if command.attempts.iter().any(needs_format_v3) => {
                 return FORMAT_V3;
             }
-            Self::AdvanceJob(command) if command.passed_by.is_some() => return FORMAT_V2,
-            Self::StartReplay(command) if command.of != ReplayScope::DeadLetters || command.retransform => {
+            Self::AdvanceJob(command) if command.skipped_range.is_some() => return FORMAT_V2,
+            Self::StartReplay(command)
+                if command.scope != ReplayScope::DeadLetters || command.retransform =>
+            {
                 return FORMAT_V2;
             }
-            Self::StartJob(command) if !command.is_of_first_format() => return FORMAT_V2,
+            Self::StartJob(command) if !command.fits_format_v1() => return FORMAT_V2,
             Self::PutDestination(command) if command.subscription.is_some() => return FORMAT_V3,
             Self::PutRoute(PutRoute {
                 patterns, disabled, ..
@@ -88,7 +90,7 @@ impl Command {
             {
                 return FORMAT_V2;
             }
-            Self::AcceptEvents(command) => return format_of_events(&command.events),
+            Self::AcceptEvents(command) => return required_events_format(&command.events),
             Self::PutTenant(command) => &[command.id.as_str()],
             Self::PutDestination(command) => &[command.tenant.as_str(), command.id.as_str()],
             Self::SetDestinationState(command) => &[command.tenant.as_str(), command.destination.as_str()],
@@ -137,11 +139,11 @@ impl Command {
     }
 }
 
-fn needs_third_format(attempt: &Attempt) -> bool {
+fn needs_format_v3(attempt: &Attempt) -> bool {
     attempt.sent.is_some() || attempt.verdict == Verdict::Exclude
 }
 
-fn format_of_events(events: &[NewEvent]) -> u32 {
+fn required_events_format(events: &[NewEvent]) -> u32 {
     if events.iter().any(|event| event.details.trace.is_some()) {
         return FORMAT_V3;
     }
@@ -157,7 +159,7 @@ mod tests {
     use crate::command::RemoveDestination;
 
     #[test]
-    fn a_command_needs_the_format_of_its_longest_name() {
+    fn longest_name_determines_required_format() {
         let removal = |tenant: &str, destination: &str| {
             Command::RemoveDestination(RemoveDestination {
                 tenant: tenant.parse().unwrap(),
@@ -168,9 +170,9 @@ mod tests {
             })
         };
 
-        assert_eq!(removal("acme-1", "shop").format(), FORMAT_V1);
-        assert_eq!(removal("cus_9s6XKzk", "shop").format(), FORMAT_V2);
-        assert_eq!(removal("acme", "Shop").format(), FORMAT_V2);
-        assert_eq!(removal("acme", &"x".repeat(65)).format(), FORMAT_V2);
+        assert_eq!(removal("acme-1", "shop").required_format(), FORMAT_V1);
+        assert_eq!(removal("cus_9s6XKzk", "shop").required_format(), FORMAT_V2);
+        assert_eq!(removal("acme", "Shop").required_format(), FORMAT_V2);
+        assert_eq!(removal("acme", &"x".repeat(65)).required_format(), FORMAT_V2);
     }
 }

@@ -8,12 +8,12 @@ use pushrail_model::limits;
 use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::keys::{AttemptKey, FailedAttemptKey, IndexReachKey, Key};
+use crate::context::ApplyContext;
+use crate::keys::{AttemptKey, FailedAttemptKey, IndexCoverageKey, TableKey};
 use crate::reject;
 use crate::store::{Direction, KeyRange, StoreError};
 use crate::tables;
-use crate::tables::index_reach::IndexReach;
+use crate::tables::index_coverage::IndexCoverage;
 
 /// Runs one step of indexing existing failed attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,7 +27,10 @@ pub struct IndexAttempts {
 
 message!(IndexAttempts = IndexAttempts { from, read_max });
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &IndexAttempts) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &IndexAttempts,
+) -> Result<Response, StoreError> {
     let read_max = usize::try_from(command.read_max).unwrap_or(usize::MAX);
     if read_max > limits::JOB_STEP_READ_MAX {
         let limit = u64::try_from(limits::JOB_STEP_READ_MAX).unwrap_or(u64::MAX);
@@ -36,60 +39,64 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &IndexAttempts) -> 
     if context.format < FORMAT_V2 {
         return Ok(Response::Done);
     }
-    let reach = tables::get(context.txn, &IndexReachKey {})?.unwrap_or_else(|| IndexReach {
+    let coverage = tables::get(context.txn, &IndexCoverageKey {})?.unwrap_or_else(|| IndexCoverage {
         // The search index is complete only from the next log entry on. Some events of this entry may have been
         // accepted in data format 1, which writes no index rows.
         events_from: context.index.0 + context.id_offset + 1,
-        ..IndexReach::default()
+        ..IndexCoverage::default()
     });
-    if reach.attempts_done || reach.attempts_from != command.from {
+    if coverage.attempts_done || coverage.attempts_from != command.from {
         return Ok(Response::Done);
     }
 
-    let looked = look(context, &command.from, read_max)?;
-    for key in &looked.failed {
-        tables::mark(context.txn, key);
+    let scan = scan_attempts(context, &command.from, read_max)?;
+    for key in &scan.failed {
+        tables::put_marker(context.txn, key);
     }
-    let reach = IndexReach {
-        attempts_from: looked.last.unwrap_or(reach.attempts_from),
-        attempts_done: looked.all,
-        ..reach
+    let coverage = IndexCoverage {
+        attempts_from: scan.last.unwrap_or(coverage.attempts_from),
+        attempts_done: scan.all,
+        ..coverage
     };
-    tables::put(context.txn, &IndexReachKey {}, &reach);
+    tables::put(context.txn, &IndexCoverageKey {}, &coverage);
     Ok(Response::Done)
 }
 
 /// The result of scanning attempts for one step.
 #[derive(Default)]
-struct Looked {
+struct AttemptScan {
     failed: Vec<FailedAttemptKey>,
     last: Option<Bytes>,
     all: bool,
 }
 
-fn look(context: &Context<'_, '_>, from: &Bytes, read_max: usize) -> Result<Looked, StoreError> {
+fn scan_attempts(
+    context: &ApplyContext<'_, '_>,
+    from: &Bytes,
+    read_max: usize,
+) -> Result<AttemptScan, StoreError> {
     let range = KeyRange {
         start: Vec::new(),
         end: (!from.is_empty()).then(|| from.to_vec()),
         direction: Direction::Descending,
     };
-    let mut looked = Looked {
+    let mut scan = AttemptScan {
         all: true,
-        ..Looked::default()
+        ..AttemptScan::default()
     };
     let (mut rows, mut bytes) = (0, 0);
     tables::scan(context.txn, range, |key: AttemptKey, record| {
         // An attempt record includes the receiver's response and can be large, so limit the step by bytes as well as by
         // rows.
         if rows >= read_max || bytes >= limits::UPKEEP_BYTES_MAX {
-            looked.all = false;
-            return Ok(tables::more(false));
+            scan.all = false;
+            return Ok(tables::continue_if(false));
         }
         rows += 1;
         bytes += record.attempt.observed.excerpt.len();
-        looked.failed.extend(FailedAttemptKey::of(&record.attempt));
-        looked.last = Some(key.encode().into());
-        Ok(tables::more(true))
+        scan.failed.extend(FailedAttemptKey::for_attempt(&record.attempt));
+        scan.last = Some(key.encode().into());
+        Ok(tables::continue_if(true))
     })?;
-    Ok(looked)
+    Ok(scan)
 }

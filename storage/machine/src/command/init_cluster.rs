@@ -3,10 +3,10 @@
 use pushrail_model::response::{Rejection, Response};
 
 use crate::codec::proto::command::Command as Kind;
-use crate::codec::wire::Pair;
+use crate::codec::wire::WireFieldPair;
 use crate::codec::{DecodeError, proto};
-use crate::command::raise_format::readable;
-use crate::context::Context;
+use crate::command::raise_format::check_supported;
+use crate::context::ApplyContext;
 use crate::format;
 use crate::keys::ClusterKey;
 use crate::store::StoreError;
@@ -43,37 +43,42 @@ impl InitCluster {
         })
     }
 
-    pub(super) fn of_first_format(message: &proto::InitCluster) -> Self {
+    pub(super) fn from_format_v1(message: &proto::InitCluster) -> Self {
         Self {
-            cluster: Pair::join(message.cluster_high, message.cluster_low),
+            cluster: WireFieldPair::join(message.cluster_high, message.cluster_low),
             hash_key: message.hash_key,
             format: FORMAT_V1,
         }
     }
 
-    pub(super) fn of_later_format(message: &proto::FoundCluster) -> Result<Self, DecodeError> {
+    pub(super) fn from_later_format(message: &proto::FoundCluster) -> Result<Self, DecodeError> {
         let cluster = message.cluster.as_ref();
         let cluster = cluster.ok_or(DecodeError::Missing { field: "cluster" })?;
         Ok(Self {
-            format: readable(message.format)?,
-            ..Self::of_first_format(cluster)
+            format: check_supported(message.format)?,
+            ..Self::from_format_v1(cluster)
         })
     }
 }
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &InitCluster) -> Result<Response, StoreError> {
-    let asked = ClusterRow {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &InitCluster,
+) -> Result<Response, StoreError> {
+    let requested = ClusterRow {
         cluster: command.cluster,
         hash_key: command.hash_key,
         created: context.now,
     };
     match tables::get(context.txn, &ClusterKey {})? {
         None => {
-            tables::put(context.txn, &ClusterKey {}, &asked);
+            tables::put(context.txn, &ClusterKey {}, &requested);
             format::raise(context, command.format)?;
             Ok(Response::Done)
         }
-        Some(row) if (row.cluster, row.hash_key) == (asked.cluster, asked.hash_key) => Ok(Response::Done),
+        Some(row) if (row.cluster, row.hash_key) == (requested.cluster, requested.hash_key) => {
+            Ok(Response::Done)
+        }
         Some(_) => Ok(Response::Rejected(Rejection::AlreadyInitialised)),
     }
 }

@@ -9,7 +9,7 @@ use pushrail_model::response::Response;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::ApiKeyKey;
 use crate::query::api_keys;
 use crate::reject;
@@ -27,7 +27,10 @@ pub struct PutApiKey {
 
 message!(PutApiKey = PutApiKey { key, actor });
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutApiKey) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &PutApiKey,
+) -> Result<Response, StoreError> {
     let key = ApiKeyKey {
         id: command.key.id.clone(),
     };
@@ -35,24 +38,24 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutApiKey) -> Resu
         return Ok(reject::already_exists("API key", &key.id));
     }
     if let Some(id) = &command.key.tenant {
-        match names::tenant(context.txn, id)? {
+        match names::find_tenant(context.txn, id)? {
             None => return Ok(reject::not_found("tenant", id)),
             Some(tenant) if tenant.deleting => return Ok(reject::tenant_deleting(id)),
             Some(_) => {}
         }
     }
-    if api_keys::all(context.txn)?.len() >= limits::API_KEYS_MAX {
+    if api_keys::list_all(context.txn)?.len() >= limits::API_KEYS_MAX {
         let limit = u64::try_from(limits::API_KEYS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("API keys", limit));
     }
 
-    let made = ApiKey {
+    let created = ApiKey {
         created: context.now,
         ..command.key.clone()
     };
-    tables::put(context.txn, &key, &made);
+    tables::put(context.txn, &key, &created);
     let details = ChangeDetails {
-        after: changes::api_key(&made),
+        after: changes::api_key_snapshot(&created),
         ..ChangeDetails::new(&TenantId::none(), key.id.as_str(), Action::ApiKeyCreated)
     };
     changes::record(context, command.actor.as_ref(), "", details);

@@ -12,14 +12,14 @@ use pushrail_model::time::Span;
 use crate::changes;
 use crate::codec::wire::message;
 use crate::command::put_route::{self, PutRoute};
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::DestinationNameKey;
-use crate::query::requests::creation_content;
+use crate::query::requests::creation_hash;
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
-use crate::tables::names::{self, DestinationPlace};
-use crate::tables::requests::Led;
+use crate::tables::names::{self, DestinationNameRow};
+use crate::tables::requests::RequestResult;
 use crate::tables::{self, certificate_warnings};
 
 /// Creates a destination.
@@ -71,28 +71,28 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &PutDestination,
 ) -> Result<Response, StoreError> {
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &command.tenant,
-        object: Object::Destination(&command.id),
-        act: Act::Create,
+        object: RequestTarget::Destination(&command.id),
+        operation: RequestOperation::Create,
         id: &command.request_id,
     };
-    let content_hash = creation_content(command);
-    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
-        return Ok(answer);
+    let content_hash = creation_hash(command);
+    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+        return Ok(response);
     }
-    let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
+    let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     if tenant.deleting {
         return Ok(reject::tenant_deleting(&tenant.id));
     }
     let partition = Partition::for_tenant(&tenant.id);
-    let present = names::destination(context.txn, partition, tenant.number, &command.id)?;
-    if present.is_some() {
+    let existing = names::find_destination(context.txn, partition, tenant.number, &command.id)?;
+    if existing.is_some() {
         return Ok(reject::already_exists("destination", &command.id));
     }
     if tenant.destinations >= limits::DESTINATIONS_PER_TENANT_MAX {
@@ -100,8 +100,8 @@ pub(super) fn handle(
         return Ok(reject::limit_reached("destinations of a tenant", limit));
     }
     if let Some(subscription) = &command.subscription {
-        let taken = put_route::id_taken(context, &tenant, &subscription.route)?;
-        if let Some(rejection) = taken.or_else(|| put_route::limit_reached(&tenant)) {
+        let taken = put_route::reject_duplicate_id(context, &tenant, &subscription.route)?;
+        if let Some(rejection) = taken.or_else(|| put_route::check_route_limit(&tenant)) {
             return Ok(rejection);
         }
     }
@@ -113,7 +113,7 @@ pub(super) fn handle(
         tenant: tenant.number,
         id: command.id.clone(),
     };
-    tables::put(context.txn, &name, &DestinationPlace(number));
+    tables::put(context.txn, &name, &DestinationNameRow(number));
     let mut destination = Destination {
         id: command.id.clone(),
         number,
@@ -140,7 +140,7 @@ pub(super) fn handle(
     context.put_tenant(partition, &tenant);
     let details = ChangeDetails {
         version,
-        after: changes::destination(&destination),
+        after: changes::destination_snapshot(&destination),
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::DestinationCreated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
@@ -157,10 +157,10 @@ pub(super) fn handle(
         };
         put_route::create(context, &mut tenant, number, &route);
     }
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: number.0,
         version,
     };
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+    Ok(requests::store_result(context, &request, content_hash, result))
 }

@@ -10,14 +10,14 @@ use pushrail_model::response::Response;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{EventTypeKey, TypeCountsKey, TypeDocumentsKey};
 use crate::query::event_types::hash;
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
 use crate::tables;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 
 /// Registers or changes an event type. A field that is `None` keeps its value, or is empty in a new type.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -55,31 +55,34 @@ message!(
 );
 
 impl PutEventType {
-    /// Returns `present` with this command's changes applied. The version is not incremented.
-    pub fn over(&self, present: &RegisteredType) -> RegisteredType {
-        let hashed = |given: Option<&str>, kept: &str| given.map_or_else(|| kept.to_owned(), hash);
+    /// Returns `current` with this command's changes applied. The version is not incremented.
+    pub fn apply_to(&self, current: &RegisteredType) -> RegisteredType {
+        let hashed = |input: Option<&str>, kept: &str| input.map_or_else(|| kept.to_owned(), hash);
         RegisteredType {
-            description: self.description.as_ref().unwrap_or(&present.description).clone(),
-            deprecated: self.deprecated.unwrap_or(present.deprecated),
-            schema_hash: hashed(self.schema.as_deref(), &present.schema_hash),
-            example_hash: hashed(self.example.as_deref(), &present.example_hash),
-            ..*present
+            description: self.description.as_ref().unwrap_or(&current.description).clone(),
+            deprecated: self.deprecated.unwrap_or(current.deprecated),
+            schema_hash: hashed(self.schema.as_deref(), &current.schema_hash),
+            example_hash: hashed(self.example.as_deref(), &current.example_hash),
+            ..*current
         }
     }
 }
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutEventType) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &PutEventType,
+) -> Result<Response, StoreError> {
     let cluster = TenantId::none();
-    let (act, id) = match command.version {
-        Some(0) => (Act::Create, command.request_id.as_str()),
-        Some(_) => (Act::Update, command.request_id.as_str()),
+    let (operation, id) = match command.version {
+        Some(0) => (RequestOperation::Create, command.request_id.as_str()),
+        Some(_) => (RequestOperation::Update, command.request_id.as_str()),
         // Repeating an import changes nothing, so its result does not need to be stored under a request id.
-        None => (Act::Update, ""),
+        None => (RequestOperation::Update, ""),
     };
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &cluster,
-        object: Object::EventType(&command.name),
-        act,
+        object: RequestTarget::EventType(&command.name),
+        operation,
         id,
     };
     let content_hash = requests::content_hash(&PutEventType {
@@ -88,8 +91,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutEventType) -> R
         actor: None,
         ..command.clone()
     });
-    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+        return Ok(response);
     }
     let key = EventTypeKey {
         name: command.name.clone(),
@@ -98,8 +101,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutEventType) -> R
     match (command.version, &before) {
         (Some(0), Some(_)) => return Ok(reject::already_exists("event type", &command.name)),
         (Some(1..), None) => return Ok(reject::not_found("event type", &command.name)),
-        (Some(expected), Some(present)) if expected != present.version => {
-            return Ok(reject::version_moved(present.version));
+        (Some(expected), Some(current)) if expected != current.version => {
+            return Ok(reject::version_moved(current.version));
         }
         _ => {}
     }
@@ -115,7 +118,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutEventType) -> R
         created: context.now,
         ..RegisteredType::default()
     };
-    let mut after = command.over(before.as_ref().unwrap_or(&blank));
+    let mut after = command.apply_to(before.as_ref().unwrap_or(&blank));
     if before.as_ref() != Some(&after) {
         after.version += 1;
         tables::put(context.txn, &key, &after);
@@ -134,22 +137,22 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutEventType) -> R
         };
         changes::record(context, command.actor.as_ref(), &command.request_id, details);
     }
-    let led = Led {
+    let result = RequestResult {
         tenant: TenantNo(0),
         object: 0,
         version: after.version,
     };
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+    Ok(requests::store_result(context, &request, content_hash, result))
 }
 
-fn put_documents(context: &mut Context<'_, '_>, command: &PutEventType) -> Result<(), StoreError> {
+fn put_documents(context: &mut ApplyContext<'_, '_>, command: &PutEventType) -> Result<(), StoreError> {
     let key = TypeDocumentsKey {
         name: command.name.clone(),
     };
-    let present = tables::get(context.txn, &key)?.unwrap_or_default();
+    let current = tables::get(context.txn, &key)?.unwrap_or_default();
     let documents = TypeDocuments {
-        schema: command.schema.clone().unwrap_or(present.schema),
-        example: command.example.clone().unwrap_or(present.example),
+        schema: command.schema.clone().unwrap_or(current.schema),
+        example: command.example.clone().unwrap_or(current.example),
     };
     tables::put(context.txn, &key, &documents);
     Ok(())

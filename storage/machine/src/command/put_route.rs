@@ -10,12 +10,12 @@ use pushrail_model::tenant::Tenant;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::RouteKey;
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 use crate::tables::{self, names};
 
 /// Creates a route.
@@ -53,11 +53,11 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutRoute) -> Result<Response, StoreError> {
-    let asked = Asked {
+pub(super) fn handle(context: &mut ApplyContext<'_, '_>, command: &PutRoute) -> Result<Response, StoreError> {
+    let request = RequestIdentity {
         tenant: &command.tenant,
-        object: Object::Route(&command.id),
-        act: Act::Create,
+        object: RequestTarget::Route(&command.id),
+        operation: RequestOperation::Create,
         id: &command.request_id,
     };
     let content_hash = requests::content_hash(&PutRoute {
@@ -65,53 +65,53 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutRoute) -> Resul
         actor: None,
         ..command.clone()
     });
-    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+        return Ok(response);
     }
-    let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
+    let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let partition = Partition::for_tenant(&tenant.id);
-    if let Some(rejection) = id_taken(context, &tenant, &command.id)? {
+    if let Some(rejection) = reject_duplicate_id(context, &tenant, &command.id)? {
         return Ok(rejection);
     }
-    let named = names::destination(context.txn, partition, tenant.number, &command.destination)?;
+    let named = names::find_destination(context.txn, partition, tenant.number, &command.destination)?;
     let Some(destination) = named else {
         return Ok(reject::not_found("destination", &command.destination));
     };
-    if let Some(rejection) = limit_reached(&tenant) {
+    if let Some(rejection) = check_route_limit(&tenant) {
         return Ok(rejection);
     }
 
     let route = create(context, &mut tenant, destination.number, command);
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: route.number.0,
         version: route.version,
     };
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+    Ok(requests::store_result(context, &request, content_hash, result))
 }
 
 /// Returns a rejection if the tenant already has a route with this id.
-pub(super) fn id_taken(
-    context: &mut Context<'_, '_>,
+pub(super) fn reject_duplicate_id(
+    context: &mut ApplyContext<'_, '_>,
     tenant: &Tenant,
     id: &RouteId,
 ) -> Result<Option<Response>, StoreError> {
-    let exists = tables::exists(context.txn, &key(tenant, id))?;
+    let exists = tables::exists(context.txn, &route_key(tenant, id))?;
     Ok(exists.then(|| reject::already_exists("route", id)))
 }
 
 /// Returns a rejection if the tenant has reached its limit of routes.
-pub(super) fn limit_reached(tenant: &Tenant) -> Option<Response> {
+pub(super) fn check_route_limit(tenant: &Tenant) -> Option<Response> {
     let routes_max = u32::try_from(limits::ROUTES_PER_TENANT_MAX).unwrap_or(u32::MAX);
     (tenant.routes >= routes_max).then(|| reject::limit_reached("routes of a tenant", routes_max.into()))
 }
 
-/// Stores the route and the updated tenant, and records the change. The caller has checked [`id_taken`] and
+/// Stores the route and the updated tenant, and records the change. The caller has checked [`reject_duplicate_id`] and
 /// [`limit_reached`].
 pub(super) fn create(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     tenant: &mut Tenant,
     destination: DestinationNo,
     command: &PutRoute,
@@ -129,21 +129,21 @@ pub(super) fn create(
         created: context.now,
         first: number,
     };
-    tables::put(context.txn, &key(tenant, &route.id), &route);
+    tables::put(context.txn, &route_key(tenant, &route.id), &route);
     tenant.routes += 1;
     tenant.next_route += 1;
     tenant.routing_revision = context.index;
     context.put_tenant(Partition::for_tenant(&tenant.id), tenant);
     let details = ChangeDetails {
         version,
-        after: changes::route(&route),
+        after: changes::route_snapshot(&route),
         ..ChangeDetails::new(&tenant.id, route.id.as_str(), Action::RouteCreated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
     route
 }
 
-fn key(tenant: &Tenant, id: &RouteId) -> RouteKey {
+fn route_key(tenant: &Tenant, id: &RouteId) -> RouteKey {
     RouteKey {
         partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,

@@ -10,15 +10,15 @@ use pushrail_model::tenant::{Profile, Tenant};
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{NextTenantKey, TenantNameKey};
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
 use crate::tables;
 use crate::tables::cluster::{self, NextTenant};
-use crate::tables::names::{self, TenantPlace};
-use crate::tables::requests::Led;
+use crate::tables::names::{self, TenantNameRow};
+use crate::tables::requests::RequestResult;
 
 /// Creates a tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,11 +54,14 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutTenant) -> Result<Response, StoreError> {
-    let asked = Asked {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &PutTenant,
+) -> Result<Response, StoreError> {
+    let request = RequestIdentity {
         tenant: &command.id,
-        object: Object::Tenant,
-        act: Act::Create,
+        object: RequestTarget::Tenant,
+        operation: RequestOperation::Create,
         id: &command.request_id,
     };
     let content_hash = requests::content_hash(&PutTenant {
@@ -66,11 +69,11 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutTenant) -> Resu
         actor: None,
         ..command.clone()
     });
-    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+        return Ok(response);
     }
-    match names::tenant(context.txn, &command.id)? {
-        Some(present) if present.deleting => return Ok(reject::tenant_deleting(&command.id)),
+    match names::find_tenant(context.txn, &command.id)? {
+        Some(existing) if existing.deleting => return Ok(reject::tenant_deleting(&command.id)),
         Some(_) => return Ok(reject::already_exists("tenant", &command.id)),
         None => {}
     }
@@ -89,7 +92,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutTenant) -> Resu
     let name = TenantNameKey {
         id: command.id.clone(),
     };
-    tables::put(context.txn, &name, &TenantPlace { partition, number });
+    tables::put(context.txn, &name, &TenantNameRow { partition, number });
     let tenant = Tenant {
         id: command.id.clone(),
         number,
@@ -113,14 +116,14 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &PutTenant) -> Resu
     context.put_tenant(partition, &tenant);
     let details = ChangeDetails {
         version,
-        after: changes::tenant(&tenant),
+        after: changes::tenant_snapshot(&tenant),
         ..ChangeDetails::new(&tenant.id, "", Action::TenantCreated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
+    let result = RequestResult {
         tenant: number,
         object: 0,
         version,
     };
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+    Ok(requests::store_result(context, &request, content_hash, result))
 }

@@ -2,9 +2,9 @@
 
 use pushrail_model::response::Response;
 
-use crate::codec::wire::Wire;
+use crate::codec::wire::WireMessage;
 use crate::codec::{DecodeError, proto};
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::format;
 use crate::store::StoreError;
 use pushrail_model::format::NEWEST;
@@ -16,7 +16,7 @@ pub struct RaiseFormat {
     pub format: u32,
 }
 
-impl Wire for RaiseFormat {
+impl WireMessage for RaiseFormat {
     type Message = proto::RaiseFormat;
 
     fn to_wire(&self) -> proto::RaiseFormat {
@@ -25,14 +25,14 @@ impl Wire for RaiseFormat {
 
     fn from_wire(message: proto::RaiseFormat) -> Result<Self, DecodeError> {
         Ok(Self {
-            format: readable(message.format)?,
+            format: check_supported(message.format)?,
         })
     }
 }
 
 /// Checks that this version of Pushrail supports the data format `format`. If not, the node must stop, because it could
 /// not apply the following log entries correctly.
-pub(super) fn readable(format: u32) -> Result<u32, DecodeError> {
+pub(super) fn check_supported(format: u32) -> Result<u32, DecodeError> {
     if format > NEWEST {
         return Err(DecodeError::Unknown {
             field: "the data format",
@@ -41,7 +41,10 @@ pub(super) fn readable(format: u32) -> Result<u32, DecodeError> {
     Ok(format)
 }
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &RaiseFormat) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &RaiseFormat,
+) -> Result<Response, StoreError> {
     format::raise(context, command.format)?;
     Ok(Response::Done)
 }

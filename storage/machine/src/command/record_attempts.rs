@@ -17,13 +17,13 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 use crate::attempts;
 use crate::codec::wire::message;
 use crate::command::disable_destination::disable;
-use crate::context::{Context, DestinationContext};
+use crate::context::{ApplyContext, DestinationContext};
 use crate::expunge;
-use crate::keys::{DestinationKey, Key};
+use crate::keys::{DestinationKey, TableKey};
 use crate::lifecycle;
 use crate::reject;
 use crate::store::StoreError;
-use crate::tables::{self, damaged};
+use crate::tables::{self, damaged_error};
 use crate::tally::FinalState;
 
 /// Records attempts of one partition.
@@ -39,26 +39,26 @@ message!(RecordAttempts = RecordAttempts { partition, attempts });
 
 /// The actor's name in the change log when a receiver's response disables a destination.
 /// Invariant: this string never changes, because it is stored in change log entries and included in their hashes.
-const RECEIVER: &str = "receiver";
+const RECEIVER_ACTOR: &str = "receiver";
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &RecordAttempts,
 ) -> Result<Response, StoreError> {
     if command.attempts.len() > limits::COMMAND_ATTEMPTS_MAX {
         let limit = u64::try_from(limits::COMMAND_ATTEMPTS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("attempts in a command", limit));
     }
-    let answers = command
+    let responses = command
         .attempts
         .iter()
-        .map(|attempt| record(context, command.partition, attempt))
+        .map(|attempt| record_attempt(context, command.partition, attempt))
         .collect::<Result<_, _>>()?;
-    Ok(Response::Attempts(answers))
+    Ok(Response::Attempts(responses))
 }
 
-fn record(
-    context: &mut Context<'_, '_>,
+fn record_attempt(
+    context: &mut ApplyContext<'_, '_>,
     partition: Partition,
     attempt: &Attempt,
 ) -> Result<RecordResult, StoreError> {
@@ -69,20 +69,20 @@ fn record(
     let Some(mut delivery) = tables::get(context.txn, key)? else {
         return Ok(RecordResult::Unknown);
     };
-    if attempts::on_record(context.txn, &delivery, attempt)? {
+    if attempts::is_recorded(context.txn, &delivery, attempt)? {
         return Ok(RecordResult::Repeated);
     }
-    if !could_have_been_made(attempt, &delivery) {
+    if !is_plausible_attempt(attempt, &delivery) {
         return Ok(RecordResult::Unknown);
     }
-    let target = target_of(context, attempt)?;
+    let target = destination_context(context, attempt)?;
     let epoch = context.epoch(target.queue.shard)?;
 
-    let step = next_step(attempt, &delivery, epoch, target, context.now);
-    if attempt.verdict.is_cancellation() && step == Step::Nothing {
+    let step = next_transition(attempt, &delivery, epoch, target, context.now);
+    if attempt.verdict.is_cancellation() && step == DeliveryTransition::Nothing {
         return Ok(RecordResult::Late);
     }
-    if step == Step::Cancel {
+    if step == DeliveryTransition::Cancel {
         match attempt.verdict == Verdict::Exclude {
             true => delivery.filtering = FilteringState::Excluded,
             false => delivery.cancelled_by_transform = true,
@@ -90,47 +90,58 @@ fn record(
         lifecycle::cancel(context, target, key, delivery)?;
         return Ok(RecordResult::Effective);
     }
-    if attempt.sent.is_some() && step != Step::Nothing {
+    if attempt.sent.is_some() && step != DeliveryTransition::Nothing {
         // The event was sent, so it passed any filters of this run. Its retries do not run them again.
         delivery.filtering = FilteringState::AsPublished;
     }
     let erased = (delivery.content == PayloadState::Expunged)
-        .then(|| expunge::late_attempt(context, attempt))
+        .then(|| expunge::erase_late_attempt(context, attempt))
         .transpose()?;
     let attempt = erased.as_ref().unwrap_or(attempt);
     let next_due = match step {
-        Step::Retry { due, .. } => Some(due),
-        Step::Settle | Step::DeadLetter(_) | Step::Nothing | Step::Cancel => None,
+        DeliveryTransition::Retry { due, .. } => Some(due),
+        DeliveryTransition::Settle
+        | DeliveryTransition::DeadLetter(_)
+        | DeliveryTransition::Nothing
+        | DeliveryTransition::Cancel => None,
     };
-    attempts::record(context, &mut delivery, attempt, step != Step::Nothing, next_due);
+    attempts::record(
+        context,
+        &mut delivery,
+        attempt,
+        step != DeliveryTransition::Nothing,
+        next_due,
+    );
     // Update the per-minute counters only from data format 2 on. In format 1, some nodes may run the first release,
     // which has no such counters, and all nodes must reach the same state.
     if context.format >= format::FORMAT_V2 {
         let ended = match step {
-            Step::Settle => Some(FinalState::Delivered),
-            Step::DeadLetter(_) => Some(FinalState::Dead),
-            Step::Retry { .. } | Step::Nothing | Step::Cancel => None,
+            DeliveryTransition::Settle => Some(FinalState::Delivered),
+            DeliveryTransition::DeadLetter(_) => Some(FinalState::Dead),
+            DeliveryTransition::Retry { .. } | DeliveryTransition::Nothing | DeliveryTransition::Cancel => {
+                None
+            }
         };
-        context.tally.attempted(attempt, ended, context.now);
+        context.tally.count_attempt(attempt, ended, context.now);
     }
     match step {
-        Step::Settle => {
+        DeliveryTransition::Settle => {
             delivery.attempts_made = delivery.attempts_made.max(attempt.number.0);
-            lifecycle::settle(context, target, key, delivery)?;
+            lifecycle::mark_delivered(context, target, key, delivery)?;
         }
-        Step::Retry { due, retries_max } => {
+        DeliveryTransition::Retry { due, retries_max } => {
             delivery.attempts_made = attempt.number.0;
             delivery.retries_max = retries_max;
             lifecycle::schedule(context, target, key, delivery, due)?;
-            disable_if_told(context, attempt)?;
+            disable_if_required(context, attempt)?;
         }
-        Step::DeadLetter(reason) => {
+        DeliveryTransition::DeadLetter(reason) => {
             delivery.attempts_made = attempt.number.0;
-            lifecycle::dead_letter(context, target, key, delivery, reason, attempt)?;
-            disable_if_told(context, attempt)?;
+            lifecycle::move_to_dead_letters(context, target, key, delivery, reason, attempt)?;
+            disable_if_required(context, attempt)?;
         }
-        Step::Nothing | Step::Cancel => {
-            lifecycle::remember(context, key, &delivery);
+        DeliveryTransition::Nothing | DeliveryTransition::Cancel => {
+            lifecycle::put_delivery(context, key, &delivery);
             return Ok(RecordResult::Late);
         }
     }
@@ -139,7 +150,7 @@ fn record(
 
 /// The effect of an attempt on its delivery.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum DeliveryTransition {
     Settle,
     Retry { due: Timestamp, retries_max: u32 },
     DeadLetter(DeathReason),
@@ -155,13 +166,13 @@ enum Step {
 /// A failure changes the delivery only if it is the next attempt of the current run and epoch. Failures at a removed
 /// destination are ignored. That destination's deliveries are being cancelled in order of due time, so the cancellation
 /// could miss a delivery whose due time changed.
-fn next_step(
+fn next_transition(
     attempt: &Attempt,
     delivery: &Delivery,
     epoch: Epoch,
     target: DestinationContext,
     now: Timestamp,
-) -> Step {
+) -> DeliveryTransition {
     let this_run = attempt.run == delivery.run;
     let next = this_run
         && !target.removed
@@ -169,26 +180,26 @@ fn next_step(
         && attempt.number.0 == delivery.attempts_made + 1
         && matches!(delivery.state, DeliveryState::Scheduled { .. });
     match attempt.verdict {
-        Verdict::Settle if this_run && may_settle(delivery.state) => Step::Settle,
+        Verdict::Settle if this_run && may_settle(delivery.state) => DeliveryTransition::Settle,
         Verdict::Retry {
             after,
             window,
             retries_max,
         } if next => {
             let due = now.plus(after);
-            if due > lifecycle::last_retry(target, delivery, window) {
-                Step::DeadLetter(DeathReason::WindowExhausted)
+            if due > lifecycle::retry_deadline(target, delivery, window) {
+                DeliveryTransition::DeadLetter(DeathReason::WindowExhausted)
             } else {
-                Step::Retry { due, retries_max }
+                DeliveryTransition::Retry { due, retries_max }
             }
         }
-        Verdict::DeadLetter(reason) if next => Step::DeadLetter(reason),
-        Verdict::Cancel | Verdict::Exclude if next => Step::Cancel,
+        Verdict::DeadLetter(reason) if next => DeliveryTransition::DeadLetter(reason),
+        Verdict::Cancel | Verdict::Exclude if next => DeliveryTransition::Cancel,
         Verdict::Cancel
         | Verdict::Exclude
         | Verdict::Settle
         | Verdict::Retry { .. }
-        | Verdict::DeadLetter(_) => Step::Nothing,
+        | Verdict::DeadLetter(_) => DeliveryTransition::Nothing,
     }
 }
 
@@ -204,7 +215,7 @@ fn may_settle(state: DeliveryState) -> bool {
 
 /// Whether the attempt's run and number are consistent with the delivery's history, so that a shard's owner could
 /// really have made the attempt. Within a run, attempts are numbered without gaps.
-fn could_have_been_made(attempt: &Attempt, delivery: &Delivery) -> bool {
+fn is_plausible_attempt(attempt: &Attempt, delivery: &Delivery) -> bool {
     let number = attempt.number.0;
     if attempt.run == delivery.run && delivery.state == (DeliveryState::Scheduled { due: NEVER }) {
         // The delivery is waiting for an earlier delivery with the same ordering key. It has never been due, so it
@@ -214,8 +225,8 @@ fn could_have_been_made(attempt: &Attempt, delivery: &Delivery) -> bool {
     if attempt.run == delivery.run {
         return (1..=delivery.attempts_made + 1).contains(&number);
     }
-    let of_that_run = delivery.marks.iter().filter(|mark| mark.run == attempt.run);
-    match of_that_run.map(|mark| mark.number.0).max() {
+    let run_marks = delivery.marks.iter().filter(|mark| mark.run == attempt.run);
+    match run_marks.map(|mark| mark.number.0).max() {
         Some(last) => attempt.run < delivery.run && (1..=last).contains(&number),
         // The delivery's list of attempts contains no attempt from this run. That is plausible only if the list is
         // full, because older attempts may then have been dropped from it.
@@ -228,31 +239,34 @@ fn could_have_been_made(attempt: &Attempt, delivery: &Delivery) -> bool {
     }
 }
 
-fn target_of(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<DestinationContext, StoreError> {
+fn destination_context(
+    context: &mut ApplyContext<'_, '_>,
+    attempt: &Attempt,
+) -> Result<DestinationContext, StoreError> {
     let key = destination_key(attempt);
     context
-        .target(key.partition, key.tenant, key.destination)?
-        .ok_or_else(|| missing(&key))
+        .destination_context(key.partition, key.tenant, key.destination)?
+        .ok_or_else(|| missing_destination_error(&key))
 }
 
 /// Disables the destination if the attempt's failure requires it, as HTTP 410 does.
-fn disable_if_told(context: &mut Context<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
-    let why = match &attempt.outcome {
+fn disable_if_required(context: &mut ApplyContext<'_, '_>, attempt: &Attempt) -> Result<(), StoreError> {
+    let reason = match &attempt.outcome {
         Outcome::Failed(failure) if failure.disables => failure.why.clone(),
         Outcome::Failed(_) | Outcome::Delivered => return Ok(()),
     };
     let key = destination_key(attempt);
-    let destination = tables::get(context.txn, &key)?.ok_or_else(|| missing(&key))?;
+    let destination = tables::get(context.txn, &key)?.ok_or_else(|| missing_destination_error(&key))?;
     if matches!(
         destination.state,
         DestinationState::Active | DestinationState::Paused
     ) {
         let actor = Actor {
-            name: RECEIVER.to_owned(),
+            name: RECEIVER_ACTOR.to_owned(),
             address: String::new(),
             received_by: attempt.node,
         };
-        disable(context, &key, destination, why, Some(&actor))?;
+        disable(context, &key, destination, reason, Some(&actor))?;
     }
     Ok(())
 }
@@ -265,8 +279,8 @@ fn destination_key(attempt: &Attempt) -> DestinationKey {
     }
 }
 
-fn missing(key: &DestinationKey) -> StoreError {
-    damaged(
+fn missing_destination_error(key: &DestinationKey) -> StoreError {
+    damaged_error(
         DestinationKey::TABLE,
         &key.encode(),
         "the destination of a delivery is missing",

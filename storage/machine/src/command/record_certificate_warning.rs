@@ -7,7 +7,7 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::store::StoreError;
 use crate::tables::{self, certificate_warnings};
 
@@ -34,10 +34,13 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &RecordCertificateWarning,
 ) -> Result<Response, StoreError> {
-    let of = (command.partition, command.tenant, command.destination);
-    tables::delete(context.txn, &certificate_warnings::key(of, command.expires));
+    let destination_key = (command.partition, command.tenant, command.destination);
+    tables::delete(
+        context.txn,
+        &certificate_warnings::warning_key(destination_key, command.expires),
+    );
     Ok(Response::Done)
 }

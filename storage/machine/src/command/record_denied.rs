@@ -6,8 +6,8 @@ use pushrail_model::limits;
 use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::keys::DeniedKey;
+use crate::context::ApplyContext;
+use crate::keys::DeniedRequestsKey;
 use crate::query::api_keys;
 use crate::reject;
 use crate::store::{StoreError, Table};
@@ -26,16 +26,19 @@ pub struct RecordDenied {
 
 message!(RecordDenied = RecordDenied { node, minute, denied });
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &RecordDenied) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &RecordDenied,
+) -> Result<Response, StoreError> {
     if command.denied.len() > limits::COMMAND_DENIED_MAX {
         let limit = u64::try_from(limits::COMMAND_DENIED_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached("refused keys in a command", limit));
     }
-    if let Some((start, end)) = api_keys::denied_over(context.now) {
+    if let Some((start, end)) = api_keys::expired_denials_range(context.now) {
         context.txn.delete_range(Table::Meta, start, end);
     }
     for denied in &command.denied {
-        let key = DeniedKey {
+        let key = DeniedRequestsKey {
             minute: command.minute,
             node: command.node,
             key: denied.key.as_ref().map(ToString::to_string).unwrap_or_default(),

@@ -4,9 +4,9 @@ use pushrail_model::ids::{Epoch, NodeId};
 use pushrail_model::response::Response;
 use pushrail_model::shard::{Ownership, ShardId};
 
-use crate::codec::wire::{Field, message};
+use crate::codec::wire::{WireField, message};
 use crate::codec::{DecodeError, proto};
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::AssignmentKey;
 use crate::store::StoreError;
 use crate::tables;
@@ -22,7 +22,7 @@ pub struct ReleaseShards {
 
 message!(ReleaseShards = ReleaseShards { node, shards });
 
-impl Field<proto::HeldShard> for (ShardId, Epoch) {
+impl WireField<proto::HeldShard> for (ShardId, Epoch) {
     fn to_field(&self) -> proto::HeldShard {
         let (shard, epoch) = self;
         proto::HeldShard {
@@ -32,20 +32,23 @@ impl Field<proto::HeldShard> for (ShardId, Epoch) {
     }
 
     fn from_field(found: proto::HeldShard, name: &'static str) -> Result<Self, DecodeError> {
-        Ok((Field::from_field(found.shard, name)?, Epoch(found.epoch)))
+        Ok((WireField::from_field(found.shard, name)?, Epoch(found.epoch)))
     }
 }
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &ReleaseShards) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &ReleaseShards,
+) -> Result<Response, StoreError> {
     let mut changed = 0;
     for &(shard, epoch) in &command.shards {
-        let Some(present) = tables::get(context.txn, &AssignmentKey { shard })? else {
+        let Some(current) = tables::get(context.txn, &AssignmentKey { shard })? else {
             continue;
         };
-        let Some(to) = present.moving_to else {
+        let Some(to) = current.moving_to else {
             continue;
         };
-        if present.owner == command.node && present.epoch == epoch {
+        if current.owner == command.node && current.epoch == epoch {
             let next = Ownership {
                 owner: to,
                 epoch: Epoch(epoch.0 + 1),

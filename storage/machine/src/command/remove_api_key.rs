@@ -6,7 +6,7 @@ use pushrail_model::response::Response;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::ApiKeyKey;
 use crate::reject;
 use crate::store::StoreError;
@@ -23,7 +23,10 @@ pub struct RemoveApiKey {
 
 message!(RemoveApiKey = RemoveApiKey { id, actor });
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveApiKey) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &RemoveApiKey,
+) -> Result<Response, StoreError> {
     let key = ApiKeyKey {
         id: command.id.clone(),
     };
@@ -32,7 +35,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveApiKey) -> R
     };
     tables::delete(context.txn, &key);
     let details = ChangeDetails {
-        before: changes::api_key(&before),
+        before: changes::api_key_snapshot(&before),
         ..ChangeDetails::new(&TenantId::none(), key.id.as_str(), Action::ApiKeyRevoked)
     };
     changes::record(context, command.actor.as_ref(), "", details);

@@ -15,15 +15,15 @@ use pushrail_model::tenant::Tenant;
 use crate::changes;
 use crate::codec::wire::message;
 use crate::command::remove_route;
-use crate::context::Context;
-use crate::keys::{DestinationNameKey, FormerDestinationKey, RemovalKey};
+use crate::context::ApplyContext;
+use crate::keys::{DestinationNameKey, RemovalKey, RemovedDestinationKey};
 use crate::query::config;
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
-use crate::tables::names::DestinationPlace;
-use crate::tables::removed::{Reached, Removal};
-use crate::tables::requests::Led;
+use crate::tables::names::DestinationNameRow;
+use crate::tables::removed::{DestinationRemoval, RemovalCursor};
+use crate::tables::requests::RequestResult;
 use crate::tables::{self, certificate_warnings, names};
 
 /// Removes a destination and its routes. [`crate::command::CancelDeliveries`] then cancels its open deliveries.
@@ -52,23 +52,23 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &RemoveDestination,
 ) -> Result<Response, StoreError> {
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &command.tenant,
-        object: Object::Destination(&command.id),
-        act: Act::Remove,
+        object: RequestTarget::Destination(&command.id),
+        operation: RequestOperation::Remove,
         id: &command.request_id,
     };
-    if let Some(answer) = requests::answer(context.txn, &asked, requests::NOTHING_MORE)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, requests::EMPTY_CONTENT_HASH)? {
+        return Ok(response);
     }
-    let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
+    let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let partition = Partition::for_tenant(&tenant.id);
-    let named = names::destination(context.txn, partition, tenant.number, &command.id)?;
+    let named = names::find_destination(context.txn, partition, tenant.number, &command.id)?;
     let Some(mut destination) = named else {
         return Ok(reject::not_found("destination", &command.id));
     };
@@ -93,33 +93,33 @@ pub(super) fn handle(
     remove(context, &mut tenant, &mut destination, request_id, actor);
     start_cancelling(context, &tenant, &destination, request_id, actor);
     context.put_tenant(partition, &tenant);
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: destination.number.0,
         version: destination.version,
     };
-    Ok(requests::carried_out(
+    Ok(requests::store_result(
         context,
-        &asked,
-        requests::NOTHING_MORE,
-        led,
+        &request,
+        requests::EMPTY_CONTENT_HASH,
+        result,
     ))
 }
 
 /// Removes a destination that has no routes, and updates `tenant`. The caller must write the tenant's row.
 pub(super) fn remove(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     tenant: &mut Tenant,
     destination: &mut Destination,
     request_id: &str,
     actor: Option<&Actor>,
 ) {
     let partition = Partition::for_tenant(&tenant.id);
-    let before = changes::destination(destination);
-    stop(context, destination, actor);
+    let before = changes::destination_snapshot(destination);
+    mark_removed(context, destination, actor);
     certificate_warnings::set_expiry(context.txn, (partition, tenant.number), destination, None);
     context.put_destination(partition, tenant.number, destination);
-    free_name(context, partition, tenant.number, destination);
+    release_id(context, partition, tenant.number, destination);
     tenant.destinations -= 1;
     tenant.retire_version(destination.version);
     tenant.routing_revision = context.index;
@@ -133,7 +133,7 @@ pub(super) fn remove(
 
 /// Writes the row that makes the leader cancel a removed destination's open deliveries.
 pub(super) fn start_cancelling(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     tenant: &Tenant,
     destination: &Destination,
     request_id: &str,
@@ -144,22 +144,22 @@ pub(super) fn start_cancelling(
         tenant: tenant.number,
         destination: destination.number,
     };
-    let removal = Removal {
+    let removal = DestinationRemoval {
         tenant: tenant.id.clone(),
         destination: destination.id.clone(),
         request_id: request_id.to_owned(),
         actor: actor.cloned(),
         cancelled: 0,
-        waiting: Reached::default(),
-        dead: Reached::default(),
+        waiting: RemovalCursor::default(),
+        dead: RemovalCursor::default(),
     };
     tables::put(context.txn, &key, &removal);
 }
 
 /// Frees the destination's id for reuse. The old mapping from id to number moves to `FormerDestinations`, so that the
 /// removed destination's history can still be queried by id.
-fn free_name(
-    context: &mut Context<'_, '_>,
+fn release_id(
+    context: &mut ApplyContext<'_, '_>,
     partition: Partition,
     tenant: TenantNo,
     destination: &Destination,
@@ -171,16 +171,16 @@ fn free_name(
         id: id.clone(),
     };
     tables::delete(context.txn, &name);
-    let former = FormerDestinationKey {
+    let previous = RemovedDestinationKey {
         partition,
         tenant,
         id: id.clone(),
     };
-    tables::put(context.txn, &former, &DestinationPlace(destination.number));
+    tables::put(context.txn, &previous, &DestinationNameRow(destination.number));
 }
 
 /// Marks the destination as removed, so that no more attempts start, and deletes its credentials.
-fn stop(context: &Context<'_, '_>, destination: &mut Destination, actor: Option<&Actor>) {
+fn mark_removed(context: &ApplyContext<'_, '_>, destination: &mut Destination, actor: Option<&Actor>) {
     destination.state = DestinationState::Removed {
         at: context.now,
         by: actor.map_or_else(String::new, |actor| actor.name.clone()),

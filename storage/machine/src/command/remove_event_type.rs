@@ -7,13 +7,13 @@ use pushrail_model::response::Response;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{EventTypeKey, TypeCountsKey, TypeDocumentsKey};
 use crate::reject;
-use crate::requests::{self, Act, Asked, NOTHING_MORE, Object};
+use crate::requests::{self, EMPTY_CONTENT_HASH, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
 use crate::tables;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 
 /// Removes an event type from the catalogue.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,18 +38,18 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &RemoveEventType,
 ) -> Result<Response, StoreError> {
     let cluster = TenantId::none();
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &cluster,
-        object: Object::EventType(&command.name),
-        act: Act::Remove,
+        object: RequestTarget::EventType(&command.name),
+        operation: RequestOperation::Remove,
         id: &command.request_id,
     };
-    if let Some(answer) = requests::answer(context.txn, &asked, NOTHING_MORE)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, EMPTY_CONTENT_HASH)? {
+        return Ok(response);
     }
     let key = EventTypeKey {
         name: command.name.clone(),
@@ -74,10 +74,15 @@ pub(super) fn handle(
         ..ChangeDetails::new(&cluster, command.name.as_str(), Action::EventTypeRemoved)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
+    let result = RequestResult {
         tenant: TenantNo(0),
         object: 0,
         version,
     };
-    Ok(requests::carried_out(context, &asked, NOTHING_MORE, led))
+    Ok(requests::store_result(
+        context,
+        &request,
+        EMPTY_CONTENT_HASH,
+        result,
+    ))
 }

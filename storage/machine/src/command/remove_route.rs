@@ -10,12 +10,12 @@ use pushrail_model::tenant::Tenant;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::keys::{FormerRouteKey, RouteKey};
+use crate::context::ApplyContext;
+use crate::keys::{PreviousRouteKey, RouteKey};
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 use crate::tables::{self, names};
 
 /// Removes a route.
@@ -43,17 +43,20 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveRoute) -> Result<Response, StoreError> {
-    let asked = Asked {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &RemoveRoute,
+) -> Result<Response, StoreError> {
+    let request = RequestIdentity {
         tenant: &command.tenant,
-        object: Object::Route(&command.id),
-        act: Act::Remove,
+        object: RequestTarget::Route(&command.id),
+        operation: RequestOperation::Remove,
         id: &command.request_id,
     };
-    if let Some(answer) = requests::answer(context.txn, &asked, requests::NOTHING_MORE)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, requests::EMPTY_CONTENT_HASH)? {
+        return Ok(response);
     }
-    let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
+    let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let partition = Partition::for_tenant(&tenant.id);
@@ -78,22 +81,22 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveRoute) -> Re
     );
     tenant.routing_revision = context.index;
     context.put_tenant(partition, &tenant);
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: route.first.0,
         version: route.version + 1,
     };
-    Ok(requests::carried_out(
+    Ok(requests::store_result(
         context,
-        &asked,
-        requests::NOTHING_MORE,
-        led,
+        &request,
+        requests::EMPTY_CONTENT_HASH,
+        result,
     ))
 }
 
 /// Removes a route and decrements the tenant's route count. The caller must write the tenant's row.
 pub(super) fn remove(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     tenant: &mut Tenant,
     route: &Route,
     request_id: &str,
@@ -106,17 +109,17 @@ pub(super) fn remove(
         id: route.id.clone(),
     };
     tables::delete(context.txn, &key);
-    let former = FormerRouteKey {
+    let previous = PreviousRouteKey {
         partition,
         tenant: tenant.number,
         route: route.number,
     };
-    tables::put(context.txn, &former, route);
+    tables::put(context.txn, &previous, route);
     tenant.routes -= 1;
     tenant.retire_version(route.version + 1);
     let details = ChangeDetails {
         version: route.version + 1,
-        before: changes::route(route),
+        before: changes::route_snapshot(route),
         ..ChangeDetails::new(&tenant.id, route.id.as_str(), Action::RouteRemoved)
     };
     changes::record(context, actor, request_id, details);

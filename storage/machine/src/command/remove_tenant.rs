@@ -10,14 +10,14 @@ use pushrail_model::tenant::Tenant;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{NextTenantKey, QuotaUseKey, TenantNameKey, prefix};
 use crate::query::api_keys;
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::{StoreError, Table, prefix_end};
 use crate::tables::cluster::{self, NextTenant};
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 use crate::tables::{self, names};
 
 /// Removes a tenant that has no destinations, routes or API keys.
@@ -42,17 +42,20 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> Result<Response, StoreError> {
-    let asked = Asked {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &RemoveTenant,
+) -> Result<Response, StoreError> {
+    let request = RequestIdentity {
         tenant: &command.id,
-        object: Object::Tenant,
-        act: Act::Remove,
+        object: RequestTarget::Tenant,
+        operation: RequestOperation::Remove,
         id: &command.request_id,
     };
-    if let Some(answer) = requests::answer(context.txn, &asked, requests::NOTHING_MORE)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, requests::EMPTY_CONTENT_HASH)? {
+        return Ok(response);
     }
-    let Some(mut tenant) = names::tenant(context.txn, &command.id)? else {
+    let Some(mut tenant) = names::find_tenant(context.txn, &command.id)? else {
         return Ok(reject::not_found("tenant", &command.id));
     };
     if tenant.deleting {
@@ -62,14 +65,14 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
         return Ok(reject::version_moved(tenant.version));
     }
     if (tenant.destinations, tenant.routes) != (0, 0) {
-        let holds = format!(
+        let contents = format!(
             "{} destinations and {} routes",
             tenant.destinations, tenant.routes
         );
-        return Ok(reject::not_empty("tenant", &command.id, holds));
+        return Ok(reject::not_empty("tenant", &command.id, contents));
     }
     // API keys refer to the tenant by id, so they would grant access to a later tenant with the same id.
-    let keys = api_keys::of_tenant(context.txn, &command.id)?.len();
+    let keys = api_keys::list_for_tenant(context.txn, &command.id)?.len();
     if keys > 0 {
         return Ok(reject::not_empty(
             "tenant",
@@ -79,28 +82,28 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &RemoveTenant) -> R
     }
 
     remove(context, &mut tenant, &command.request_id, command.actor.as_ref())?;
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: 0,
         version: tenant.version,
     };
-    Ok(requests::carried_out(
+    Ok(requests::store_result(
         context,
-        &asked,
-        requests::NOTHING_MORE,
-        led,
+        &request,
+        requests::EMPTY_CONTENT_HASH,
+        result,
     ))
 }
 
 /// Removes a tenant that is empty, and frees its id.
 pub(super) fn remove(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     tenant: &mut Tenant,
     request_id: &str,
     actor: Option<&Actor>,
 ) -> Result<(), StoreError> {
     let partition = Partition::for_tenant(&tenant.id);
-    let before = changes::tenant(tenant);
+    let before = changes::tenant_snapshot(tenant);
     tenant.version += 1;
     tenant.removed = Some(context.now);
     tenant.deleting = false;
@@ -118,13 +121,15 @@ pub(super) fn remove(
     );
     // Delete the rows that describe the tenant's removed routes and destinations, because they can no longer be
     // queried.
-    let of_tenant = prefix(&[&partition, &tenant.number]);
-    if let Some(end) = prefix_end(&of_tenant) {
+    let tenant_prefix = prefix(&[&partition, &tenant.number]);
+    if let Some(end) = prefix_end(&tenant_prefix) {
         for table in [Table::FormerRoutes, Table::FormerDestinations] {
-            context.txn.delete_range(table, of_tenant.clone(), end.clone());
+            context
+                .txn
+                .delete_range(table, tenant_prefix.clone(), end.clone());
         }
     }
-    tables::former_settings::delete(context.txn, partition, tenant.number)?;
+    tables::previous_settings::delete(context.txn, partition, tenant.number)?;
     // Record the highest version that this tenant or its objects have used. A later tenant with the same id starts
     // counting its versions above that one, so that an id never has the same version twice.
     let next = cluster::next_tenant(context.txn, partition)?;

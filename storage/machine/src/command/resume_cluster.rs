@@ -6,10 +6,10 @@ use pushrail_model::ids::TenantId;
 use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::keys::{DestinationKey, FormatKey, RestoredKey};
+use crate::context::ApplyContext;
+use crate::keys::{DestinationKey, FormatKey, RestoreOriginKey};
 use crate::store::{KeyRange, StoreError};
-use crate::tables::cluster::Format;
+use crate::tables::cluster::FormatRow;
 use crate::{changes, id_offset, tables};
 
 /// Lets a cluster that was restored from a backup start delivering. The command has no effect unless the cluster is
@@ -22,15 +22,18 @@ pub struct ResumeCluster {
 
 message!(ResumeCluster = ResumeCluster { actor });
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> Result<Response, StoreError> {
-    if !tables::exists(context.txn, &RestoredKey {})? {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &ResumeCluster,
+) -> Result<Response, StoreError> {
+    if !tables::exists(context.txn, &RestoreOriginKey {})? {
         return Ok(Response::Done);
     }
-    tables::delete(context.txn, &RestoredKey {});
+    tables::delete(context.txn, &RestoreOriginKey {});
     // The original cluster may have kept running after the backup and issued more event ids. Raise the id offset, so
     // that this cluster's new ids are higher than any id that the original can have issued until now.
-    context.id_offset = id_offset::lifted(context.id_offset, context.index, context.now);
-    let format = Format {
+    context.id_offset = id_offset::raise_to_clock(context.id_offset, context.index, context.now);
+    let format = FormatRow {
         format: context.format,
         term: context.term,
         id_offset: context.id_offset,
@@ -39,7 +42,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &ResumeCluster) -> 
     // Resume the retry windows of all active destinations. Updating every destination in one command may be slow, but
     // that is acceptable because no publishes or attempts are waiting to be applied yet.
     for (key, mut destination) in
-        tables::rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
+        tables::read_rows::<DestinationKey>(context.txn, KeyRange::prefix(&[]), usize::MAX)?
     {
         if !destination.state.is_on_hold() {
             (destination.held, destination.held_since) = (destination.total_held_time(context.now), None);

@@ -11,7 +11,7 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::DestinationKey;
 use crate::reject;
 use crate::store::StoreError;
@@ -21,12 +21,12 @@ use crate::tables;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RewrapCredentials {
     /// One item per destination, at most [`pushrail_model::limits::COMMAND_REWRAPS_MAX`].
-    pub credentials: Vec<Rewrap>,
+    pub credentials: Vec<RewrappedCredential>,
 }
 
 /// One destination's re-encrypted credentials. Previous credentials that have expired are omitted.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rewrap {
+pub struct RewrappedCredential {
     /// The tenant's partition.
     pub partition: Partition,
     /// The tenant.
@@ -43,7 +43,7 @@ pub struct Rewrap {
 
 message!(RewrapCredentials = RewrapCredentials { credentials });
 message!(
-    Rewrap = Rewrap {
+    RewrappedCredential = Rewrap {
         partition,
         tenant,
         destination,
@@ -54,7 +54,7 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &RewrapCredentials,
 ) -> Result<Response, StoreError> {
     if command.credentials.len() > limits::COMMAND_REWRAPS_MAX {
@@ -63,12 +63,15 @@ pub(super) fn handle(
     }
     let mut rows = 0;
     for rewrap in &command.credentials {
-        rows += u32::from(replace(context, rewrap)?);
+        rows += u32::from(replace_credentials(context, rewrap)?);
     }
     Ok(Response::Advanced { rows, done: true })
 }
 
-fn replace(context: &mut Context<'_, '_>, rewrap: &Rewrap) -> Result<bool, StoreError> {
+fn replace_credentials(
+    context: &mut ApplyContext<'_, '_>,
+    rewrap: &RewrappedCredential,
+) -> Result<bool, StoreError> {
     let key = DestinationKey {
         partition: rewrap.partition,
         tenant: rewrap.tenant,

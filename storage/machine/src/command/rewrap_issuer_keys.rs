@@ -5,7 +5,7 @@ use pushrail_model::issuer::SigningKey;
 use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::IssuerKey;
 use crate::store::StoreError;
 use crate::tables;
@@ -20,7 +20,7 @@ pub struct RewrapIssuerKeys {
 message!(RewrapIssuerKeys = RewrapIssuerKeys { keys });
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &RewrapIssuerKeys,
 ) -> Result<Response, StoreError> {
     if let Some(mut issuer) = tables::get(context.txn, &IssuerKey {})? {

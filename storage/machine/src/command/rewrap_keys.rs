@@ -5,9 +5,9 @@ use pushrail_model::ids::{EventId, TenantNo};
 use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::erasure::{self, Erased};
-use crate::keys::HeldKeyKey;
+use crate::context::ApplyContext;
+use crate::erasure::{self, ErasureKind};
+use crate::keys::WorkingKeyRowKey;
 use crate::store::StoreError;
 use crate::tables;
 
@@ -38,20 +38,23 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &RewrapKeys) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &RewrapKeys,
+) -> Result<Response, StoreError> {
     let mut rows = 0;
     for key in &command.keys {
-        let place = HeldKeyKey {
+        let row_key = WorkingKeyRowKey {
             partition: key.event.partition,
             tenant: key.tenant,
             seq: key.event.seq,
         };
-        if let Some(mut held) = tables::get(context.txn, &place)? {
+        if let Some(mut held) = tables::get(context.txn, &row_key)? {
             held.key.sealed = key.sealed.clone();
-            tables::put(context.txn, &place, &held);
+            tables::put(context.txn, &row_key, &held);
             rows += 1;
         }
     }
-    erasure::note(context, Erased::Keys);
+    erasure::record_erasure(context, ErasureKind::Keys);
     Ok(Response::Advanced { rows, done: true })
 }

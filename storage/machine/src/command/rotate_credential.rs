@@ -13,12 +13,12 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::query::requests::rotation_content;
+use crate::context::ApplyContext;
+use crate::query::requests::rotation_hash;
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 use crate::tables::{certificate_warnings, names};
 
 /// Replaces a destination's credential. The previous credential stays valid for the duration `overlap`.
@@ -56,27 +56,27 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &RotateCredential,
 ) -> Result<Response, StoreError> {
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &command.tenant,
-        object: Object::Destination(&command.id),
-        act: Act::Rotate,
+        object: RequestTarget::Destination(&command.id),
+        operation: RequestOperation::Rotate,
         id: &command.request_id,
     };
     // The hash that identifies a repeated request does not cover the credential. A repeated request therefore gets the
     // stored response, and its credential is ignored. This keeps the repeat from restoring a secret that has since been
     // replaced.
-    let content_hash = rotation_content(command.overlap);
-    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
-        return Ok(answer);
+    let content_hash = rotation_hash(command.overlap);
+    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+        return Ok(response);
     }
-    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+    let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let partition = Partition::for_tenant(&tenant.id);
-    let named = names::destination(context.txn, partition, tenant.number, &command.id)?;
+    let named = names::find_destination(context.txn, partition, tenant.number, &command.id)?;
     let Some(mut destination) = named else {
         return Ok(reject::not_found("destination", &command.id));
     };
@@ -122,10 +122,10 @@ pub(super) fn handle(
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::CredentialRotated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: destination.number.0,
         version: destination.version,
     };
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+    Ok(requests::store_result(context, &request, content_hash, result))
 }

@@ -8,8 +8,8 @@ use pushrail_model::response::Response;
 use pushrail_model::time::Span;
 
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::requests::{self, Act, Asked, Object};
+use crate::context::ApplyContext;
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
 use crate::{query, reject, tables};
 
@@ -39,14 +39,14 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &RotateIssuerKey,
 ) -> Result<Response, StoreError> {
     let cluster = TenantId::none();
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &cluster,
-        object: Object::Issuer,
-        act: Act::Rotate,
+        object: RequestTarget::Issuer,
+        operation: RequestOperation::Rotate,
         id: &command.request_id,
     };
     // The key is not hashed, because each retry of a request generates another one.
@@ -55,8 +55,8 @@ pub(super) fn handle(
         revoke: command.revoke,
         ..RotateIssuerKey::default()
     });
-    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+        return Ok(response);
     }
     let before = query::issuer(context.txn)?;
     // The issuer was turned off after the node had read it.
@@ -80,6 +80,6 @@ pub(super) fn handle(
     });
 
     let by = (command.actor.as_ref(), command.request_id.as_str());
-    let led = tables::issuer::change(context, Action::IssuerKeyRotated, by, &before, after);
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+    let result = tables::issuer::store_and_record(context, Action::IssuerKeyRotated, by, &before, after);
+    Ok(requests::store_result(context, &request, content_hash, result))
 }

@@ -9,13 +9,13 @@ use pushrail_model::shard::Partition;
 
 use crate::changes;
 use crate::codec::wire::{choice, message};
-use crate::context::Context;
-use crate::keys::{DestinationCountsKey, RestoredKey};
+use crate::context::ApplyContext;
+use crate::keys::{DestinationCountsKey, RestoreOriginKey};
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
 use crate::tables::counts::DestinationCounts;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 use crate::tables::{self, names};
 
 /// Pauses or resumes a destination.
@@ -26,7 +26,7 @@ pub struct SetDestinationState {
     /// The destination's id.
     pub destination: DestinationId,
     /// The requested state.
-    pub wanted: WantedState,
+    pub desired: DesiredState,
     /// The request id, which makes the command idempotent.
     pub request_id: String,
     /// The caller. If `None`, no change log entry is written.
@@ -35,7 +35,7 @@ pub struct SetDestinationState {
 
 /// The state that a user requests for a destination or a job.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum WantedState {
+pub enum DesiredState {
     /// Resume the destination or job. This also enables a disabled destination.
     Active,
     /// Pause the destination or job.
@@ -46,100 +46,100 @@ message!(
     SetDestinationState = SetDestinationState {
         tenant,
         destination,
-        wanted,
+        desired: wanted,
         request_id,
         actor
     }
 );
-choice!(WantedState = WantedState { Active, Paused });
+choice!(DesiredState = WantedState { Active, Paused });
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &SetDestinationState,
 ) -> Result<Response, StoreError> {
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &command.tenant,
-        object: Object::Destination(&command.destination),
-        act: match command.wanted {
-            WantedState::Active => Act::Resume,
-            WantedState::Paused => Act::Pause,
+        object: RequestTarget::Destination(&command.destination),
+        operation: match command.desired {
+            DesiredState::Active => RequestOperation::Resume,
+            DesiredState::Paused => RequestOperation::Pause,
         },
         id: &command.request_id,
     };
-    if let Some(answer) = requests::answer(context.txn, &asked, requests::NOTHING_MORE)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, requests::EMPTY_CONTENT_HASH)? {
+        return Ok(response);
     }
-    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+    let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let partition = Partition::for_tenant(&tenant.id);
-    let named = names::destination(context.txn, partition, tenant.number, &command.destination)?;
+    let named = names::find_destination(context.txn, partition, tenant.number, &command.destination)?;
     let Some(mut destination) = named else {
         return Ok(reject::not_found("destination", &command.destination));
     };
-    let wanted = match command.wanted {
-        WantedState::Active => DestinationState::Active,
-        WantedState::Paused => DestinationState::Paused,
+    let desired = match command.desired {
+        DesiredState::Active => DestinationState::Active,
+        DesiredState::Paused => DestinationState::Paused,
     };
-    if destination.state == wanted {
+    if destination.state == desired {
         // The destination is already in the requested state. Store the request's result anyway, so that a repeat of the
         // request cannot undo a later change.
-        let led = Led {
+        let result = RequestResult {
             tenant: tenant.number,
             object: destination.number.0,
             version: destination.version,
         };
-        return Ok(requests::carried_out(
+        return Ok(requests::store_result(
             context,
-            &asked,
-            requests::NOTHING_MORE,
-            led,
+            &request,
+            requests::EMPTY_CONTENT_HASH,
+            result,
         ));
     }
 
-    let before = changes::destination(&destination);
-    (destination.held, destination.held_since) = match command.wanted {
+    let before = changes::destination_snapshot(&destination);
+    (destination.held, destination.held_since) = match command.desired {
         // In a restored cluster, retry windows stay paused until the cluster is resumed too.
-        WantedState::Active if tables::exists(context.txn, &RestoredKey {})? => {
+        DesiredState::Active if tables::exists(context.txn, &RestoreOriginKey {})? => {
             (destination.held, destination.held_since)
         }
-        WantedState::Active => (destination.total_held_time(context.now), None),
-        WantedState::Paused => (destination.held, destination.held_since.or(Some(context.now))),
+        DesiredState::Active => (destination.total_held_time(context.now), None),
+        DesiredState::Paused => (destination.held, destination.held_since.or(Some(context.now))),
     };
-    if matches!(destination.state, DestinationState::Disabled { .. }) && wanted == DestinationState::Active {
-        fail_anew(context, partition, tenant.number, destination.number)?;
+    if matches!(destination.state, DestinationState::Disabled { .. }) && desired == DestinationState::Active {
+        restart_failure_timer(context, partition, tenant.number, destination.number)?;
     }
-    destination.state = wanted;
+    destination.state = desired;
     destination.version += 1;
     context.put_destination(partition, tenant.number, &destination);
-    let action = match command.wanted {
-        WantedState::Active => Action::DestinationResumed,
-        WantedState::Paused => Action::DestinationPaused,
+    let action = match command.desired {
+        DesiredState::Active => Action::DestinationResumed,
+        DesiredState::Paused => Action::DestinationPaused,
     };
     let details = ChangeDetails {
         version: destination.version,
         before,
-        after: changes::destination(&destination),
+        after: changes::destination_snapshot(&destination),
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), action)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: destination.number.0,
         version: destination.version,
     };
-    Ok(requests::carried_out(
+    Ok(requests::store_result(
         context,
-        &asked,
-        requests::NOTHING_MORE,
-        led,
+        &request,
+        requests::EMPTY_CONTENT_HASH,
+        result,
     ))
 }
 
 /// Restarts the timer that disables a failing destination, so that a resumed destination is disabled again only after
 /// another full period of failures.
-fn fail_anew(
-    context: &mut Context<'_, '_>,
+fn restart_failure_timer(
+    context: &mut ApplyContext<'_, '_>,
     partition: Partition,
     tenant: TenantNo,
     destination: DestinationNo,

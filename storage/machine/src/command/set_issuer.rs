@@ -6,8 +6,8 @@ use pushrail_model::issuer::SigningKey;
 use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::requests::{self, Act, Asked, Object};
+use crate::context::ApplyContext;
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
 use crate::{query, reject, tables};
 
@@ -33,12 +33,15 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &SetIssuer) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &SetIssuer,
+) -> Result<Response, StoreError> {
     let cluster = TenantId::none();
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &cluster,
-        object: Object::Issuer,
-        act: Act::Update,
+        object: RequestTarget::Issuer,
+        operation: RequestOperation::Update,
         id: &command.request_id,
     };
     // The key is not hashed, because each retry of a request generates another one.
@@ -46,8 +49,8 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &SetIssuer) -> Resu
         url: command.url.clone(),
         ..SetIssuer::default()
     });
-    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+        return Ok(response);
     }
     let before = query::issuer(context.txn)?;
     let mut after = before.clone();
@@ -66,6 +69,6 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &SetIssuer) -> Resu
     }
 
     let by = (command.actor.as_ref(), command.request_id.as_str());
-    let led = tables::issuer::change(context, Action::IssuerUpdated, by, &before, after);
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+    let result = tables::issuer::store_and_record(context, Action::IssuerUpdated, by, &before, after);
+    Ok(requests::store_result(context, &request, content_hash, result))
 }

@@ -7,8 +7,8 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
-use crate::command::WantedState;
-use crate::context::Context;
+use crate::command::DesiredState;
+use crate::context::ApplyContext;
 use crate::jobs;
 use crate::keys::JobKey;
 use crate::reject;
@@ -23,7 +23,7 @@ pub struct SetJobState {
     /// The job.
     pub job: JobNo,
     /// The requested state.
-    pub wanted: WantedState,
+    pub desired: DesiredState,
     /// The request id, for the change log.
     pub request_id: String,
     /// The caller. If `None`, no change log entry is written.
@@ -34,14 +34,17 @@ message!(
     SetJobState = SetJobState {
         tenant,
         job,
-        wanted,
+        desired: wanted,
         request_id,
         actor
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &SetJobState) -> Result<Response, StoreError> {
-    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &SetJobState,
+) -> Result<Response, StoreError> {
+    let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let key = JobKey {
@@ -52,16 +55,16 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &SetJobState) -> Re
     let Some(mut job) = tables::get(context.txn, &key)? else {
         return Ok(reject::not_found("job", JobId(command.job)));
     };
-    let wanted = match command.wanted {
-        WantedState::Active => JobState::Running,
-        WantedState::Paused => JobState::Paused,
+    let desired = match command.desired {
+        DesiredState::Active => JobState::Running,
+        DesiredState::Paused => JobState::Paused,
     };
-    if !job.state.is_finished() && job.state != wanted {
+    if !job.state.is_finished() && job.state != desired {
         let before = job.clone();
-        job.state = wanted;
+        job.state = desired;
         let (actor, request_id) = (command.actor.as_ref(), &command.request_id);
-        jobs::record_turn(context, &key, (&before, &job), actor, request_id)?;
+        jobs::record_pause_or_resume(context, &key, (&before, &job), actor, request_id)?;
         jobs::put(context, &key, &job);
     }
-    Ok(jobs::response(&job))
+    Ok(jobs::job_response(&job))
 }

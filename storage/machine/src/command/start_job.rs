@@ -13,7 +13,7 @@ use pushrail_model::shard::Partition;
 use crate::changes;
 use crate::codec::wire::message;
 use crate::command::advance_job::recovery;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::jobs;
 use crate::keys::{DestinationCountsKey, DestinationKey, JobKey};
 use crate::reject;
@@ -33,7 +33,7 @@ pub struct StartJob {
     pub cause: Option<Cause>,
     /// The caller's name. Only commands from older versions, which have no `actor`, set this field. It is empty in
     /// newer commands.
-    pub former_actor: String,
+    pub legacy_actor: String,
     /// The request id. A repeated request returns the job that the first request started.
     pub request_id: String,
     /// The caller. If `None`, neither the start nor the end of the job is written to the change log.
@@ -59,7 +59,7 @@ message!(
         kind,
         destination,
         cause,
-        former_actor,
+        legacy_actor: former_actor,
         request_id,
         actor,
         window,
@@ -73,21 +73,21 @@ message!(
 
 impl StartJob {
     /// Whether data format 1 supports this job.
-    pub(super) fn is_of_first_format(&self) -> bool {
-        self.is_over_dead_letters() && self.rate == 0 && !self.retransform
+    pub(super) fn fits_format_v1(&self) -> bool {
+        self.targets_dead_letters() && self.rate == 0 && !self.retransform
     }
 
     /// Whether the job needs data format 3.
-    pub(super) fn needs_third_format(&self) -> bool {
+    pub(super) fn needs_format_v3(&self) -> bool {
         self.refilter || self.follow || matches!(self.kind, JobKind::Recover | JobKind::Backfill)
     }
 
-    fn is_over_dead_letters(&self) -> bool {
+    fn targets_dead_letters(&self) -> bool {
         self.window.is_none() && matches!(self.kind, JobKind::Replay | JobKind::Discard)
     }
 
     /// Whether the command has the same parameters as `job`, apart from the destination.
-    fn asks_for(&self, job: &Job) -> bool {
+    fn has_same_parameters(&self, job: &Job) -> bool {
         let span = |window: &Option<JobWindow>| {
             window.map(|window| (window.since, window.until, window.failed_only))
         };
@@ -98,23 +98,24 @@ impl StartJob {
     }
 }
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Result<Response, StoreError> {
-    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+pub(super) fn handle(context: &mut ApplyContext<'_, '_>, command: &StartJob) -> Result<Response, StoreError> {
+    let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let partition = Partition::for_tenant(&tenant.id);
-    let all = jobs::of_tenant(context.txn, partition, tenant.number)?;
+    let all = jobs::list_for_tenant(context.txn, partition, tenant.number)?;
     let named = match &command.destination {
-        Some(id) => names::destination(context.txn, partition, tenant.number, id)?,
+        Some(id) => names::find_destination(context.txn, partition, tenant.number, id)?,
         None => None,
     };
-    let repeated = |job: &Job| reject::repeats(&command.request_id, &job.request_id);
+    let repeated = |job: &Job| reject::is_repeated_request(&command.request_id, &job.request_id);
     // Order: check for a repeated request first, so that it succeeds even if the destination has been removed since.
     if let Some((_, job)) = all.iter().find(|(_, job)| repeated(job)) {
-        let place = of(partition, tenant.number, job.destination);
-        let same = command.asks_for(job) && was_named(context, &place, command.destination.as_ref())?;
+        let row_key = destination_key(partition, tenant.number, job.destination);
+        let same = command.has_same_parameters(job)
+            && destination_has_id(context, &row_key, command.destination.as_ref())?;
         return Ok(if same {
-            jobs::response(job)
+            jobs::job_response(job)
         } else {
             reject::already_exists("request", &command.request_id)
         });
@@ -143,13 +144,13 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         tenant: tenant.number,
         job: jobs::next_number(&all),
     };
-    let total = total(context, command, &key, destination)?;
+    let total = count_covered_deliveries(context, command, &key, destination)?;
     let mut job = Job {
         number: key.job,
         kind: command.kind,
         destination,
         cause: command.cause,
-        actor: changes::name_of(command.actor.as_ref(), &command.former_actor).to_owned(),
+        actor: changes::actor_name_or(command.actor.as_ref(), &command.legacy_actor).to_owned(),
         request_id: command.request_id.clone(),
         started: context.now,
         cursor: JobCursor::default(),
@@ -160,7 +161,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         ended: None,
         ended_by: String::new(),
         audit_actor: command.actor.clone(),
-        window: command.window.map(|window| up_to_now(context, window)),
+        window: command.window.map(|window| clamp_window_to_now(context, window)),
         rate: command.rate,
         retransform: command.retransform,
         refilter: command.refilter,
@@ -168,37 +169,37 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartJob) -> Resul
         skipped: (command.kind == JobKind::Backfill).then(SkipCounts::default),
     };
     if job.kind == JobKind::Recover {
-        recovery::begin(context, &key, &mut job)?;
+        recovery::initialize(context, &key, &mut job)?;
     } else if job.kind == JobKind::Retry && command.follow {
-        recovery::follow_queued(context, &key, &mut job)?;
+        recovery::track_queued(context, &key, &mut job)?;
     }
     let (actor, request_id) = (command.actor.as_ref(), command.request_id.as_str());
-    jobs::record(context, &key, &job, actor, request_id)?;
-    context.tick();
+    jobs::record_start_or_end(context, &key, &job, actor, request_id)?;
+    context.advance_clock();
     // A job with nothing to do ends immediately, with two exceptions. A backfill still runs, so that it reports why it
     // skips each event. A recovery still runs because a delivery may have failed after the proposing node counted.
     if total == Some(0) && !matches!(job.kind, JobKind::Backfill | JobKind::Recover) {
-        jobs::end(&mut job, JobState::Done, context.now, "");
-        jobs::record(context, &key, &job, actor, request_id)?;
+        jobs::mark_ended(&mut job, JobState::Done, context.now, "");
+        jobs::record_start_or_end(context, &key, &job, actor, request_id)?;
     }
     if matches!(job.kind, JobKind::Retry | JobKind::Recover)
-        && let Some(target) = context.target(partition, tenant.number, destination)?
+        && let Some(target) = context.destination_context(partition, tenant.number, destination)?
     {
-        context.hint_again(target.queue);
+        context.hint_destination_changed(target.queue);
     }
     jobs::put(context, &key, &job);
-    Ok(jobs::response(&job))
+    Ok(jobs::job_response(&job))
 }
 
 /// Returns the number of deliveries that the job covers, if it is known. For a job over dead letters, the number comes
 /// from the stored counters. For other jobs, it comes from the command.
-fn total(
-    context: &mut Context<'_, '_>,
+fn count_covered_deliveries(
+    context: &mut ApplyContext<'_, '_>,
     command: &StartJob,
     key: &JobKey,
     destination: DestinationNo,
 ) -> Result<Option<u64>, StoreError> {
-    if !command.is_over_dead_letters() {
+    if !command.targets_dead_letters() {
         return Ok(command.total);
     }
     let counts = DestinationCountsKey {
@@ -206,15 +207,19 @@ fn total(
         tenant: key.tenant,
         destination,
     };
-    let countable = command.cause.is_none() || context.counting()?.done;
+    let countable = command.cause.is_none() || context.cause_counting()?.done;
     Ok(match countable {
-        true => Some(context.tally.dead(context.txn, &counts, command.cause)?),
+        true => Some(
+            context
+                .tally
+                .dead_letter_count(context.txn, &counts, command.cause)?,
+        ),
         false => None,
     })
 }
 
 /// Limits the time range to events that were accepted before the log entry that is being applied.
-fn up_to_now(context: &Context<'_, '_>, window: JobWindow) -> JobWindow {
+fn clamp_window_to_now(context: &ApplyContext<'_, '_>, window: JobWindow) -> JobWindow {
     let here = EventSeq {
         index: context.index.0 + context.id_offset,
         position: 0,
@@ -225,7 +230,7 @@ fn up_to_now(context: &Context<'_, '_>, window: JobWindow) -> JobWindow {
     }
 }
 
-fn of(partition: Partition, tenant: TenantNo, destination: DestinationNo) -> DestinationKey {
+fn destination_key(partition: Partition, tenant: TenantNo, destination: DestinationNo) -> DestinationKey {
     DestinationKey {
         partition,
         tenant,
@@ -235,8 +240,8 @@ fn of(partition: Partition, tenant: TenantNo, destination: DestinationNo) -> Des
 
 /// Whether the destination at `key` has the given `id`, even if the destination has been removed. An `id` of `None`
 /// matches destination number 0, which means all destinations.
-fn was_named(
-    context: &Context<'_, '_>,
+fn destination_has_id(
+    context: &ApplyContext<'_, '_>,
     key: &DestinationKey,
     id: Option<&DestinationId>,
 ) -> Result<bool, StoreError> {

@@ -11,11 +11,11 @@ use pushrail_model::replay::{ReplayOutcome, ReplayRecord, ReplayScope};
 use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 
-use crate::changes::{self, Chosen};
-use crate::codec::wire::{Field, message};
+use crate::changes::{self, SelectedDelivery};
+use crate::codec::wire::{WireField, message};
 use crate::codec::{DecodeError, proto};
-use crate::context::{Context, DestinationContext};
-use crate::keys::{ReplayKey, RetainedKey};
+use crate::context::{ApplyContext, DestinationContext};
+use crate::keys::{ReplayKey, RetainedEventKey};
 use crate::lifecycle;
 use crate::reject;
 use crate::store::StoreError;
@@ -42,7 +42,7 @@ pub struct StartReplay {
     /// when the change log is filtered by destination.
     pub by_destination: bool,
     /// Which state a listed delivery must be in to be replayed: dead, finished in any way, or waiting for a retry.
-    pub of: ReplayScope,
+    pub scope: ReplayScope,
     /// Whether deliveries run their destination's current transform instead of reusing the earlier result.
     pub retransform: bool,
     /// Whether to run the destination's current routes and filters again for deliveries whose filter failed.
@@ -60,7 +60,7 @@ message!(
         content_hash: (content_hash_high, content_hash_low),
         actor,
         by_destination,
-        of,
+        scope: of,
         retransform,
         refilter,
         working_key
@@ -69,7 +69,7 @@ message!(
 
 /// `DeadLetters` is encoded as protobuf's unspecified value. Older commands lack this field and so decode to that
 /// value, and they must still replay dead letters.
-impl Field<i32> for ReplayScope {
+impl WireField<i32> for ReplayScope {
     fn to_field(&self) -> i32 {
         let choice = match self {
             Self::DeadLetters => proto::ReplayOf::Unspecified,
@@ -89,8 +89,11 @@ impl Field<i32> for ReplayScope {
     }
 }
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartReplay) -> Result<Response, StoreError> {
-    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &StartReplay,
+) -> Result<Response, StoreError> {
+    let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let key = ReplayKey {
@@ -110,42 +113,42 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &StartReplay) -> Re
         return Ok(reject::limit_reached("deliveries in a replay", limit));
     }
 
-    let answers = command
+    let responses = command
         .deliveries
         .iter()
         .map(|delivery| {
             if (delivery.partition, delivery.tenant) == (key.partition, key.tenant) {
-                start(context, delivery, command)
+                replay_delivery(context, delivery, command)
             } else {
                 Ok(ReplayOutcome::Unknown)
             }
         })
         .collect::<Result<Vec<_>, _>>()?;
-    put_on_record(context, command, &answers)?;
+    record_changes(context, command, &responses)?;
     if named {
         let replay = ReplayRecord {
             request_id: command.request_id.clone(),
             started: context.now,
             content_hash: command.content_hash,
-            results: answers.clone(),
+            results: responses.clone(),
         };
         tables::put(context.txn, &key, &replay);
     }
-    Ok(Response::Replay(answers))
+    Ok(Response::Replay(responses))
 }
 
-fn put_on_record(
-    context: &mut Context<'_, '_>,
+fn record_changes(
+    context: &mut ApplyContext<'_, '_>,
     command: &StartReplay,
-    answers: &[ReplayOutcome],
+    responses: &[ReplayOutcome],
 ) -> Result<(), StoreError> {
     let mut started = Vec::new();
-    for (key, answer) in command.deliveries.iter().zip(answers) {
-        if let (ReplayOutcome::Started, Some(delivery)) = (answer, tables::get(context.txn, key)?) {
-            started.push(Chosen::of(key, delivery.destination_index));
+    for (key, response) in command.deliveries.iter().zip(responses) {
+        if let (ReplayOutcome::Started, Some(delivery)) = (response, tables::get(context.txn, key)?) {
+            started.push(SelectedDelivery::from_key(key, delivery.destination_index));
         }
     }
-    let action = match command.of {
+    let action = match command.scope {
         _ if command.retransform => Action::DeliveriesRetransformed,
         ReplayScope::DeadLetters => Action::DeadLettersReplayed,
         ReplayScope::Ended => Action::DeliveriesReplayed,
@@ -174,20 +177,20 @@ fn put_on_record(
     Ok(())
 }
 
-fn start(
-    context: &mut Context<'_, '_>,
+fn replay_delivery(
+    context: &mut ApplyContext<'_, '_>,
     key: &DeliveryKey,
     command: &StartReplay,
 ) -> Result<ReplayOutcome, StoreError> {
     let Some(mut delivery) = tables::get(context.txn, key)? else {
         return Ok(ReplayOutcome::Unknown);
     };
-    let target = context.target_of_delivery(key)?;
+    let target = context.delivery_destination(key)?;
     if command.retransform {
-        forget_transform(&mut delivery);
+        clear_transform_result(&mut delivery);
     }
-    choose_filtering(&mut delivery, command.refilter);
-    let refused = match command.of {
+    set_filtering(&mut delivery, command.refilter);
+    let rejected = match command.scope {
         ReplayScope::DeadLetters => match delivery.state {
             DeliveryState::Dead { .. } if !target.removed => None,
             DeliveryState::Dead { .. }
@@ -197,27 +200,27 @@ fn start(
             | DeliveryState::Discarded { .. }
             | DeliveryState::Cancelled { .. } => Some(ReplayOutcome::NotDead),
         },
-        ReplayScope::Ended => why_not_again(context, target, key, &delivery)?,
-        ReplayScope::Waiting => return retry(context, target, key, delivery),
+        ReplayScope::Ended => replay_rejection(context, target, key, &delivery)?,
+        ReplayScope::Waiting => return retry_now(context, target, key, delivery),
     };
-    match (refused, &command.working_key) {
+    match (rejected, &command.working_key) {
         (None, _) => {}
-        (Some(ReplayOutcome::KeyNeeded), Some(brought)) => working_keys::keep(context, key, brought),
-        (Some(refused), _) => return Ok(refused),
+        (Some(ReplayOutcome::KeyNeeded), Some(supplied)) => working_keys::insert(context, key, supplied),
+        (Some(rejected), _) => return Ok(rejected),
     }
-    lifecycle::run_again(context, target, key, delivery)?;
+    lifecycle::start_new_run(context, target, key, delivery)?;
     Ok(ReplayOutcome::Started)
 }
 
 /// Makes the next attempt run the destination's current transform.
-pub(super) fn forget_transform(delivery: &mut Delivery) {
+pub(super) fn clear_transform_result(delivery: &mut Delivery) {
     delivery.transformed_by = None;
     delivery.cancelled_by_transform = false;
 }
 
 /// Sets whether the delivery's next run must pass the current filters. Without `refilter`, an excluded delivery stays
 /// excluded, and a scheduled delivery keeps the setting of the replay that scheduled it.
-pub(super) fn choose_filtering(delivery: &mut Delivery, refilter: bool) {
+pub(super) fn set_filtering(delivery: &mut Delivery, refilter: bool) {
     let is_scheduled = matches!(delivery.state, DeliveryState::Scheduled { .. });
     if refilter {
         delivery.filtering = FilteringState::Pending;
@@ -228,8 +231,8 @@ pub(super) fn choose_filtering(delivery: &mut Delivery, refilter: bool) {
 
 /// Returns why a delivery cannot be replayed, or `None` if it can. A delivery that has already succeeded can be
 /// replayed too.
-pub(super) fn why_not_again(
-    context: &Context<'_, '_>,
+pub(super) fn replay_rejection(
+    context: &ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: &Delivery,
@@ -244,7 +247,7 @@ pub(super) fn why_not_again(
         _ if delivery.filtering == FilteringState::Excluded => Ok(Some(ReplayOutcome::Excluded)),
         DeliveryState::Delivered { .. } | DeliveryState::Expired { .. } | DeliveryState::Cancelled { .. } => {
             // An event that is kept past its retention may have lost its payload.
-            let retained = RetainedKey {
+            let retained = RetainedEventKey {
                 partition: key.partition,
                 tenant: key.tenant,
                 seq: key.seq,
@@ -262,8 +265,8 @@ pub(super) fn why_not_again(
     }
 }
 
-fn retry(
-    context: &mut Context<'_, '_>,
+fn retry_now(
+    context: &mut ApplyContext<'_, '_>,
     target: DestinationContext,
     key: &DeliveryKey,
     delivery: Delivery,
@@ -276,12 +279,12 @@ fn retry(
         // nothing to retry.
         return Ok(ReplayOutcome::NotWaiting);
     }
-    context.hint_again(target.queue);
+    context.hint_destination_changed(target.queue);
     if due <= context.now {
         return Ok(ReplayOutcome::Underway);
     }
     // Retrying starts a new run of the delivery, which resets its retry count. That way, a user who retries manually
     // while the receiver is still down does not use up the automatic retries.
-    lifecycle::run_again(context, target, key, delivery)?;
+    lifecycle::start_new_run(context, target, key, delivery)?;
     Ok(ReplayOutcome::Started)
 }

@@ -9,12 +9,12 @@ use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
 use crate::command::advance_tenant_removal;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::TenantRemovalKey;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
 use crate::tables::removed::TenantRemoval;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 use crate::tables::{self, names};
 use crate::{changes, reject};
 
@@ -44,22 +44,22 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &StartTenantRemoval,
 ) -> Result<Response, StoreError> {
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &command.id,
-        object: Object::Tenant,
-        act: Act::Remove,
+        object: RequestTarget::Tenant,
+        operation: RequestOperation::Remove,
         id: &command.request_id,
     };
     // Include `erase_payloads` in the hash, so that a request to erase payloads is not mistaken for a repeat of a
     // removal that kept them.
     let content_hash = u128::from(command.erase_payloads);
-    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+        return Ok(response);
     }
-    let Some(mut tenant) = names::tenant(context.txn, &command.id)? else {
+    let Some(mut tenant) = names::find_tenant(context.txn, &command.id)? else {
         return Ok(reject::not_found("tenant", &command.id));
     };
     if command.version != 0 && command.version != tenant.version {
@@ -88,11 +88,11 @@ pub(super) fn handle(
         };
         changes::record(context, Some(&command.actor), &command.request_id, details);
     }
-    advance_tenant_removal::step(context, &key, &mut tenant, removal)?;
-    let led = Led {
+    advance_tenant_removal::run_step(context, &key, &mut tenant, removal)?;
+    let result = RequestResult {
         tenant: tenant.number,
         object: 0,
         version: tenant.version,
     };
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+    Ok(requests::store_result(context, &request, content_hash, result))
 }

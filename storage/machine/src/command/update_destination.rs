@@ -11,12 +11,12 @@ use pushrail_model::shard::Partition;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{DeadLetterKey, DestinationKey, prefix};
-use crate::requests::{self, Act, Asked, Object};
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::requests::Led;
-use crate::tables::{self, former_settings, names};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::requests::RequestResult;
+use crate::tables::{self, names, previous_settings};
 use crate::{lifecycle, reject};
 
 /// Changes a destination.
@@ -42,7 +42,7 @@ pub struct UpdateDestination {
 /// The maximum number of dead letters that a destination may have when an update turns off `hold_behind_dead`. Such an
 /// update unblocks the deliveries that wait behind every dead letter, all in one command. At this limit, applying the
 /// command takes a few hundred milliseconds.
-const LETTERS_MAX: usize = 10_000;
+const DEAD_LETTERS_MAX: usize = 10_000;
 
 message!(
     UpdateDestination = UpdateDestination {
@@ -57,23 +57,23 @@ message!(
 );
 
 pub(super) fn handle(
-    context: &mut Context<'_, '_>,
+    context: &mut ApplyContext<'_, '_>,
     command: &UpdateDestination,
 ) -> Result<Response, StoreError> {
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &command.tenant,
-        object: Object::Destination(&command.id),
-        act: Act::Update,
+        object: RequestTarget::Destination(&command.id),
+        operation: RequestOperation::Update,
         id: &command.request_id,
     };
-    if let Some(answer) = requests::answer(context.txn, &asked, command.content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, command.content_hash)? {
+        return Ok(response);
     }
-    let Some(tenant) = names::tenant(context.txn, &command.tenant)? else {
+    let Some(tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let partition = Partition::for_tenant(&tenant.id);
-    let named = names::destination(context.txn, partition, tenant.number, &command.id)?;
+    let named = names::find_destination(context.txn, partition, tenant.number, &command.id)?;
     let Some(mut destination) = named else {
         return Ok(reject::not_found("destination", &command.id));
     };
@@ -81,18 +81,18 @@ pub(super) fn handle(
         return Ok(reject::version_moved(destination.version));
     }
 
-    let lets_go = destination.spec.hold_behind_dead && !command.spec.hold_behind_dead;
-    let place = DestinationKey {
+    let releases_held = destination.spec.hold_behind_dead && !command.spec.hold_behind_dead;
+    let destination_key = DestinationKey {
         partition,
         tenant: tenant.number,
         destination: destination.number,
     };
-    let dead = match lets_go {
-        true => held_behind(context.txn, &place)?,
+    let dead = match releases_held {
+        true => dead_letter_keys(context.txn, &destination_key)?,
         false => Vec::new(),
     };
-    if dead.len() > LETTERS_MAX {
-        let limit = u64::try_from(LETTERS_MAX).unwrap_or(u64::MAX);
+    if dead.len() > DEAD_LETTERS_MAX {
+        let limit = u64::try_from(DEAD_LETTERS_MAX).unwrap_or(u64::MAX);
         return Ok(reject::limit_reached(
             "dead letters that events may wait behind",
             limit,
@@ -100,9 +100,9 @@ pub(super) fn handle(
     }
 
     if context.format >= FORMAT_V3 && destination.spec.settings != command.spec.settings {
-        former_settings::keep(context.txn, &place, &destination);
+        previous_settings::archive_current(context.txn, &destination_key, &destination);
     }
-    let before = changes::destination(&destination);
+    let before = changes::destination_snapshot(&destination);
     destination.spec = DestinationSpec {
         kind: destination.spec.kind,
         credential: destination.spec.credential,
@@ -112,34 +112,46 @@ pub(super) fn handle(
     destination.version += 1;
     context.put_destination(partition, tenant.number, &destination);
     for key in &dead {
-        let target = context.target_of_delivery(key)?;
+        let target = context.delivery_destination(key)?;
         if let Some(delivery) = tables::get(context.txn, key)? {
-            lifecycle::pass_turn(context, target, key, &delivery)?;
+            lifecycle::advance_ordering_group(context, target, key, &delivery)?;
         }
     }
     let details = ChangeDetails {
         version: destination.version,
         before,
-        after: changes::destination(&destination),
+        after: changes::destination_snapshot(&destination),
         ..ChangeDetails::new(&tenant.id, destination.id.as_str(), Action::DestinationUpdated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: destination.number.0,
         version: destination.version,
     };
-    Ok(requests::carried_out(context, &asked, command.content_hash, led))
+    Ok(requests::store_result(
+        context,
+        &request,
+        command.content_hash,
+        result,
+    ))
 }
 
 /// Returns the keys of a destination's dead letters. It returns at most `LETTERS_MAX + 1`, so that the caller can tell
 /// whether the limit is exceeded.
-fn held_behind(read: &dyn Read, place: &DestinationKey) -> Result<Vec<DeliveryKey>, StoreError> {
-    let of_destination = prefix(&[&place.partition, &place.tenant, &place.destination]);
+fn dead_letter_keys(
+    read: &dyn StoreReader,
+    destination_key: &DestinationKey,
+) -> Result<Vec<DeliveryKey>, StoreError> {
+    let destination_prefix = prefix(&[
+        &destination_key.partition,
+        &destination_key.tenant,
+        &destination_key.destination,
+    ]);
     let mut dead = Vec::new();
     tables::scan_keys(
         read,
-        KeyRange::prefix(&of_destination),
+        KeyRange::prefix(&destination_prefix),
         |letter: DeadLetterKey| {
             dead.push(DeliveryKey {
                 partition: letter.partition,
@@ -147,7 +159,7 @@ fn held_behind(read: &dyn Read, place: &DestinationKey) -> Result<Vec<DeliveryKe
                 destination: letter.destination,
                 seq: letter.seq,
             });
-            Ok(tables::more(dead.len() <= LETTERS_MAX))
+            Ok(tables::continue_if(dead.len() <= DEAD_LETTERS_MAX))
         },
     )?;
     Ok(dead)

@@ -8,13 +8,13 @@ use pushrail_model::portal::{Logo, PortalSettings, Theme};
 use pushrail_model::response::Response;
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::{PortalImageKey, PortalKey};
 use crate::query::portal;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
 use crate::tables::portal::PortalImage;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 use crate::{changes, reject, tables};
 
 /// Changes the portal's settings. A field that is `None` or empty keeps its value.
@@ -66,12 +66,15 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdatePortal) -> Result<Response, StoreError> {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &UpdatePortal,
+) -> Result<Response, StoreError> {
     let cluster = TenantId::none();
-    let asked = Asked {
+    let request = RequestIdentity {
         tenant: &cluster,
-        object: Object::Portal,
-        act: Act::Update,
+        object: RequestTarget::Portal,
+        operation: RequestOperation::Update,
         id: &command.request_id,
     };
     let content_hash = requests::content_hash(&UpdatePortal {
@@ -80,15 +83,15 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdatePortal) -> R
         actor: None,
         ..command.clone()
     });
-    if let Some(answer) = requests::answer(context.txn, &asked, content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, content_hash)? {
+        return Ok(response);
     }
     let before = portal::settings(context.txn)?;
     if command.version != 0 && command.version != before.version {
         return Ok(reject::version_moved(before.version));
     }
 
-    let after = command.over(before.clone());
+    let after = command.apply_to(before.clone());
     tables::put(context.txn, &PortalKey {}, &after);
     if command.logo.is_some() {
         let image = PortalImage(command.image.clone());
@@ -104,17 +107,17 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdatePortal) -> R
         ..ChangeDetails::new(&cluster, "", Action::PortalUpdated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
+    let result = RequestResult {
         tenant: TenantNo(0),
         object: 0,
         version,
     };
-    Ok(requests::carried_out(context, &asked, content_hash, led))
+    Ok(requests::store_result(context, &request, content_hash, result))
 }
 
 impl UpdatePortal {
     /// Returns the next version of the settings, with this command's changes.
-    fn over(&self, current: PortalSettings) -> PortalSettings {
+    fn apply_to(&self, current: PortalSettings) -> PortalSettings {
         PortalSettings {
             name: self.name.clone().unwrap_or(current.name),
             logo: self.logo.clone().or(current.logo.filter(|_| !self.logo_reset)),

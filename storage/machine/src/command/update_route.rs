@@ -12,12 +12,12 @@ use pushrail_model::shard::Partition;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
-use crate::keys::{FormerRouteKey, RouteKey};
+use crate::context::ApplyContext;
+use crate::keys::{PreviousRouteKey, RouteKey};
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 use crate::tables::{self, names};
 
 /// Changes a route.
@@ -62,17 +62,20 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateRoute) -> Result<Response, StoreError> {
-    let asked = Asked {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &UpdateRoute,
+) -> Result<Response, StoreError> {
+    let request = RequestIdentity {
         tenant: &command.tenant,
-        object: Object::Route(&command.id),
-        act: Act::Update,
+        object: RequestTarget::Route(&command.id),
+        operation: RequestOperation::Update,
         id: &command.request_id,
     };
-    if let Some(answer) = requests::answer(context.txn, &asked, command.content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, command.content_hash)? {
+        return Ok(response);
     }
-    let Some(mut tenant) = names::tenant(context.txn, &command.tenant)? else {
+    let Some(mut tenant) = names::find_tenant(context.txn, &command.tenant)? else {
         return Ok(reject::not_found("tenant", &command.tenant));
     };
     let partition = Partition::for_tenant(&tenant.id);
@@ -87,18 +90,18 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateRoute) -> Re
     if command.version != route.version {
         return Ok(reject::version_moved(route.version));
     }
-    let named = names::destination(context.txn, partition, tenant.number, &command.destination)?;
+    let named = names::find_destination(context.txn, partition, tenant.number, &command.destination)?;
     let Some(destination) = named else {
         return Ok(reject::not_found("destination", &command.destination));
     };
 
-    let before = changes::route(&route);
-    let former = FormerRouteKey {
+    let before = changes::route_snapshot(&route);
+    let previous = PreviousRouteKey {
         partition,
         tenant: tenant.number,
         route: route.number,
     };
-    tables::put(context.txn, &former, &route);
+    tables::put(context.txn, &previous, &route);
     route.number = RouteNo(tenant.next_route);
     route.patterns = command.patterns.clone();
     route.disabled = command.disabled;
@@ -113,14 +116,19 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateRoute) -> Re
     let details = ChangeDetails {
         version: route.version,
         before,
-        after: changes::route(&route),
+        after: changes::route_snapshot(&route),
         ..ChangeDetails::new(&tenant.id, route.id.as_str(), Action::RouteUpdated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: route.first.0,
         version: route.version,
     };
-    Ok(requests::carried_out(context, &asked, command.content_hash, led))
+    Ok(requests::store_result(
+        context,
+        &request,
+        command.content_hash,
+        result,
+    ))
 }

@@ -10,12 +10,12 @@ use pushrail_model::tenant::Profile;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::QuotaUseKey;
 use crate::reject;
-use crate::requests::{self, Act, Asked, Object};
+use crate::requests::{self, RequestIdentity, RequestOperation, RequestTarget};
 use crate::store::StoreError;
-use crate::tables::requests::Led;
+use crate::tables::requests::RequestResult;
 use crate::tables::{self, names};
 
 /// Changes a tenant.
@@ -59,17 +59,20 @@ message!(
     }
 );
 
-pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> Result<Response, StoreError> {
-    let asked = Asked {
+pub(super) fn handle(
+    context: &mut ApplyContext<'_, '_>,
+    command: &UpdateTenant,
+) -> Result<Response, StoreError> {
+    let request = RequestIdentity {
         tenant: &command.id,
-        object: Object::Tenant,
-        act: Act::Update,
+        object: RequestTarget::Tenant,
+        operation: RequestOperation::Update,
         id: &command.request_id,
     };
-    if let Some(answer) = requests::answer(context.txn, &asked, command.content_hash)? {
-        return Ok(answer);
+    if let Some(response) = requests::stored_response(context.txn, &request, command.content_hash)? {
+        return Ok(response);
     }
-    let Some(mut tenant) = names::tenant(context.txn, &command.id)? else {
+    let Some(mut tenant) = names::find_tenant(context.txn, &command.id)? else {
         return Ok(reject::not_found("tenant", &command.id));
     };
     if tenant.deleting {
@@ -79,7 +82,7 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
         return Ok(reject::version_moved(tenant.version));
     }
 
-    let before = changes::tenant(&tenant);
+    let before = changes::tenant_snapshot(&tenant);
     tenant.description.clone_from(&command.description);
     tenant.profile.clone_from(&command.profile);
     tenant.retention = command.retention;
@@ -104,14 +107,19 @@ pub(super) fn handle(context: &mut Context<'_, '_>, command: &UpdateTenant) -> R
     let details = ChangeDetails {
         version: tenant.version,
         before,
-        after: changes::tenant(&tenant),
+        after: changes::tenant_snapshot(&tenant),
         ..ChangeDetails::new(&tenant.id, "", Action::TenantUpdated)
     };
     changes::record(context, command.actor.as_ref(), &command.request_id, details);
-    let led = Led {
+    let result = RequestResult {
         tenant: tenant.number,
         object: 0,
         version: tenant.version,
     };
-    Ok(requests::carried_out(context, &asked, command.content_hash, led))
+    Ok(requests::store_result(
+        context,
+        &request,
+        command.content_hash,
+        result,
+    ))
 }

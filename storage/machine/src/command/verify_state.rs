@@ -3,19 +3,19 @@
 
 use pushrail_model::response::Response;
 
-use crate::codec::wire::Wire;
+use crate::codec::wire::WireMessage;
 use crate::codec::{DecodeError, proto};
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::VerificationKey;
 use crate::store::StoreError;
 use crate::tables;
-use crate::tables::cluster::Verification;
+use crate::tables::cluster::VerificationPoint;
 
 /// Makes the nodes compare their states as of this entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct VerifyState;
 
-impl Wire for VerifyState {
+impl WireMessage for VerifyState {
     type Message = proto::VerifyState;
 
     fn to_wire(&self) -> proto::VerifyState {
@@ -27,8 +27,8 @@ impl Wire for VerifyState {
     }
 }
 
-pub(super) fn handle(context: &mut Context<'_, '_>, _: &VerifyState) -> Result<Response, StoreError> {
-    let row = Verification {
+pub(super) fn handle(context: &mut ApplyContext<'_, '_>, _: &VerifyState) -> Result<Response, StoreError> {
+    let row = VerificationPoint {
         index: context.index,
         at: context.now,
     };

@@ -11,19 +11,19 @@ impl Command {
     /// Returns the maximum number of deliveries, or comparable items, that the command creates, changes or deletes.
     pub fn weight(&self) -> usize {
         match self {
-            Self::AcceptEvents(command) => deliveries(command),
+            Self::AcceptEvents(command) => accept_weight(command),
             Self::RecordAttempts(command) => command.attempts.len(),
             Self::StartReplay(command) => command.deliveries.len(),
             Self::DiscardDeadLetters(command) => command.deliveries.len(),
-            Self::AdvanceJob(AdvanceJob { taken_max, .. }) => size(*taken_max),
+            Self::AdvanceJob(AdvanceJob { taken_max, .. }) => to_usize(*taken_max),
             Self::AdvanceBackfill(command) => command.events.len().max(1),
             Self::StartJob(command)
                 if command.follow && matches!(command.kind, JobKind::Recover | JobKind::Retry) =>
             {
                 limits::UPKEEP_ROWS_MAX
             }
-            Self::CountCauses(CountCauses { read_max, .. }) => size(*read_max),
-            Self::IndexAttempts(IndexAttempts { read_max, .. }) => size(*read_max),
+            Self::CountCauses(CountCauses { read_max, .. }) => to_usize(*read_max),
+            Self::IndexAttempts(IndexAttempts { read_max, .. }) => to_usize(*read_max),
             Self::CancelDeliveries(_) => limits::COMMAND_CANCELS_MAX,
             // These commands affect more rows than they list, so the length of the list would understate their work.
             // Their weight is instead the most work that a proposing node puts into one such command.
@@ -84,7 +84,7 @@ impl Batch {
     }
 }
 
-fn deliveries(command: &AcceptEvents) -> usize {
+fn accept_weight(command: &AcceptEvents) -> usize {
     // Compute each event's weight, where one unit is the cost of one delivery. An event without destinations must still
     // be stored, so it counts as one delivery. Each attribute adds only a small row to the search index, so eight
     // attributes count as one delivery.
@@ -95,6 +95,6 @@ fn deliveries(command: &AcceptEvents) -> usize {
     each.sum()
 }
 
-fn size(count: u32) -> usize {
+fn to_usize(count: u32) -> usize {
     usize::try_from(count).unwrap_or(usize::MAX)
 }

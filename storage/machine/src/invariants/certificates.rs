@@ -2,14 +2,14 @@
 
 use pushrail_model::time::Timestamp;
 
-use crate::invariants::Check;
+use crate::invariants::InvariantChecker;
 use crate::query::config;
-use crate::store::{Read, StoreError};
+use crate::store::{StoreError, StoreReader};
 use crate::tables::certificate_warnings;
 
 /// Checks that each pending warning is for the current certificate of a destination.
-pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    for key in certificate_warnings::pending(read, Timestamp::MAX, usize::MAX)? {
+pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
+    for key in certificate_warnings::list_pending(read, Timestamp::MAX, usize::MAX)? {
         let destination = config::destination_by_number(read, key.partition, key.tenant, key.destination)?;
         let expires = destination.and_then(|destination| destination.spec.certificate_expires);
         check.expect(expires == Some(key.expires), || {

@@ -3,21 +3,24 @@
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
 
-use crate::event_index::terms;
-use crate::invariants::{Check, all, marks};
-use crate::keys::{AttemptKey, EventIndexKey, EventKey, FailedAttemptKey, IndexReachKey, Key};
-use crate::store::{KeyRange, Read, StoreError};
+use crate::event_index::search_terms;
+use crate::invariants::{InvariantChecker, all_keys, all_rows};
+use crate::keys::{AttemptKey, EventIndexKey, EventKey, FailedAttemptKey, IndexCoverageKey, TableKey};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::{self, events};
 
 /// Checks that each index row matches an event, and that each event in the indexed range has all of its rows.
-pub(super) fn events(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    let reach = tables::get(read, &IndexReachKey {})?;
-    let from = reach.map_or(u64::MAX, |reach| reach.events_from);
-    let mut wanted = BTreeSet::new();
+pub(super) fn check_event_index(
+    check: &mut InvariantChecker,
+    read: &dyn StoreReader,
+) -> Result<(), StoreError> {
+    let coverage = tables::get(read, &IndexCoverageKey {})?;
+    let from = coverage.map_or(u64::MAX, |coverage| coverage.events_from);
+    let mut expected = BTreeSet::new();
     read.scan(EventKey::TABLE, KeyRange::prefix(&[]), &mut |key, value| {
-        let key: EventKey = tables::key_of(key)?;
-        let event = events::of_row(&key, value)?;
-        wanted.extend(terms(&event.new).map(|term| EventIndexKey {
+        let key: EventKey = tables::decode_key(key)?;
+        let event = events::decode_row(&key, value)?;
+        expected.extend(search_terms(&event.new).map(|term| EventIndexKey {
             partition: key.partition,
             tenant: key.tenant,
             hash: term.hash(),
@@ -25,14 +28,14 @@ pub(super) fn events(check: &mut Check, read: &dyn Read) -> Result<(), StoreErro
         }));
         Ok(ControlFlow::Continue(()))
     })?;
-    let found = marks::<EventIndexKey>(read)?;
-    for key in found.difference(&wanted) {
+    let found = all_keys::<EventIndexKey>(read)?;
+    for key in found.difference(&expected) {
         check
-            .wrong
+            .violations
             .push(format!("the search index row {key:?} matches no stored event"));
     }
-    for key in wanted.difference(&found).filter(|key| key.seq.index >= from) {
-        check.wrong.push(format!(
+    for key in expected.difference(&found).filter(|key| key.seq.index >= from) {
+        check.violations.push(format!(
             "the search index lacks the row {key:?} of a stored event"
         ));
     }
@@ -40,21 +43,24 @@ pub(super) fn events(check: &mut Check, read: &dyn Read) -> Result<(), StoreErro
 }
 
 /// Checks that each index row matches an attempt, and that each failed attempt in the indexed range has a row.
-pub(super) fn attempts(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    let reach = tables::get(read, &IndexReachKey {})?.unwrap_or_default();
-    let mut found = marks::<FailedAttemptKey>(read)?;
-    for (key, record) in all::<AttemptKey>(read)? {
-        let Some(failed) = FailedAttemptKey::of(&record.attempt) else {
+pub(super) fn check_attempt_index(
+    check: &mut InvariantChecker,
+    read: &dyn StoreReader,
+) -> Result<(), StoreError> {
+    let coverage = tables::get(read, &IndexCoverageKey {})?.unwrap_or_default();
+    let mut found = all_keys::<FailedAttemptKey>(read)?;
+    for (key, record) in all_rows::<AttemptKey>(read)? {
+        let Some(failed) = FailedAttemptKey::for_attempt(&record.attempt) else {
             continue;
         };
-        let stands = found.remove(&failed);
-        let is_reached = reach.holds_attempts(&key.encode());
-        check.expect(stands || !is_reached, || {
+        let is_indexed = found.remove(&failed);
+        let is_reached = coverage.covers_attempts(&key.encode());
+        check.expect(is_indexed || !is_reached, || {
             format!("the index of failed attempts lacks {key:?}")
         });
     }
     for key in found {
-        check.wrong.push(format!(
+        check.violations.push(format!(
             "the row {key:?} in the index of failed attempts matches no stored failed attempt"
         ));
     }

@@ -2,12 +2,12 @@
 
 use pushrail_model::issuer::KEYS_MAX;
 
-use crate::invariants::Check;
+use crate::invariants::InvariantChecker;
 use crate::query;
-use crate::store::{Read, StoreError};
+use crate::store::{StoreError, StoreReader};
 
 /// Checks that the issuer has keys if and only if it is on, and that they are sorted and within their limit.
-pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
     let issuer = query::issuer(read)?;
     let count = issuer.keys.len();
     check.expect(issuer.is_enabled() == (count > 0) && count <= KEYS_MAX, || {

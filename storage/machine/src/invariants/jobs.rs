@@ -5,16 +5,16 @@ use std::collections::{BTreeMap, BTreeSet};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::limits;
 
-use crate::invariants::{Check, all};
-use crate::keys::{BackfilledKey, EventKey, JobKey, Key};
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::retained::Backfilled;
+use crate::invariants::{InvariantChecker, all_rows};
+use crate::keys::{BackfillWatermarkKey, EventKey, JobKey, TableKey};
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::retained::BackfillWatermark;
 use crate::tables::{self, events};
 
 /// Checks that only scheduled deliveries refer to a job, and that each job's counts agree with them.
-pub(super) fn outcomes(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+pub(super) fn check_outcomes(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
     let mut followed: BTreeMap<(JobKey, bool), u64> = BTreeMap::new();
-    for (key, delivery) in all::<DeliveryKey>(read)? {
+    for (key, delivery) in all_rows::<DeliveryKey>(read)? {
         let Some(by) = delivery.tracked_by else {
             continue;
         };
@@ -29,7 +29,7 @@ pub(super) fn outcomes(check: &mut Check, read: &dyn Read) -> Result<(), StoreEr
         };
         *followed.entry((job, by.has_failed)).or_default() += 1;
     }
-    for (key, job) in all::<JobKey>(read)? {
+    for (key, job) in all_rows::<JobKey>(read)? {
         let found = [false, true].map(|failed| followed.get(&(key.clone(), failed)).copied().unwrap_or(0));
         let adds_up = job.outcome.map_or(found == [0, 0], |outcome| {
             let ended = outcome.delivered + outcome.failed + outcome.cancelled;
@@ -47,11 +47,14 @@ pub(super) fn outcomes(check: &mut Check, read: &dyn Read) -> Result<(), StoreEr
 }
 
 /// Checks that no event has a duplicate destination or too many destinations. Also checks that the tenant's
-/// `Backfilled` position, which retention relies on, covers every event that a backfill has changed.
-pub(super) fn backfills(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+/// `BackfillWatermark` position, which retention relies on, covers every event that a backfill has changed.
+pub(super) fn check_backfills(
+    check: &mut InvariantChecker,
+    read: &dyn StoreReader,
+) -> Result<(), StoreError> {
     read.scan(EventKey::TABLE, KeyRange::prefix(&[]), &mut |key, value| {
-        let key: EventKey = tables::key_of(key)?;
-        let new = events::of_row(&key, value)?.new;
+        let key: EventKey = tables::decode_key(key)?;
+        let new = events::decode_row(&key, value)?.new;
         let distinct = new.destinations.iter().collect::<BTreeSet<_>>().len();
         check.expect(
             distinct == new.destinations.len() && distinct <= limits::EVENT_DESTINATIONS_MAX,
@@ -59,16 +62,16 @@ pub(super) fn backfills(check: &mut Check, read: &dyn Read) -> Result<(), StoreE
         );
         let mark = tables::get(
             read,
-            &BackfilledKey {
+            &BackfillWatermarkKey {
                 partition: key.partition,
                 tenant: key.tenant,
             },
         )?;
         let is_changed = new.decisions.iter().any(|decision| decision.backfill.is_some());
         check.expect(
-            !is_changed || mark.is_some_and(|Backfilled(before)| key.seq < before),
+            !is_changed || mark.is_some_and(|BackfillWatermark(before)| key.seq < before),
             || format!("the event {key:?} was backfilled, but the tenant's `Backfilled` mark {mark:?} does not cover it"),
         );
-        Ok(tables::more(true))
+        Ok(tables::continue_if(true))
     })
 }

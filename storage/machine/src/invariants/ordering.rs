@@ -6,15 +6,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState, NEVER};
 use pushrail_model::ids::EventSeq;
 
-use crate::invariants::{Check, all, marks};
-use crate::keys::{DestinationKey, OrderedKey};
-use crate::store::{Read, StoreError};
+use crate::invariants::{InvariantChecker, all_keys, all_rows};
+use crate::keys::{DestinationKey, OrderingGroupKey};
+use crate::store::{StoreError, StoreReader};
 use crate::tables;
 
-pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
     let mut waiting = BTreeSet::new();
-    let mut turns: BTreeMap<OrderedKey, usize> = BTreeMap::new();
-    for row in marks::<OrderedKey>(read)? {
+    let mut heads: BTreeMap<OrderingGroupKey, usize> = BTreeMap::new();
+    for row in all_keys::<OrderingGroupKey>(read)? {
         let key = DeliveryKey {
             partition: row.partition,
             tenant: row.tenant,
@@ -31,18 +31,18 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
                 "{row:?} is in an ordering group, but its delivery is neither scheduled nor dead: {state:?}"
             )
         });
-        let group = turns.entry(OrderedKey {
+        let group = heads.entry(OrderingGroupKey {
             seq: EventSeq::ZERO,
             ..row
         });
-        let turns = group.or_default();
+        let heads = group.or_default();
         if state == Some(DeliveryState::Scheduled { due: NEVER }) {
             waiting.insert(key);
         } else {
-            *turns += 1;
+            *heads += 1;
         }
     }
-    for (group, turns) in turns {
+    for (group, heads) in heads {
         let destination = DestinationKey {
             partition: group.partition,
             tenant: group.tenant,
@@ -50,15 +50,15 @@ pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError
         };
         // At a removed destination, a group may have no head, because all its deliveries are being cancelled.
         let removed = tables::get(read, &destination)?.is_some_and(|destination| destination.is_removed());
-        check.expect(removed || turns == 1, || {
+        check.expect(removed || heads == 1, || {
             format!(
-                "the ordering group {group:?} has {turns} deliveries at its head, but must have exactly one"
+                "the ordering group {group:?} has {heads} deliveries at its head, but must have exactly one"
             )
         });
     }
-    let deliveries = all::<DeliveryKey>(read)?.into_iter();
+    let deliveries = all_rows::<DeliveryKey>(read)?.into_iter();
     let never = deliveries.filter(|(_, delivery)| delivery.state == DeliveryState::Scheduled { due: NEVER });
     let never = never.map(|(key, _)| key).collect();
-    check.same("waiting deliveries in ordering groups", &never, &waiting);
+    check.expect_same_keys("waiting deliveries in ordering groups", &never, &waiting);
     Ok(())
 }

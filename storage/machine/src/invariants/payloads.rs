@@ -6,28 +6,28 @@ use std::collections::BTreeMap;
 use pushrail_model::delivery::{DeliveryKey, PayloadState};
 use pushrail_model::ids::EventId;
 
-use super::{Check, all};
-use crate::keys::{HeldKeyKey, TransformedKey};
-use crate::store::{Read, StoreError};
+use super::{InvariantChecker, all_rows};
+use crate::keys::{TransformResultKey, WorkingKeyRowKey};
+use crate::store::{StoreError, StoreReader};
 use crate::tables::events;
 use crate::working_keys;
 
-pub(super) fn check(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    let mut needed: BTreeMap<HeldKeyKey, u32> = BTreeMap::new();
-    for (key, delivery) in all::<DeliveryKey>(read)? {
+pub(super) fn check(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
+    let mut needed: BTreeMap<WorkingKeyRowKey, u32> = BTreeMap::new();
+    for (key, delivery) in all_rows::<DeliveryKey>(read)? {
         match (delivery.content, delivery.state.is_open()) {
-            (PayloadState::Sealed, true) => *needed.entry(working_keys::place(&key)).or_default() += 1,
-            (PayloadState::Expunged, true) => check.wrong.push(format!(
+            (PayloadState::Sealed, true) => *needed.entry(working_keys::storage_key(&key)).or_default() += 1,
+            (PayloadState::Expunged, true) => check.violations.push(format!(
                 "{key:?} is scheduled or dead, but its payload was erased"
             )),
             (PayloadState::Plain, _) | (_, false) => {}
         }
     }
-    let held = all::<HeldKeyKey>(read)?
+    let held = all_rows::<WorkingKeyRowKey>(read)?
         .into_iter()
         .map(|(key, held)| (key, held.open));
-    check.same("working keys", &needed.into_iter().collect(), &held.collect());
-    for (key, _) in all::<TransformedKey>(read)? {
+    check.expect_same_keys("working keys", &needed.into_iter().collect(), &held.collect());
+    for (key, _) in all_rows::<TransformResultKey>(read)? {
         let event = events::get(
             read,
             key.tenant,

@@ -5,26 +5,29 @@ use std::collections::{BTreeMap, BTreeSet};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 
-use crate::invariants::{Check, Targets, all, keys_of, marks};
+use crate::invariants::{DestinationShards, InvariantChecker, all_keys, all_rows, key_set};
 use crate::keys::{
     ChangeByTimeKey, ChangeKey, DeadLetterKey, DestinationCountsKey, DestinationKey, DestinationNameKey,
-    DueKey, FormerRouteKey, RemovalKey, RequestExpiryKey, RequestKey, RouteKey, TenantKey, TenantNameKey,
+    DueKey, PreviousRouteKey, RemovalKey, RequestExpiryKey, RequestKey, RouteKey, TenantKey, TenantNameKey,
     TenantRemovalKey,
 };
 use crate::query::{api_keys, removals};
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::cluster::{clock, next_tenant};
-use crate::tables::names::DestinationPlace;
+use crate::tables::names::DestinationNameRow;
 
 /// Checks that ids map to the right objects and that the tenants' counts are correct. Returns each destination's shard.
-pub(super) fn targets(check: &mut Check, read: &dyn Read) -> Result<Targets, StoreError> {
-    tenants(check, read)?;
-    tenant_removals(check, read)?;
-    former_settings(check, read)?;
-    let mut targets = Targets::new();
-    let mut wanted = BTreeMap::new();
-    let restored = crate::query::restored(read)?.is_some();
-    for (key, destination) in all::<DestinationKey>(read)? {
+pub(super) fn check_destinations(
+    check: &mut InvariantChecker,
+    read: &dyn StoreReader,
+) -> Result<DestinationShards, StoreError> {
+    check_tenants(check, read)?;
+    check_tenant_removals(check, read)?;
+    check_previous_settings(check, read)?;
+    let mut targets = DestinationShards::new();
+    let mut expected = BTreeMap::new();
+    let restored = crate::query::restore_origin(read)?.is_some();
+    for (key, destination) in all_rows::<DestinationKey>(read)? {
         check.expect(
             destination.state.is_on_hold() == destination.held_since.is_some()
                 || (restored && !destination.state.is_on_hold()),
@@ -52,24 +55,24 @@ pub(super) fn targets(check: &mut Check, read: &dyn Read) -> Result<Targets, Sto
             tenant: key.tenant,
             id: destination.id,
         };
-        wanted.insert(name, key.destination);
+        expected.insert(name, key.destination);
     }
-    let found = all::<DestinationNameKey>(read)?;
+    let found = all_rows::<DestinationNameKey>(read)?;
     let found: BTreeMap<_, _> = found
         .into_iter()
-        .map(|(name, DestinationPlace(number))| (name, number))
+        .map(|(name, DestinationNameRow(number))| (name, number))
         .collect();
-    check.expect(found == wanted, || {
+    check.expect(found == expected, || {
         "the `DestinationNames` table does not match the stored destinations".to_owned()
     });
     Ok(targets)
 }
 
-fn tenants(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    let destinations = all::<DestinationKey>(read)?;
-    let routes = all::<RouteKey>(read)?;
+fn check_tenants(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
+    let destinations = all_rows::<DestinationKey>(read)?;
+    let routes = all_rows::<RouteKey>(read)?;
     let mut names = BTreeSet::new();
-    for (key, tenant) in &all::<TenantKey>(read)? {
+    for (key, tenant) in &all_rows::<TenantKey>(read)? {
         let counted = (
             destinations
                 .iter()
@@ -108,50 +111,57 @@ fn tenants(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
             }),
         }
     }
-    check.same("tenant names", &names, &keys_of(&all::<TenantNameKey>(read)?));
+    check.expect_same_keys(
+        "tenant names",
+        &names,
+        &key_set(&all_rows::<TenantNameKey>(read)?),
+    );
     Ok(())
 }
 
 /// Checks that a tenant has a removal progress row if and only if it is being removed. Also checks that no step skipped
 /// an object, and that no API key outlives its tenant.
-fn tenant_removals(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    let range = KeyRange::prefix(&[removals::TENANT_REMOVALS]);
-    let running: BTreeMap<_, _> = crate::tables::rows::<TenantRemovalKey>(read, range, usize::MAX)?
+fn check_tenant_removals(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
+    let range = KeyRange::prefix(&[removals::TENANT_REMOVALS_TAG]);
+    let running: BTreeMap<_, _> = crate::tables::read_rows::<TenantRemovalKey>(read, range, usize::MAX)?
         .into_iter()
         .map(|(key, removal)| ((key.partition, key.tenant), removal))
         .collect();
     let mut may_have_keys = BTreeSet::new();
-    for (key, tenant) in all::<TenantKey>(read)? {
+    for (key, tenant) in all_rows::<TenantKey>(read)? {
         let removal = running.get(&(key.partition, key.tenant));
-        let fits = tenant.deleting == removal.is_some() && !(tenant.deleting && tenant.removed.is_some());
-        check.expect(fits, || {
+        let is_valid = tenant.deleting == removal.is_some() && !(tenant.deleting && tenant.removed.is_some());
+        check.expect(is_valid, || {
             format!("the deletion state of {tenant:?} does not match its removal row {removal:?}")
         });
         if tenant.removed.is_none() && removal.is_none_or(|removal| !removal.keys_revoked) {
             may_have_keys.insert(tenant.id);
         }
     }
-    for (key, destination) in all::<DestinationKey>(read)? {
+    for (key, destination) in all_rows::<DestinationKey>(read)? {
         let removal = running.get(&(key.partition, key.tenant));
         let is_ahead = removal.is_none_or(|removal| key.destination >= removal.next_destination);
         check.expect(is_ahead || destination.is_removed(), || {
             format!("the destination {key:?} was skipped by the removal of its tenant")
         });
     }
-    for key in api_keys::all(read)? {
-        let fits = key.tenant.as_ref().is_none_or(|id| may_have_keys.contains(id));
-        check.expect(fits, || format!("API key {} still exists, although its tenant is missing, was removed or has had its keys revoked", key.id));
+    for key in api_keys::list_all(read)? {
+        let is_valid = key.tenant.as_ref().is_none_or(|id| may_have_keys.contains(id));
+        check.expect(is_valid, || format!("API key {} still exists, although its tenant is missing, was removed or has had its keys revoked", key.id));
     }
     Ok(())
 }
 
-/// Checks that each `Removal` row belongs to a removed destination, and that a removed destination without such a row
+/// Checks that each `DestinationRemoval` row belongs to a removed destination, and that a removed destination without such a row
 /// has no open deliveries. Also checks that the numbers of objects are not reused, and that the change log matches its
 /// index by time.
-pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    let removals: BTreeSet<_> = keys_of(&all::<RemovalKey>(read)?);
+pub(super) fn check_removals_and_changes(
+    check: &mut InvariantChecker,
+    read: &dyn StoreReader,
+) -> Result<(), StoreError> {
+    let removals: BTreeSet<_> = key_set(&all_rows::<RemovalKey>(read)?);
     let mut removed = BTreeSet::new();
-    for (key, _) in all::<DestinationKey>(read)?
+    for (key, _) in all_rows::<DestinationKey>(read)?
         .into_iter()
         .filter(|(_, row)| row.is_removed())
     {
@@ -166,8 +176,8 @@ pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
             destination: key.destination,
         };
         let counts = crate::tables::get(read, &counts)?.unwrap_or_default();
-        let through = (counts.scheduled, counts.dead) == (0, 0);
-        check.expect(through || removals.contains(&removal), || {
+        let is_drained = (counts.scheduled, counts.dead) == (0, 0);
+        check.expect(is_drained || removals.contains(&removal), || {
             format!("{key:?} was removed and still has scheduled or dead deliveries, but has no `Removal` row to get \
                  them cancelled")
         });
@@ -175,33 +185,33 @@ pub(super) fn rest(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
     }
     for removal in removals.difference(&removed) {
         check
-            .wrong
+            .violations
             .push(format!("{removal:?} does not belong to a removed destination"));
     }
-    ahead(check, read)?;
+    check_removal_cursors(check, read)?;
 
-    let present: BTreeSet<_> = all::<RouteKey>(read)?
+    let current: BTreeSet<_> = all_rows::<RouteKey>(read)?
         .into_iter()
         .map(|(key, route)| (key.partition, key.tenant, route.number))
         .collect();
-    for key in keys_of(&all::<FormerRouteKey>(read)?) {
-        check.expect(!present.contains(&(key.partition, key.tenant, key.route)), || {
+    for key in key_set(&all_rows::<PreviousRouteKey>(read)?) {
+        check.expect(!current.contains(&(key.partition, key.tenant, key.route)), || {
             format!("the former route {key:?} has the same number as a current route")
         });
     }
-    versions(check, read)?;
-    requests(check, read)?;
+    check_versions(check, read)?;
+    check_requests(check, read)?;
 
-    let changes = keys_of(&all::<ChangeKey>(read)?);
-    let wanted = changes.iter().map(ChangeKey::by_time).collect();
-    check.same("changes by time", &wanted, &marks::<ChangeByTimeKey>(read)?);
+    let changes = key_set(&all_rows::<ChangeKey>(read)?);
+    let expected = changes.iter().map(ChangeKey::time_index_key).collect();
+    check.expect_same_keys("changes by time", &expected, &all_keys::<ChangeByTimeKey>(read)?);
     Ok(())
 }
 
 /// Checks that the cancellation of a removed destination's deliveries has not left an open delivery behind its saved
 /// position. That position only moves forward, so such a delivery would never be cancelled.
-fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    let removals: BTreeMap<_, _> = all::<RemovalKey>(read)?.into_iter().collect();
+fn check_removal_cursors(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
+    let removals: BTreeMap<_, _> = all_rows::<RemovalKey>(read)?.into_iter().collect();
     let removal_of = |partition, tenant, destination| {
         removals.get(&RemovalKey {
             partition,
@@ -209,7 +219,7 @@ fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
             destination,
         })
     };
-    for key in marks::<DueKey>(read)? {
+    for key in all_keys::<DueKey>(read)? {
         let removal = removal_of(key.shard.partition(), key.tenant, key.destination);
         let ahead = removal.is_none_or(|removal| (key.due, key.seq) >= removal.waiting);
         check.expect(ahead, || {
@@ -218,7 +228,7 @@ fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
             )
         });
     }
-    for key in keys_of(&all::<DeadLetterKey>(read)?) {
+    for key in key_set(&all_rows::<DeadLetterKey>(read)?) {
         let removal = removal_of(key.partition, key.tenant, key.destination);
         let ahead = removal.is_none_or(|removal| (key.died, key.seq) >= removal.dead);
         check.expect(ahead, || {
@@ -229,14 +239,15 @@ fn ahead(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
 }
 
 /// Checks that replaced settings belong to an earlier version of a destination, and to a tenant that still exists.
-fn former_settings(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
-    for key in crate::tables::former_settings::keys(read)? {
-        let place = DestinationKey {
+fn check_previous_settings(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
+    for key in crate::tables::previous_settings::all_keys(read)? {
+        let destination_key = DestinationKey {
             partition: key.partition,
             tenant: key.tenant,
             destination: key.destination,
         };
-        let is_earlier = crate::tables::get(read, &place)?.is_some_and(|now| key.version < now.version);
+        let is_earlier =
+            crate::tables::get(read, &destination_key)?.is_some_and(|now| key.version < now.version);
         let owner = TenantKey {
             partition: key.partition,
             tenant: key.tenant,
@@ -253,9 +264,9 @@ fn former_settings(check: &mut Check, read: &dyn Read) -> Result<(), StoreError>
 
 /// Checks that `spent_version` covers the versions of all removed objects. A new object starts above `spent_version`,
 /// so it never repeats a version of an earlier object with the same id.
-fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+fn check_versions(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
     let mut spent = BTreeMap::new();
-    for (key, tenant) in all::<TenantKey>(read)? {
+    for (key, tenant) in all_rows::<TenantKey>(read)? {
         let next = next_tenant(read, key.partition)?;
         check.expect(key.tenant < next.number, || {
             format!("the number of {key:?} would be assigned again to a new tenant")
@@ -268,11 +279,12 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
         });
         spent.insert((key.partition, key.tenant), tenant.spent_version);
     }
-    let spent_of = |of| spent.get(&of).copied().unwrap_or_default();
-    for (key, destination) in all::<DestinationKey>(read)? {
-        let fits = destination.credential_version <= destination.version
-            && (!destination.is_removed() || destination.version <= spent_of((key.partition, key.tenant)));
-        check.expect(fits, || {
+    let spent_version = |tenant_key| spent.get(&tenant_key).copied().unwrap_or_default();
+    for (key, destination) in all_rows::<DestinationKey>(read)? {
+        let is_valid = destination.credential_version <= destination.version
+            && (!destination.is_removed()
+                || destination.version <= spent_version((key.partition, key.tenant)));
+        check.expect(is_valid, || {
             format!(
                 "{key:?} has version {}, which is below its credential's version {}, or is above its tenant's \
                  `spent_version` although the destination was removed",
@@ -280,7 +292,7 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
             )
         });
     }
-    for (key, route) in all::<RouteKey>(read)? {
+    for (key, route) in all_rows::<RouteKey>(read)? {
         check.expect(route.first <= route.number, || {
             format!(
                 "the route {key:?} has the number {}, which is below the number {} that it was created with",
@@ -292,27 +304,31 @@ fn versions(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
 }
 
 /// Checks that each stored request result has a row in the expiry index.
-fn requests(check: &mut Check, read: &dyn Read) -> Result<(), StoreError> {
+fn check_requests(check: &mut InvariantChecker, read: &dyn StoreReader) -> Result<(), StoreError> {
     let now = clock(read)?;
-    let known = all::<RequestKey>(read)?;
+    let known = all_rows::<RequestKey>(read)?;
     for (key, request) in &known {
-        let fits = !key.id.is_empty() && request.at <= now && request.led.version > 0;
-        check.expect(fits, || {
+        let is_valid = !key.id.is_empty() && request.at <= now && request.result.version > 0;
+        check.expect(is_valid, || {
             format!("the stored request {key:?} has an empty id, a future time or version 0: {request:?}")
         });
     }
-    let wanted = known.iter().map(|(key, row)| key.expiry(row.at)).collect();
-    check.same(
+    let expected = known.iter().map(|(key, row)| key.expiry_key(row.at)).collect();
+    check.expect_same_keys(
         "expiry index of requests",
-        &wanted,
-        &marks::<RequestExpiryKey>(read)?,
+        &expected,
+        &all_keys::<RequestExpiryKey>(read)?,
     );
     Ok(())
 }
 
 /// Checks that the version of the object with a given id never decreases, even if a new object reuses the id.
-pub(super) fn step(check: &mut Check, before: &dyn Read, after: &dyn Read) -> Result<(), StoreError> {
-    let (then, now) = (named(before)?, named(after)?);
+pub(super) fn check_versions_increase(
+    check: &mut InvariantChecker,
+    before: &dyn StoreReader,
+    after: &dyn StoreReader,
+) -> Result<(), StoreError> {
+    let (then, now) = (versions_by_name(before)?, versions_by_name(after)?);
     for (name, (was, old)) in then {
         let Some((is, new)) = now.get(&name) else {
             continue;
@@ -326,31 +342,35 @@ pub(super) fn step(check: &mut Check, before: &dyn Read, after: &dyn Read) -> Re
 }
 
 /// The tenant's id, the kind of object and the object's id.
-type Name = (String, &'static str, String);
+type ObjectName = (String, &'static str, String);
 /// The tenant's internal number, the object's internal number, and the object's version.
-type Life = ((u32, u32), u64);
+type ObjectVersion = ((u32, u32), u64);
 
 /// Returns the object that currently has each id, and its version.
-fn named(read: &dyn Read) -> Result<BTreeMap<Name, Life>, StoreError> {
+fn versions_by_name(read: &dyn StoreReader) -> Result<BTreeMap<ObjectName, ObjectVersion>, StoreError> {
     let mut found = BTreeMap::new();
     let mut tenants = BTreeMap::new();
-    for (key, tenant) in all::<TenantKey>(read)? {
+    for (key, tenant) in all_rows::<TenantKey>(read)? {
         tenants.insert((key.partition, key.tenant), tenant.id.to_string());
         if tenant.removed.is_none() {
             let name = (tenant.id.to_string(), "tenant", String::new());
             found.insert(name, ((key.tenant.0, 0), tenant.version));
         }
     }
-    let name_of = |of| tenants.get(&of).cloned().unwrap_or_default();
-    for (key, destination) in all::<DestinationKey>(read)? {
+    let tenant_name = |tenant_key| tenants.get(&tenant_key).cloned().unwrap_or_default();
+    for (key, destination) in all_rows::<DestinationKey>(read)? {
         if !destination.is_removed() {
-            let tenant = name_of((key.partition, key.tenant));
+            let tenant = tenant_name((key.partition, key.tenant));
             let name = (tenant, "destination", destination.id.to_string());
             found.insert(name, ((key.tenant.0, key.destination.0), destination.version));
         }
     }
-    for (key, route) in all::<RouteKey>(read)? {
-        let name = (name_of((key.partition, key.tenant)), "route", key.id.to_string());
+    for (key, route) in all_rows::<RouteKey>(read)? {
+        let name = (
+            tenant_name((key.partition, key.tenant)),
+            "route",
+            key.id.to_string(),
+        );
         found.insert(name, ((key.tenant.0, route.first.0), route.version));
     }
     Ok(found)

@@ -10,10 +10,10 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::shard::{Partition, ShardId};
 use pushrail_model::time::Timestamp;
 
-use crate::codec::wire::Field as _;
+use crate::codec::wire::WireField as _;
 
 /// A part of a key: a fixed-size value, or a string that ends the key.
-pub(crate) trait Part: Sized {
+pub(crate) trait KeyPart: Sized {
     /// Appends the part to `key`.
     fn write(&self, key: &mut Vec<u8>);
 
@@ -22,7 +22,7 @@ pub(crate) trait Part: Sized {
 }
 
 /// Encodes the leading parts of a key, as a prefix for scans.
-pub(crate) fn prefix(parts: &[&dyn Prefix]) -> Vec<u8> {
+pub(crate) fn prefix(parts: &[&dyn PrefixPart]) -> Vec<u8> {
     let mut key = Vec::with_capacity(24);
     for part in parts {
         part.append(&mut key);
@@ -30,13 +30,13 @@ pub(crate) fn prefix(parts: &[&dyn Prefix]) -> Vec<u8> {
     key
 }
 
-/// An object-safe form of `Part`, for [`prefix`].
-pub(crate) trait Prefix {
+/// An object-safe form of `KeyPart`, for [`prefix`].
+pub(crate) trait PrefixPart {
     /// Appends the part to `key`.
     fn append(&self, key: &mut Vec<u8>);
 }
 
-impl<T: Part> Prefix for T {
+impl<T: KeyPart> PrefixPart for T {
     fn append(&self, key: &mut Vec<u8>) {
         self.write(key);
     }
@@ -44,7 +44,7 @@ impl<T: Part> Prefix for T {
 
 macro_rules! number_parts {
     ($($type:ty),+) => {$(
-        impl Part for $type {
+        impl KeyPart for $type {
             fn write(&self, key: &mut Vec<u8>) {
                 key.extend_from_slice(&self.to_be_bytes());
             }
@@ -62,13 +62,13 @@ number_parts!(u8, u16, u32, u64, u128);
 
 macro_rules! newtype_parts {
     ($($type:ident),+) => {$(
-        impl Part for $type {
+        impl KeyPart for $type {
             fn write(&self, key: &mut Vec<u8>) {
                 self.0.write(key);
             }
 
             fn read(rest: &mut &[u8]) -> Option<Self> {
-                Some(Self(Part::read(rest)?))
+                Some(Self(KeyPart::read(rest)?))
             }
         }
     )+};
@@ -90,13 +90,13 @@ newtype_parts!(
 
 macro_rules! checked_parts {
     ($($type:ident),+) => {$(
-        impl Part for $type {
+        impl KeyPart for $type {
             fn write(&self, key: &mut Vec<u8>) {
                 self.number().write(key);
             }
 
             fn read(rest: &mut &[u8]) -> Option<Self> {
-                Self::new(Part::read(rest)?)
+                Self::new(KeyPart::read(rest)?)
             }
         }
     )+};
@@ -106,7 +106,7 @@ checked_parts!(Partition, ShardId);
 
 macro_rules! name_parts {
     ($($type:ty),+) => {$(
-        impl Part for $type {
+        impl KeyPart for $type {
             fn write(&self, key: &mut Vec<u8>) {
                 key.extend_from_slice(self.as_str().as_bytes());
             }
@@ -120,7 +120,7 @@ macro_rules! name_parts {
 
 name_parts!(ApiKeyId, DestinationId, EventType, RouteId, String);
 
-impl Part for TenantId {
+impl KeyPart for TenantId {
     fn write(&self, key: &mut Vec<u8>) {
         key.extend_from_slice(self.as_str().as_bytes());
     }
@@ -136,9 +136,9 @@ impl Part for TenantId {
 
 /// A string in the middle of a key. It is terminated by a zero byte, which no id contains.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Ended<T>(pub(crate) T);
+pub(crate) struct TerminatedString<T>(pub(crate) T);
 
-impl<T: Part> Part for Ended<T> {
+impl<T: KeyPart> KeyPart for TerminatedString<T> {
     fn write(&self, key: &mut Vec<u8>) {
         self.0.write(key);
         key.push(0);
@@ -148,11 +148,11 @@ impl<T: Part> Part for Ended<T> {
         let end = rest.iter().position(|&byte| byte == 0)?;
         let (mut name, after) = rest.split_at_checked(end)?;
         *rest = after.get(1..)?;
-        Part::read(&mut name).map(Self)
+        KeyPart::read(&mut name).map(Self)
     }
 }
 
-impl Part for EventSeq {
+impl KeyPart for EventSeq {
     fn write(&self, key: &mut Vec<u8>) {
         key.extend_from_slice(&self.to_bytes());
     }
@@ -173,7 +173,7 @@ pub(crate) struct FailureGroup {
     pub(crate) status: u16,
 }
 
-impl Part for FailureGroup {
+impl KeyPart for FailureGroup {
     fn write(&self, key: &mut Vec<u8>) {
         match self.cause {
             Some(cause) => cause.write(key),
@@ -189,13 +189,13 @@ impl Part for FailureGroup {
         };
         Some(Self {
             cause: cause?,
-            status: Part::read(rest)?,
+            status: KeyPart::read(rest)?,
         })
     }
 }
 
 // Invariant: keys store a cause as its protobuf enum number, which never changes.
-impl Part for Cause {
+impl KeyPart for Cause {
     fn write(&self, key: &mut Vec<u8>) {
         key.push(self.to_field().to_le_bytes()[0]);
     }

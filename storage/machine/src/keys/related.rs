@@ -8,16 +8,17 @@ use pushrail_model::limits;
 use pushrail_model::outcome::{Cause, Outcome};
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::keys::part::Ended;
+use crate::keys::part::TerminatedString;
 use crate::keys::{
     AttemptByTenantKey, AttemptKey, CauseCountKey, ChangeByTimeKey, ChangeKey, DeadLetterExpiryKey,
-    DeadLetterKey, DueKey, EventKey, FailedAttemptKey, FailureGroup, JobKey, KeptKeyExpiryKey, KeptKeyKey,
-    MinuteCountsKey, OrderedKey, RequestExpiryKey, RequestKey, RunningJobKey,
+    DeadLetterKey, DueKey, EventKey, FailedAttemptKey, FailureGroup, IdempotencyExpiryKey,
+    IdempotencyRecordKey, JobKey, MinuteCountsKey, OrderingGroupKey, RequestExpiryKey, RequestKey,
+    RunningJobKey,
 };
 
-impl OrderedKey {
+impl OrderingGroupKey {
     /// Returns the key of a delivery in its ordering group.
-    pub(crate) fn of(delivery: &DeliveryKey, group: u64) -> Self {
+    pub(crate) fn for_delivery(delivery: &DeliveryKey, group: u64) -> Self {
         Self {
             partition: delivery.partition,
             tenant: delivery.tenant,
@@ -32,23 +33,23 @@ const MINUTE: Span = Span::from_secs(60);
 
 impl MinuteCountsKey {
     /// Returns the key of the counters for an attempt of `delivery` that is recorded at `now`.
-    pub(crate) fn of(delivery: &DeliveryKey, now: Timestamp) -> Self {
+    pub(crate) fn for_delivery(delivery: &DeliveryKey, now: Timestamp) -> Self {
         Self {
             hour: now.hour(),
             partition: delivery.partition,
             tenant: delivery.tenant,
             destination: delivery.destination,
-            minute: Self::minute_of(now),
+            minute: Self::minute_in_hour(now),
         }
     }
 
     /// Returns the minute of `time` within its hour.
-    pub(crate) fn minute_of(time: Timestamp) -> u8 {
+    pub(crate) fn minute_in_hour(time: Timestamp) -> u8 {
         u8::try_from(time.0 / MINUTE.0 % 60).unwrap_or_default()
     }
 
     /// Returns the start of the minute.
-    pub(crate) fn begins(&self) -> Timestamp {
+    pub(crate) fn start_time(&self) -> Timestamp {
         let hour = Timestamp(u64::from(self.hour).saturating_mul(Span::HOUR.0));
         hour.plus(Span(u64::from(self.minute) * MINUTE.0))
     }
@@ -56,7 +57,7 @@ impl MinuteCountsKey {
 
 impl ChangeKey {
     /// Returns this change log entry's key in the `ChangesByTime` index.
-    pub(crate) fn by_time(&self) -> ChangeByTimeKey {
+    pub(crate) fn time_index_key(&self) -> ChangeByTimeKey {
         ChangeByTimeKey {
             at: self.at,
             seq: self.seq,
@@ -68,10 +69,10 @@ impl ChangeKey {
 
 impl ChangeByTimeKey {
     /// Returns the key of the change log entry itself.
-    pub(crate) fn place(&self) -> ChangeKey {
+    pub(crate) fn change_key(&self) -> ChangeKey {
         ChangeKey {
             partition: self.partition,
-            tenant: Ended(self.tenant.clone()),
+            tenant: TerminatedString(self.tenant.clone()),
             at: self.at,
             seq: self.seq,
         }
@@ -80,7 +81,7 @@ impl ChangeByTimeKey {
 
 impl RequestKey {
     /// Returns the request's key in the expiry index, given that the request was applied at `at`.
-    pub(crate) fn expiry(&self, at: Timestamp) -> RequestExpiryKey {
+    pub(crate) fn expiry_key(&self, at: Timestamp) -> RequestExpiryKey {
         RequestExpiryKey {
             hour: at.plus(limits::REQUEST_WINDOW).hour(),
             partition: self.partition,
@@ -95,7 +96,7 @@ impl RequestKey {
 
 impl RequestExpiryKey {
     /// Returns the key of the stored request result that this expiry row refers to.
-    pub(crate) fn request(&self) -> RequestKey {
+    pub(crate) fn request_key(&self) -> RequestKey {
         RequestKey {
             partition: self.partition,
             tenant: self.tenant.clone(),
@@ -107,10 +108,10 @@ impl RequestExpiryKey {
     }
 }
 
-impl KeptKeyKey {
+impl IdempotencyRecordKey {
     /// Returns the row of the expiry index for this idempotency key, whose event was accepted at `accepted`.
-    pub(crate) fn expiry(&self, accepted: Timestamp) -> KeptKeyExpiryKey {
-        KeptKeyExpiryKey {
+    pub(crate) fn expiry_key(&self, accepted: Timestamp) -> IdempotencyExpiryKey {
+        IdempotencyExpiryKey {
             hour: accepted.plus(limits::IDEMPOTENCY_WINDOW).hour(),
             partition: self.partition,
             tenant: self.tenant,
@@ -121,7 +122,7 @@ impl KeptKeyKey {
 
 impl EventKey {
     /// Returns the key of the event with this public id.
-    pub(crate) fn of(tenant: TenantNo, id: EventId) -> Self {
+    pub(crate) fn from_id(tenant: TenantNo, id: EventId) -> Self {
         Self {
             partition: id.partition,
             tenant,
@@ -132,7 +133,7 @@ impl EventKey {
 
 impl DueKey {
     /// Returns the key of a delivery's due row in `queue`.
-    pub(crate) fn of(queue: QueueKey, due: Timestamp, seq: EventSeq) -> Self {
+    pub(crate) fn new(queue: QueueKey, due: Timestamp, seq: EventSeq) -> Self {
         Self {
             shard: queue.shard,
             tenant: queue.tenant,
@@ -154,7 +155,7 @@ impl DueKey {
 
 impl DeadLetterKey {
     /// Returns the key of the dead letter for a delivery that failed at `died`.
-    pub(crate) fn of(delivery: &DeliveryKey, died: Timestamp) -> Self {
+    pub(crate) fn for_delivery(delivery: &DeliveryKey, died: Timestamp) -> Self {
         Self {
             partition: delivery.partition,
             tenant: delivery.tenant,
@@ -165,7 +166,7 @@ impl DeadLetterKey {
     }
 
     /// Returns the key of the dead letter's expiry row.
-    pub(crate) fn expiry(&self) -> DeadLetterExpiryKey {
+    pub(crate) fn expiry_key(&self) -> DeadLetterExpiryKey {
         DeadLetterExpiryKey {
             day: self.died.plus(limits::DEAD_LETTER_RETENTION).day(),
             partition: self.partition,
@@ -179,7 +180,7 @@ impl DeadLetterKey {
 
 impl CauseCountKey {
     /// Returns the key of the counter for the dead letter's destination and `cause`.
-    pub(crate) fn of(letter: &DeadLetterKey, cause: Cause) -> Self {
+    pub(crate) fn for_dead_letter(letter: &DeadLetterKey, cause: Cause) -> Self {
         Self {
             partition: letter.partition,
             tenant: letter.tenant,
@@ -191,7 +192,7 @@ impl CauseCountKey {
 
 impl JobKey {
     /// Returns the key that marks the job as running.
-    pub(crate) fn running(&self) -> RunningJobKey {
+    pub(crate) fn running_key(&self) -> RunningJobKey {
         RunningJobKey {
             partition: self.partition,
             tenant: self.tenant,
@@ -203,7 +204,7 @@ impl JobKey {
 impl AttemptKey {
     /// Returns an attempt's key in the attempt log. The key uses the start time that the attempt itself carries, so an
     /// attempt that is reported twice gets the same key both times.
-    pub(crate) fn of(attempt: &Attempt) -> Self {
+    pub(crate) fn for_attempt(attempt: &Attempt) -> Self {
         Self {
             day: attempt.start.day(),
             partition: attempt.delivery.partition,
@@ -218,7 +219,7 @@ impl AttemptKey {
     }
 
     /// Returns the attempt's key in the per-tenant index.
-    pub(crate) fn by_tenant(&self) -> AttemptByTenantKey {
+    pub(crate) fn tenant_index_key(&self) -> AttemptByTenantKey {
         AttemptByTenantKey {
             day: self.day,
             partition: self.partition,
@@ -235,14 +236,14 @@ impl AttemptKey {
 
 impl FailedAttemptKey {
     /// Returns an attempt's key in the index of failed attempts, or `None` if it is not indexed.
-    pub(crate) fn of(attempt: &Attempt) -> Option<Self> {
+    pub(crate) fn for_attempt(attempt: &Attempt) -> Option<Self> {
         let status = attempt.observed.status;
         let cause = match &attempt.outcome {
-            Outcome::Delivered if !status.is_some_and(is_of_failure) => return None,
+            Outcome::Delivered if !status.is_some_and(is_failure_status) => return None,
             Outcome::Delivered => None,
             Outcome::Failed(failure) => Some(failure.cause),
         };
-        let key = AttemptKey::of(attempt);
+        let key = AttemptKey::for_attempt(attempt);
         Some(Self {
             day: key.day,
             partition: key.partition,
@@ -263,13 +264,13 @@ impl FailedAttemptKey {
 
 /// Whether `status` is outside 2xx. Every attempt with such a status is in the index of failed attempts, even if it
 /// counted as delivered.
-pub(crate) fn is_of_failure(status: u16) -> bool {
+pub(crate) fn is_failure_status(status: u16) -> bool {
     !(200..300).contains(&status)
 }
 
 impl AttemptByTenantKey {
     /// Returns the key of the attempt record.
-    pub(crate) fn attempt(&self) -> AttemptKey {
+    pub(crate) fn attempt_key(&self) -> AttemptKey {
         AttemptKey {
             day: self.day,
             partition: self.partition,

@@ -13,19 +13,19 @@ use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::keys::related::is_of_failure;
-use crate::keys::{AttemptByTenantKey, AttemptKey, IndexReachKey, Key, prefix};
-use crate::query::event::{delivery_keys, is_of_type};
-use crate::query::page::{Budget, Look, Page, behind};
+use crate::keys::related::is_failure_status;
+use crate::keys::{AttemptByTenantKey, AttemptKey, IndexCoverageKey, TableKey, prefix};
+use crate::query::event::{delivery_keys, has_event_type};
+use crate::query::page::{Page, PageBudget, PageBuilder, range_after_cursor};
 use crate::retention;
-use crate::store::{Direction, KeyRange, Read, StoreError};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
 use crate::tables::cluster::clock;
-use crate::tables::{self, damaged};
+use crate::tables::{self, damaged_error};
 
 /// Returns a delivery's latest attempts, at most `newest` of them, in the order in which they were recorded. Expired
 /// attempts are omitted.
-pub fn of_delivery(
-    read: &dyn Read,
+pub fn list_for_delivery(
+    read: &dyn StoreReader,
     key: &DeliveryKey,
     delivery: &Delivery,
     newest: usize,
@@ -34,63 +34,63 @@ pub fn of_delivery(
     let skipped = delivery.marks.len().saturating_sub(newest);
     let mut records = Vec::with_capacity(delivery.marks.len() - skipped);
     for mark in &delivery.marks[skipped..] {
-        records.extend(remembered(read, &row(key, mark), now)?);
+        records.extend(read_referenced_record(read, &attempt_key(key, mark), now)?);
     }
     Ok(records)
 }
 
 /// Lists the attempts of all deliveries of an event by start time. `from` is the previous page's `next`.
-pub fn of_event(
-    read: &dyn Read,
+pub fn list_for_event(
+    read: &dyn StoreReader,
     event: &Event,
-    filter: &Filter,
+    filter: &AttemptFilter,
     direction: Direction,
     from: Option<&[u8]>,
-    budget: &mut Budget,
+    budget: &mut PageBudget,
 ) -> Result<Page<AttemptRecord>, StoreError> {
-    let mut look = Look::new(budget);
-    let of_type = filter.event_type.as_ref();
-    if of_type.is_some_and(|wanted| *wanted != event.new.event_type) {
-        return Ok(look.page());
+    let mut builder = PageBuilder::new(budget);
+    let type_filter = filter.event_type.as_ref();
+    if type_filter.is_some_and(|expected| *expected != event.new.event_type) {
+        return Ok(builder.finish());
     }
     // Collect and sort only the attempts' keys, and read the records later, because records can be large.
     let mut rows = Vec::new();
     for key in delivery_keys(event) {
         if let Some(delivery) = tables::get(read, &key)? {
-            rows.extend(delivery.marks.iter().map(|mark| row(&key, mark)));
+            rows.extend(delivery.marks.iter().map(|mark| attempt_key(&key, mark)));
         }
     }
     // Sort the attempts by the same keys that `list` uses. If the event is deleted between two pages, the caller can
     // then pass this function's cursor to `list` and continue there.
-    let place = |row: AttemptKey| (row.by_tenant().encode(), row);
-    let mut rows: Vec<(Vec<u8>, AttemptKey)> = rows.into_iter().map(place).collect();
-    rows.sort_by(|(one, _), (other, _)| match direction {
-        Direction::Ascending => one.cmp(other),
-        Direction::Descending => other.cmp(one),
+    let position = |row: AttemptKey| (row.tenant_index_key().encode(), row);
+    let mut rows: Vec<(Vec<u8>, AttemptKey)> = rows.into_iter().map(position).collect();
+    rows.sort_by(|(left, _), (right, _)| match direction {
+        Direction::Ascending => left.cmp(right),
+        Direction::Descending => right.cmp(left),
     });
-    let behind = |place: &[u8]| {
+    let is_after_cursor = |position: &[u8]| {
         from.is_none_or(|from| match direction {
-            Direction::Ascending => place > from,
-            Direction::Descending => place < from,
+            Direction::Ascending => position > from,
+            Direction::Descending => position < from,
         })
     };
     let now = clock(read)?;
-    for (place, row) in rows {
-        if !behind(&place) {
+    for (position, row) in rows {
+        if !is_after_cursor(&position) {
             continue;
         }
-        if look.is_over() {
-            look.cut();
+        if builder.is_exhausted() {
+            builder.mark_truncated();
             break;
         }
-        let record = remembered(read, &row, now)?;
-        look.at(place, record.filter(|record| filter.matches(record)));
+        let record = read_referenced_record(read, &row, now)?;
+        builder.record_row(position, record.filter(|record| filter.matches(record)));
     }
-    Ok(look.page())
+    Ok(builder.finish())
 }
 
 /// Returns the key of the attempt record for `mark`, which is an item in the delivery's list of attempts.
-pub(crate) fn row(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
+pub(crate) fn attempt_key(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
     AttemptKey {
         day: mark.start.day(),
         partition: key.partition,
@@ -106,22 +106,25 @@ pub(crate) fn row(key: &DeliveryKey, mark: &AttemptMark) -> AttemptKey {
 
 /// Reads an attempt record that a delivery's row refers to. Returns `None` if retention has already deleted the record.
 /// If the record is missing although it is too recent to have expired, this function reports corruption.
-fn remembered(
-    read: &dyn Read,
+fn read_referenced_record(
+    read: &dyn StoreReader,
     row: &AttemptKey,
     now: Timestamp,
 ) -> Result<Option<AttemptRecord>, StoreError> {
     let record = tables::get(read, row)?;
-    if record.is_none() && !retention::attempt_may_be_gone(row.start, now) {
-        let what = "a delivery refers to this attempt record, but the record is missing";
-        return Err(damaged(AttemptKey::TABLE, &row.encode(), what));
+    if record.is_none() && !retention::attempt_may_have_expired(row.start, now) {
+        let detail = "a delivery refers to this attempt record, but the record is missing";
+        return Err(damaged_error(AttemptKey::TABLE, &row.encode(), detail));
     }
-    record.map(|record| whole(read, record)).transpose()
+    record.map(|record| with_batch_response(read, record)).transpose()
 }
 
 /// Copies the receiver's response into the record of an attempt that was sent in a batch. The response to a batch is
 /// stored only in the record of the batch's first event.
-pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<AttemptRecord, StoreError> {
+pub(super) fn with_batch_response(
+    read: &dyn StoreReader,
+    mut record: AttemptRecord,
+) -> Result<AttemptRecord, StoreError> {
     let attempt = &mut record.attempt;
     let Some(exchange) = attempt
         .exchange
@@ -133,7 +136,7 @@ pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<Attemp
         seq: exchange.first,
         run: exchange.run,
         number: exchange.number,
-        ..AttemptKey::of(attempt)
+        ..AttemptKey::for_attempt(attempt)
     };
     // This record has its own encrypted error text, so keep that text instead of the batch's response.
     if attempt.observed.excerpt_sealed {
@@ -152,14 +155,14 @@ pub(super) fn whole(read: &dyn Read, mut record: AttemptRecord) -> Result<Attemp
 
 /// A filter for a tenant's attempts. Unset fields match everything.
 #[derive(Clone, Debug)]
-pub struct Filter {
+pub struct AttemptFilter {
     /// Only attempts of this event. This field is meant for events that have been deleted. If the event still exists,
-    /// call `of_event` instead.
+    /// call `list_for_event` instead.
     pub event: Option<EventSeq>,
     /// Only attempts at this destination.
     pub destination: Option<DestinationNo>,
     /// Only attempts with this outcome.
-    pub outcome: Option<Came>,
+    pub outcome: Option<OutcomeKind>,
     /// Only attempts that failed with this cause.
     pub cause: Option<Cause>,
     /// Only attempts with this status code.
@@ -174,14 +177,14 @@ pub struct Filter {
 
 /// The outcome of an attempt, without details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Came {
+pub enum OutcomeKind {
     /// The receiver accepted the event.
     Delivered,
     /// The attempt failed.
     Failed,
 }
 
-impl Default for Filter {
+impl Default for AttemptFilter {
     fn default() -> Self {
         Self {
             event: None,
@@ -196,21 +199,23 @@ impl Default for Filter {
     }
 }
 
-impl Filter {
+impl AttemptFilter {
     /// Whether an attempt of this event at this destination can match the filter.
     pub(super) fn may_match(&self, event: EventSeq, destination: DestinationNo) -> bool {
-        self.event.is_none_or(|wanted| wanted == event)
-            && self.destination.is_none_or(|wanted| wanted == destination)
+        self.event.is_none_or(|expected| expected == event)
+            && self.destination.is_none_or(|expected| expected == destination)
     }
 
     /// Whether the filter can match only attempts that are in the index of failed attempts.
     fn is_indexed(&self) -> bool {
-        self.outcome == Some(Came::Failed) || self.cause.is_some() || self.status.is_some_and(is_of_failure)
+        self.outcome == Some(OutcomeKind::Failed)
+            || self.cause.is_some()
+            || self.status.is_some_and(is_failure_status)
     }
 
     /// Returns the destination whose records can be scanned directly for this filter, or `None` if a tenant-wide index
     /// must be scanned instead.
-    fn of_destination(&self) -> Option<DestinationNo> {
+    fn scannable_destination(&self) -> Option<DestinationNo> {
         // A filter by event may have to search the whole attempt log, so use the per-tenant index for it. That index
         // holds only keys, whereas the destination's records include the responses and are slower to scan.
         self.destination
@@ -220,47 +225,54 @@ impl Filter {
     /// Whether a record matches the filter. The event type is not checked here.
     pub fn matches(&self, record: &AttemptRecord) -> bool {
         let attempt = &record.attempt;
-        let (came, cause) = match &attempt.outcome {
-            Outcome::Delivered => (Came::Delivered, None),
-            Outcome::Failed(failure) => (Came::Failed, Some(failure.cause)),
+        let (outcome_kind, cause) = match &attempt.outcome {
+            Outcome::Delivered => (OutcomeKind::Delivered, None),
+            Outcome::Failed(failure) => (OutcomeKind::Failed, Some(failure.cause)),
         };
         (self.since..self.until).contains(&attempt.start)
             && self
                 .destination
-                .is_none_or(|wanted| wanted == attempt.delivery.destination)
-            && self.outcome.is_none_or(|wanted| wanted == came)
-            && self.cause.is_none_or(|wanted| Some(wanted) == cause)
+                .is_none_or(|expected| expected == attempt.delivery.destination)
+            && self.outcome.is_none_or(|expected| expected == outcome_kind)
+            && self.cause.is_none_or(|expected| Some(expected) == cause)
             && self
                 .status
-                .is_none_or(|wanted| Some(wanted) == attempt.observed.status)
+                .is_none_or(|expected| Some(expected) == attempt.observed.status)
     }
 }
 
 /// Whether a destination's latest requests all failed transiently. Returns `true` only if at least `exchanges` requests
 /// failed in a row, over a period of at least `time`. This function reads at most 500 attempts.
-pub fn only_fails(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
+pub fn has_only_transient_failures(
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
     destination: DestinationNo,
     exchanges: u32,
     time: Span,
 ) -> Result<bool, StoreError> {
     const ATTEMPTS: usize = 500;
-    let filter = Filter {
+    let filter = AttemptFilter {
         destination: Some(destination),
-        ..Filter::default()
+        ..AttemptFilter::default()
     };
-    let mut budget = Budget {
+    let mut budget = PageBudget {
         rows: ATTEMPTS,
         reads: ATTEMPTS,
     };
-    let newest = list(read, of, &filter, Direction::Descending, None, &mut budget)?;
+    let newest = list(
+        read,
+        tenant_key,
+        &filter,
+        Direction::Descending,
+        None,
+        &mut budget,
+    )?;
     let last = newest.rows.first().map(|record| record.attempt.start);
     let mut seen = BTreeSet::new();
     for AttemptRecord { attempt, .. } in &newest.rows {
-        let passes =
+        let is_transient =
             matches!(&attempt.outcome, Outcome::Failed(failure) if failure.class == FailureClass::Transient);
-        if !passes {
+        if !is_transient {
             return Ok(false);
         }
         let first = attempt
@@ -277,153 +289,158 @@ pub fn only_fails(
 
 /// Lists a tenant's attempts by start time. `from` is the previous page's `next`.
 pub fn list(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
-    filter: &Filter,
+    filter: &AttemptFilter,
     direction: Direction,
     from: Option<&[u8]>,
-    budget: &mut Budget,
+    budget: &mut PageBudget,
 ) -> Result<Page<AttemptRecord>, StoreError> {
-    let mut look = Look::new(budget);
-    let destination = filter.of_destination();
-    let reach = match filter.is_indexed() {
-        true => tables::get(read, &IndexReachKey {})?,
+    let mut builder = PageBuilder::new(budget);
+    let destination = filter.scannable_destination();
+    let coverage = match filter.is_indexed() {
+        true => tables::get(read, &IndexCoverageKey {})?,
         false => None,
     };
-    for day in days(read, filter, direction, from)? {
-        if look.is_over() {
-            look.cut();
+    for day in days_to_scan(read, filter, direction, from)? {
+        if builder.is_exhausted() {
+            builder.mark_truncated();
             break;
         }
-        let of_day = match &destination {
+        let day_prefix = match &destination {
             Some(destination) => prefix(&[&day, &partition, &tenant, destination]),
             None => prefix(&[&day, &partition, &tenant]),
         };
         let range = KeyRange {
-            start: [of_day.as_slice(), &filter.since.0.to_be_bytes()].concat(),
-            end: Some([of_day.as_slice(), &filter.until.0.to_be_bytes()].concat()),
+            start: [day_prefix.as_slice(), &filter.since.0.to_be_bytes()].concat(),
+            end: Some([day_prefix.as_slice(), &filter.until.0.to_be_bytes()].concat()),
             direction,
         };
-        let range = behind(range, from);
+        let range = range_after_cursor(range, from);
         let ended = match destination {
-            Some(_) => of_destination(read, range, filter, &mut look)?,
+            Some(_) => scan_destination(read, range, filter, &mut builder)?,
             // Use the index of failed attempts if it covers this day, and otherwise scan all of the day's attempts.
             // Both paths use the same order and cursors.
-            None if reach.as_ref().is_some_and(|reach| reach.holds_attempts(&of_day)) => {
-                failed::of_day(read, &of_day, range, filter, &mut look)?
+            None if coverage
+                .as_ref()
+                .is_some_and(|coverage| coverage.covers_attempts(&day_prefix)) =>
+            {
+                failed::scan_day(read, &day_prefix, range, filter, &mut builder)?
             }
-            None => of_tenant(read, range, filter, &mut look)?,
+            None => scan_tenant(read, range, filter, &mut builder)?,
         };
         if ended {
             break;
         }
         // Move the cursor past this day, so that the next page starts with the following day if the current page ends
         // here.
-        look.passed(match direction {
+        builder.set_cursor(match direction {
             Direction::Ascending => (day.saturating_add(1)).to_be_bytes().to_vec(),
             Direction::Descending => day.to_be_bytes().to_vec(),
         });
     }
-    Ok(look.page())
+    Ok(builder.finish())
 }
 
 /// Scans a destination's attempts in `range`. Returns whether the page ended within the range.
-fn of_destination(
-    read: &dyn Read,
+fn scan_destination(
+    read: &dyn StoreReader,
     range: KeyRange,
-    filter: &Filter,
-    look: &mut Look<'_, AttemptRecord>,
+    filter: &AttemptFilter,
+    builder: &mut PageBuilder<'_, AttemptRecord>,
 ) -> Result<bool, StoreError> {
     let mut ended = false;
     tables::scan(read, range, |key: AttemptKey, record| {
-        if look.is_over() {
+        if builder.is_exhausted() {
             ended = true;
-            return Ok(look.stop());
+            return Ok(builder.stop_scan());
         }
-        let wanted = filter.matches(&record) && of_type(read, filter, &record, look)?;
-        let record = wanted.then(|| whole(read, record)).transpose()?;
-        look.at(key.encode(), record);
-        Ok(tables::more(true))
+        let is_match = filter.matches(&record) && matches_event_type(read, filter, &record, builder)?;
+        let record = is_match.then(|| with_batch_response(read, record)).transpose()?;
+        builder.record_row(key.encode(), record);
+        Ok(tables::continue_if(true))
     })?;
     Ok(ended)
 }
 
 /// Scans a tenant's attempts in `range`. Returns whether the page ended within the range.
-fn of_tenant(
-    read: &dyn Read,
+fn scan_tenant(
+    read: &dyn StoreReader,
     range: KeyRange,
-    filter: &Filter,
-    look: &mut Look<'_, AttemptRecord>,
+    filter: &AttemptFilter,
+    builder: &mut PageBuilder<'_, AttemptRecord>,
 ) -> Result<bool, StoreError> {
     let mut ended = false;
     tables::scan_keys(read, range, |by_tenant: AttemptByTenantKey| {
-        if look.is_over() {
+        if builder.is_exhausted() {
             ended = true;
-            return Ok(look.stop());
+            return Ok(builder.stop_scan());
         }
-        let key = by_tenant.attempt();
+        let key = by_tenant.attempt_key();
         if filter.may_match(key.seq, key.destination) {
-            let record = wanted(read, filter, &key, look)?;
-            look.at(by_tenant.encode(), record);
+            let record = read_if_matching(read, filter, &key, builder)?;
+            builder.record_row(by_tenant.encode(), record);
         } else {
-            look.at_key(&by_tenant.encode());
+            builder.skip_key(&by_tenant.encode());
         }
-        Ok(tables::more(true))
+        Ok(tables::continue_if(true))
     })?;
     Ok(ended)
 }
 
 /// Returns the attempt record at `key` if it exists and matches the filter. A missing record is not an error, because
 /// retention works in steps and may delete a record before its index row.
-fn wanted(
-    read: &dyn Read,
-    filter: &Filter,
+fn read_if_matching(
+    read: &dyn StoreReader,
+    filter: &AttemptFilter,
     key: &AttemptKey,
-    look: &mut Look<'_, AttemptRecord>,
+    builder: &mut PageBuilder<'_, AttemptRecord>,
 ) -> Result<Option<AttemptRecord>, StoreError> {
     let record = tables::get(read, key)?.filter(|record| filter.matches(record));
     match record {
-        Some(record) if of_type(read, filter, &record, look)? => whole(read, record).map(Some),
+        Some(record) if matches_event_type(read, filter, &record, builder)? => {
+            with_batch_response(read, record).map(Some)
+        }
         Some(_) | None => Ok(None),
     }
 }
 
 /// Returns how far [`list`] has searched, as an attempt start time. `next` is the cursor of the page that `list`
 /// returned.
-pub fn reached(filter: &Filter, next: &[u8]) -> Option<Timestamp> {
+pub fn cursor_time(filter: &AttemptFilter, next: &[u8]) -> Option<Timestamp> {
     if let Ok(day) = <[u8; 4]>::try_from(next) {
         return Some(Timestamp(u64::from(u32::from_be_bytes(day)) * Span::DAY.0));
     }
-    match filter.of_destination() {
+    match filter.scannable_destination() {
         Some(_) => AttemptKey::decode(next).map(|key| key.start),
         None => AttemptByTenantKey::decode(next).map(|key| key.start),
     }
 }
 
-/// Like [`reached`], but for a cursor that [`of_event`] returned.
-pub fn reached_of_event(next: &[u8]) -> Option<Timestamp> {
+/// Like [`cursor_time`], but for a cursor that [`list_for_event`] returned.
+pub fn event_cursor_time(next: &[u8]) -> Option<Timestamp> {
     AttemptByTenantKey::decode(next).map(|key| key.start)
 }
 
-pub(super) fn of_type(
-    read: &dyn Read,
-    filter: &Filter,
+pub(super) fn matches_event_type(
+    read: &dyn StoreReader,
+    filter: &AttemptFilter,
     record: &AttemptRecord,
-    look: &mut Look<'_, AttemptRecord>,
+    builder: &mut PageBuilder<'_, AttemptRecord>,
 ) -> Result<bool, StoreError> {
     let Attempt {
         delivery, event_type, ..
     } = &record.attempt;
     match &filter.event_type {
-        Some(wanted) => is_of_type(read, delivery, event_type.as_ref(), wanted, look),
+        Some(expected) => has_event_type(read, delivery, event_type.as_ref(), expected, builder),
         None => Ok(true),
     }
 }
 
 /// Returns the days to scan: those in the filter's range that can have attempts, starting at the cursor's day.
-fn days(
-    read: &dyn Read,
-    filter: &Filter,
+fn days_to_scan(
+    read: &dyn StoreReader,
+    filter: &AttemptFilter,
     direction: Direction,
     from: Option<&[u8]>,
 ) -> Result<Vec<u32>, StoreError> {
@@ -436,24 +453,24 @@ fn days(
         return Ok(Vec::new());
     };
     let (first, last) = (first.max(filter.since.day()), last.min(filter.until.day()));
-    let begun = from
+    let cursor_day = from
         .and_then(<[u8]>::first_chunk)
         .map(|day| u32::from_be_bytes(*day));
     Ok(match direction {
-        Direction::Ascending => (first.max(begun.unwrap_or(first))..=last).collect(),
+        Direction::Ascending => (first.max(cursor_day.unwrap_or(first))..=last).collect(),
         // A cursor that consists only of a day means that this day has been scanned completely, so skip the day.
-        Direction::Descending => (first..=last.min(begun.unwrap_or(last)))
+        Direction::Descending => (first..=last.min(cursor_day.unwrap_or(last)))
             .rev()
             .filter(|day| from != Some(day.to_be_bytes().as_slice()))
             .collect(),
     })
 }
 
-fn first_day(read: &dyn Read, range: KeyRange) -> Result<Option<u32>, StoreError> {
+fn first_day(read: &dyn StoreReader, range: KeyRange) -> Result<Option<u32>, StoreError> {
     let mut day = None;
     tables::scan_keys(read, range, |key: AttemptByTenantKey| {
         day = Some(key.day);
-        Ok(tables::more(false))
+        Ok(tables::continue_if(false))
     })?;
     Ok(day)
 }

@@ -8,14 +8,14 @@ use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
 
-use crate::backfill::Rules;
-use crate::keys::{EventKey, Key, prefix};
-use crate::store::{Direction, KeyRange, Read, StoreError};
-use crate::tables::{self, events, more};
+use crate::backfill::BackfillRules;
+use crate::keys::{EventKey, TableKey, prefix};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if, events};
 
 /// Consecutive events of a tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Candidates {
+pub struct BackfillCandidates {
     /// The events. Each comes with a reason to skip it if it cannot be backfilled, regardless of the routes.
     pub events: Vec<(Event, Option<SkipReason>)>,
     /// Whether no event follows in the range.
@@ -24,17 +24,17 @@ pub struct Candidates {
 
 /// Returns up to `limit` events between the positions `from` (inclusive) and `end` (exclusive). It returns fewer if
 /// their payloads exceed [`limits::UPKEEP_BYTES_MAX`].
-pub fn candidates(
-    read: &dyn Read,
+pub fn read_candidates(
+    read: &dyn StoreReader,
     tenant: &Tenant,
     destination: DestinationNo,
     (from, end): (EventSeq, EventSeq),
     limit: usize,
     now: Timestamp,
-) -> Result<Candidates, StoreError> {
+) -> Result<BackfillCandidates, StoreError> {
     let partition = Partition::for_tenant(&tenant.id);
-    let rules = Rules::read(read, (partition, tenant.number), tenant.retention, now)?;
-    let mut found = Candidates {
+    let rules = BackfillRules::read(read, (partition, tenant.number), tenant.retention, now)?;
+    let mut found = BackfillCandidates {
         events: Vec::new(),
         last: true,
     };
@@ -50,12 +50,12 @@ pub fn candidates(
     read.scan(EventKey::TABLE, range, &mut |key, value| {
         found.last = found.events.len() < limit && bytes < limits::UPKEEP_BYTES_MAX;
         if found.last {
-            let event = events::of_row(&tables::key_of(key)?, value)?;
+            let event = events::decode_row(&tables::decode_key(key)?, value)?;
             bytes += value.len().max(event.new.payload.plain_bytes as usize);
-            let obstacle = rules.obstacle(&event, destination);
-            found.events.push((event, obstacle));
+            let skip_reason = rules.skip_reason(&event, destination);
+            found.events.push((event, skip_reason));
         }
-        Ok(more(found.last))
+        Ok(continue_if(found.last))
     })?;
     Ok(found)
 }

@@ -8,14 +8,14 @@ use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
-use crate::keys::{ChangeByTimeKey, ChangeKey, Ended, Key, prefix};
-use crate::query::page::{Page, behind};
-use crate::store::{Direction, KeyRange, Read, StoreError};
-use crate::tables::{self, damaged, more};
+use crate::keys::{ChangeByTimeKey, ChangeKey, TableKey, TerminatedString, prefix};
+use crate::query::page::{Page, range_after_cursor};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if, damaged_error};
 
 /// The range of change log entries to scan.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct ChangeQuery {
     /// Only entries of tenants that have or had this id. `None` selects all entries.
     pub tenant: Option<TenantId>,
     /// Only entries at or after this time.
@@ -26,90 +26,90 @@ pub struct Wanted {
     pub direction: Direction,
 }
 
-/// Lists the entries in `wanted` for which `keep` returns true. `from` is the previous page's `next`.
+/// Lists the entries in `query` for which `keep` returns true. `from` is the previous page's `next`.
 ///
 /// `full` is called for each entry that is added, and returns whether the page is full. A page may be short, because at
 /// most [`limits::CHANGES_SCANNED_MAX`] entries are examined.
 pub fn list(
-    read: &dyn Read,
-    wanted: &Wanted,
+    read: &dyn StoreReader,
+    query: &ChangeQuery,
     from: Option<&[u8]>,
     keep: impl Fn(&Change) -> bool,
     full: impl FnMut(&Change) -> bool,
 ) -> Result<Page<(ChangeId, Change)>, StoreError> {
-    let mut taken = Taken {
+    let mut collector = ChangeCollector {
         rows: Vec::new(),
-        looked_at: 0,
+        scanned: 0,
         full,
         next: None,
     };
-    match &wanted.tenant {
+    match &query.tenant {
         Some(tenant) => {
-            let start = prefix(&[&Partition::for_tenant(tenant), &Ended(tenant.clone())]);
-            let range = behind(range(&start, wanted), from);
+            let start = prefix(&[&Partition::for_tenant(tenant), &TerminatedString(tenant.clone())]);
+            let range = range_after_cursor(key_range(&start, query), from);
             tables::scan(read, range, |key: ChangeKey, change| {
-                Ok(taken.take(key.encode(), ChangeId(key.seq), change, &keep))
+                Ok(collector.collect_change(key.encode(), ChangeId(key.seq), change, &keep))
             })?;
         }
         None => {
-            let range = behind(range(&[], wanted), from);
+            let range = range_after_cursor(key_range(&[], query), from);
             tables::scan_keys(read, range, |key: ChangeByTimeKey| {
-                let place = key.place();
-                let change = tables::get(read, &place)?.ok_or_else(|| {
-                    damaged(
+                let change_key = key.change_key();
+                let change = tables::get(read, &change_key)?.ok_or_else(|| {
+                    damaged_error(
                         ChangeKey::TABLE,
-                        &place.encode(),
+                        &change_key.encode(),
                         "the index refers to a missing change",
                     )
                 })?;
-                Ok(taken.take(key.encode(), ChangeId(key.seq), change, &keep))
+                Ok(collector.collect_change(key.encode(), ChangeId(key.seq), change, &keep))
             })?;
         }
     }
     Ok(Page {
-        rows: taken.rows,
-        next: taken.next,
+        rows: collector.rows,
+        next: collector.next,
     })
 }
 
-fn range(prefix: &[u8], wanted: &Wanted) -> KeyRange {
+fn key_range(prefix: &[u8], query: &ChangeQuery) -> KeyRange {
     let at = |time: Timestamp| [prefix, &time.0.to_be_bytes()].concat();
-    let of_prefix = KeyRange::prefix(prefix);
+    let prefix_range = KeyRange::prefix(prefix);
     KeyRange {
-        start: at(wanted.since),
-        end: match wanted.until {
-            Timestamp::MAX => of_prefix.end,
+        start: at(query.since),
+        end: match query.until {
+            Timestamp::MAX => prefix_range.end,
             until => Some(at(until)),
         },
-        direction: wanted.direction,
+        direction: query.direction,
     }
 }
 
-struct Taken<F> {
+struct ChangeCollector<F> {
     rows: Vec<(ChangeId, Change)>,
-    looked_at: usize,
+    scanned: usize,
     full: F,
     next: Option<Vec<u8>>,
 }
 
-impl<F: FnMut(&Change) -> bool> Taken<F> {
-    fn take(
+impl<F: FnMut(&Change) -> bool> ChangeCollector<F> {
+    fn collect_change(
         &mut self,
         key: Vec<u8>,
         id: ChangeId,
         change: Change,
         keep: impl Fn(&Change) -> bool,
     ) -> ControlFlow<()> {
-        self.looked_at += 1;
+        self.scanned += 1;
         let mut full = false;
         if keep(&change) {
             full = (self.full)(&change);
             self.rows.push((id, change));
         }
-        let goes_on = !full && self.looked_at < limits::CHANGES_SCANNED_MAX;
-        if !goes_on {
+        let should_continue = !full && self.scanned < limits::CHANGES_SCANNED_MAX;
+        if !should_continue {
             self.next = Some(key);
         }
-        more(goes_on)
+        continue_if(should_continue)
     }
 }

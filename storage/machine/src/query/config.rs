@@ -10,56 +10,61 @@ use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 
 use crate::keys::{
-    DestinationKey, DestinationNameKey, FormerRouteKey, Key, RouteKey, TenantKey, TenantNameKey, prefix,
+    DestinationKey, DestinationNameKey, PreviousRouteKey, RouteKey, TableKey, TenantKey, TenantNameKey,
+    prefix,
 };
-use crate::query::page::{behind, just_after};
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::{self, more, names};
+use crate::query::page::{range_after_cursor, successor_key};
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if, names};
 
 /// Returns the tenant with this id.
-pub fn tenant(read: &dyn Read, id: &TenantId) -> Result<Option<Tenant>, StoreError> {
-    names::tenant(read, id)
+pub fn tenant(read: &dyn StoreReader, id: &TenantId) -> Result<Option<Tenant>, StoreError> {
+    names::find_tenant(read, id)
 }
 
 /// Lists the tenants after `after`, sorted by id.
-pub fn tenants(read: &dyn Read, after: Option<&TenantId>, limit: usize) -> Result<Vec<Tenant>, StoreError> {
+pub fn tenants(
+    read: &dyn StoreReader,
+    after: Option<&TenantId>,
+    limit: usize,
+) -> Result<Vec<Tenant>, StoreError> {
     let after = after.map(|id| TenantNameKey { id: id.clone() }.encode());
     let range = KeyRange {
-        start: after.map(|key| just_after(&key)).unwrap_or_default(),
+        start: after.map(|key| successor_key(&key)).unwrap_or_default(),
         ..KeyRange::prefix(&[])
     };
     let mut found = Vec::new();
     for TenantNameKey { id } in first_keys(read, range, limit)? {
-        found.extend(names::tenant(read, &id)?);
+        found.extend(names::find_tenant(read, &id)?);
     }
     Ok(found)
 }
 
 /// Returns the tenant's destination with this id.
 pub fn destination(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     tenant: &Tenant,
     id: &DestinationId,
 ) -> Result<Option<Destination>, StoreError> {
-    names::destination(read, Partition::for_tenant(&tenant.id), tenant.number, id)
+    names::find_destination(read, Partition::for_tenant(&tenant.id), tenant.number, id)
 }
 
 /// Returns the tenant's destination with this id. If there is none, returns the last removed destination that had the
 /// id, because its deliveries and attempts may still be stored.
 pub fn last_destination(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     tenant: &Tenant,
     id: &DestinationId,
 ) -> Result<Option<Destination>, StoreError> {
     match destination(read, tenant, id)? {
-        Some(present) => Ok(Some(present)),
-        None => names::former_destination(read, Partition::for_tenant(&tenant.id), tenant.number, id),
+        Some(current) => Ok(Some(current)),
+        None => names::find_removed_destination(read, Partition::for_tenant(&tenant.id), tenant.number, id),
     }
 }
 
 /// Returns a destination by its number.
 pub fn destination_by_number(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
     destination: DestinationNo,
@@ -74,7 +79,7 @@ pub fn destination_by_number(
 
 /// Lists the tenant's destinations after `after`, sorted by id.
 pub fn destinations(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     tenant: &Tenant,
     after: Option<&DestinationId>,
     limit: usize,
@@ -89,16 +94,16 @@ pub fn destinations(
         key.encode()
     };
     let range = KeyRange::prefix(&prefix(&[&partition, &tenant.number]));
-    let range = behind(range, after.map(name).as_deref());
+    let range = range_after_cursor(range, after.map(name).as_deref());
     let mut found = Vec::new();
     for DestinationNameKey { id, .. } in first_keys(read, range, limit)? {
-        found.extend(names::destination(read, partition, tenant.number, &id)?);
+        found.extend(names::find_destination(read, partition, tenant.number, &id)?);
     }
     Ok(found)
 }
 
 /// Returns the tenant's route with this id.
-pub fn route(read: &dyn Read, tenant: &Tenant, id: &RouteId) -> Result<Option<Route>, StoreError> {
+pub fn route(read: &dyn StoreReader, tenant: &Tenant, id: &RouteId) -> Result<Option<Route>, StoreError> {
     let key = RouteKey {
         partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
@@ -108,8 +113,12 @@ pub fn route(read: &dyn Read, tenant: &Tenant, id: &RouteId) -> Result<Option<Ro
 }
 
 /// Returns a route as it was before it was changed or removed. `number` is the internal number that the route had then.
-pub fn former_route(read: &dyn Read, tenant: &Tenant, number: RouteNo) -> Result<Option<Route>, StoreError> {
-    let key = FormerRouteKey {
+pub fn previous_route(
+    read: &dyn StoreReader,
+    tenant: &Tenant,
+    number: RouteNo,
+) -> Result<Option<Route>, StoreError> {
+    let key = PreviousRouteKey {
         partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
         route: number,
@@ -118,17 +127,17 @@ pub fn former_route(read: &dyn Read, tenant: &Tenant, number: RouteNo) -> Result
 }
 
 /// A destination with its partition and tenant.
-pub type Placed = (Partition, TenantNo, Destination);
+pub type TenantDestination = (Partition, TenantNo, Destination);
 
 /// Lists the destinations of all tenants, starting after the key `after` and skipping removed destinations. Examines at
 /// most `limit` rows. If more rows may follow, also returns the last examined key as a cursor.
 pub fn all_destinations(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     after: Option<&[u8]>,
     limit: usize,
-) -> Result<(Vec<Placed>, Option<Vec<u8>>), StoreError> {
-    let range = behind(KeyRange::prefix(&[]), after);
-    let rows = tables::rows::<DestinationKey>(read, range, limit)?;
+) -> Result<(Vec<TenantDestination>, Option<Vec<u8>>), StoreError> {
+    let range = range_after_cursor(KeyRange::prefix(&[]), after);
+    let rows = tables::read_rows::<DestinationKey>(read, range, limit)?;
     let next = rows
         .last()
         .filter(|_| rows.len() >= limit)
@@ -141,7 +150,7 @@ pub fn all_destinations(
 }
 
 /// Returns a destination's key, for use as the cursor of `all_destinations`.
-pub fn place_of(partition: Partition, tenant: TenantNo, destination: &Destination) -> Vec<u8> {
+pub fn destination_cursor(partition: Partition, tenant: TenantNo, destination: &Destination) -> Vec<u8> {
     let key = DestinationKey {
         partition,
         tenant,
@@ -152,7 +161,7 @@ pub fn place_of(partition: Partition, tenant: TenantNo, destination: &Destinatio
 
 /// Returns a tenant by its number, even if it has been removed.
 pub fn tenant_by_number(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
 ) -> Result<Option<Tenant>, StoreError> {
@@ -160,20 +169,24 @@ pub fn tenant_by_number(
 }
 
 /// Returns all of the tenant's routes, sorted by id. There are at most [`limits::ROUTES_PER_TENANT_MAX`].
-pub fn routes(read: &dyn Read, tenant: &Tenant) -> Result<Vec<Route>, StoreError> {
+pub fn routes(read: &dyn StoreReader, tenant: &Tenant) -> Result<Vec<Route>, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(&tenant.id), &tenant.number]));
-    let rows = tables::rows::<RouteKey>(read, range, limits::ROUTES_PER_TENANT_MAX)?;
+    let rows = tables::read_rows::<RouteKey>(read, range, limits::ROUTES_PER_TENANT_MAX)?;
     Ok(rows.into_iter().map(|(_, route)| route).collect())
 }
 
-fn first_keys<K: Key>(read: &dyn Read, range: KeyRange, limit: usize) -> Result<Vec<K>, StoreError> {
+fn first_keys<K: TableKey>(
+    read: &dyn StoreReader,
+    range: KeyRange,
+    limit: usize,
+) -> Result<Vec<K>, StoreError> {
     let mut keys = Vec::new();
     tables::scan_keys(read, range, |key| {
         if keys.len() == limit {
             return Ok(ControlFlow::Break(()));
         }
         keys.push(key);
-        Ok(more(keys.len() < limit))
+        Ok(continue_if(keys.len() < limit))
     })?;
     Ok(keys)
 }

@@ -5,15 +5,15 @@ use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::shard::{Partition, ShardId};
 
 use crate::keys::{DestinationCountsKey, ShardCountKey};
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 use crate::tables::counts::ShardCount;
 
 pub use crate::tables::counts::DestinationCounts;
 
 /// Returns the number of a destination's deliveries in each state.
-pub fn destination(
-    read: &dyn Read,
+pub fn for_destination(
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
     destination: DestinationNo,
@@ -27,14 +27,14 @@ pub fn destination(
 }
 
 /// Returns the number of scheduled deliveries in a shard.
-pub fn shard(read: &dyn Read, shard: ShardId) -> Result<u64, StoreError> {
+pub fn scheduled_in_shard(read: &dyn StoreReader, shard: ShardId) -> Result<u64, StoreError> {
     let ShardCount(scheduled) = tables::get(read, &ShardCountKey { shard })?.unwrap_or_default();
     Ok(scheduled)
 }
 
 /// Returns the number of scheduled deliveries for each shard that ever had one.
-pub fn shards(read: &dyn Read) -> Result<Vec<(ShardId, u64)>, StoreError> {
-    let rows = tables::rows::<ShardCountKey>(read, KeyRange::prefix(&[]), usize::MAX)?;
+pub fn scheduled_by_shard(read: &dyn StoreReader) -> Result<Vec<(ShardId, u64)>, StoreError> {
+    let rows = tables::read_rows::<ShardCountKey>(read, KeyRange::prefix(&[]), usize::MAX)?;
     let counts = rows
         .into_iter()
         .map(|(key, ShardCount(scheduled))| (key.shard, scheduled));
@@ -42,7 +42,7 @@ pub fn shards(read: &dyn Read) -> Result<Vec<(ShardId, u64)>, StoreError> {
 }
 
 /// Returns every destination that has dead letters, and how many it has. Reads one row per destination.
-pub fn dead_letters(read: &dyn Read) -> Result<Vec<(DestinationRef, u64)>, StoreError> {
+pub fn dead_letters_by_destination(read: &dyn StoreReader) -> Result<Vec<(DestinationRef, u64)>, StoreError> {
     let mut found = Vec::new();
     tables::scan(
         read,
@@ -51,7 +51,7 @@ pub fn dead_letters(read: &dyn Read) -> Result<Vec<(DestinationRef, u64)>, Store
             if counts.dead > 0 {
                 found.push(((key.partition, key.tenant, key.destination), counts.dead));
             }
-            Ok(tables::more(true))
+            Ok(tables::continue_if(true))
         },
     )?;
     Ok(found)

@@ -10,17 +10,17 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
-use crate::keys::{CauseCountKey, CauseCountingKey, DeadLetterKey, Key, prefix};
-use crate::query::event::is_of_type;
-use crate::query::page::{Budget, Look, Page, behind};
-use crate::query::replays::starts;
-use crate::store::{Direction, KeyRange, Read, StoreError};
+use crate::keys::{CauseCountKey, CauseCountingKey, DeadLetterKey, TableKey, prefix};
+use crate::query::event::has_event_type;
+use crate::query::page::{Page, PageBudget, PageBuilder, range_after_cursor};
+use crate::query::replays::interval_starts;
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
 use crate::tables::counts::CauseCount;
-use crate::tables::{self, more};
+use crate::tables::{self, continue_if};
 
 /// A filter for dead letters. Unset fields match everything.
 #[derive(Clone, Debug)]
-pub struct Filter {
+pub struct DeadLetterFilter {
     /// Only dead letters of this destination.
     pub destination: Option<DestinationNo>,
     /// Only dead letters whose last attempt failed with this cause.
@@ -35,7 +35,7 @@ pub struct Filter {
     pub until: Timestamp,
 }
 
-impl Default for Filter {
+impl Default for DeadLetterFilter {
     fn default() -> Self {
         Self {
             destination: None,
@@ -50,19 +50,19 @@ impl Default for Filter {
 
 /// Lists a tenant's dead letters, sorted by destination and then by time. `from` is the previous page's `next`.
 pub fn list(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
-    filter: &Filter,
+    filter: &DeadLetterFilter,
     direction: Direction,
     from: Option<&[u8]>,
-    budget: &mut Budget,
+    budget: &mut PageBudget,
 ) -> Result<Page<DeadLetter>, StoreError> {
     let range = match &filter.destination {
         Some(destination) => {
-            let of = prefix(&[&partition, &tenant, destination]);
+            let key_prefix = prefix(&[&partition, &tenant, destination]);
             KeyRange {
-                start: [of.as_slice(), &filter.since.0.to_be_bytes()].concat(),
-                end: Some([of.as_slice(), &filter.until.0.to_be_bytes()].concat()),
+                start: [key_prefix.as_slice(), &filter.since.0.to_be_bytes()].concat(),
+                end: Some([key_prefix.as_slice(), &filter.until.0.to_be_bytes()].concat()),
                 direction,
             }
         }
@@ -71,37 +71,47 @@ pub fn list(
             ..KeyRange::prefix(&prefix(&[&partition, &tenant]))
         },
     };
-    let mut look = Look::new(budget);
-    tables::scan(read, behind(range, from), |key: DeadLetterKey, letter| {
-        if look.is_over() {
-            return Ok(look.stop());
-        }
-        let matches = matches(read, &mut look, filter, &letter)?;
-        look.at(key.encode(), matches.then_some(letter));
-        Ok(more(true))
-    })?;
-    Ok(look.page())
+    let mut builder = PageBuilder::new(budget);
+    tables::scan(
+        read,
+        range_after_cursor(range, from),
+        |key: DeadLetterKey, letter| {
+            if builder.is_exhausted() {
+                return Ok(builder.stop_scan());
+            }
+            let matches = matches(read, &mut builder, filter, &letter)?;
+            builder.record_row(key.encode(), matches.then_some(letter));
+            Ok(continue_if(true))
+        },
+    )?;
+    Ok(builder.finish())
 }
 
 fn matches(
-    read: &dyn Read,
-    look: &mut Look<'_, DeadLetter>,
-    filter: &Filter,
+    read: &dyn StoreReader,
+    builder: &mut PageBuilder<'_, DeadLetter>,
+    filter: &DeadLetterFilter,
     letter: &DeadLetter,
 ) -> Result<bool, StoreError> {
     let plain = (filter.since..filter.until).contains(&letter.died)
         && filter.cause.is_none_or(|cause| cause == letter.cause)
         && filter.status.is_none_or(|status| letter.status == Some(status));
     match &filter.event_type {
-        Some(wanted) if plain => is_of_type(read, &letter.delivery, letter.event_type.as_ref(), wanted, look),
+        Some(expected) if plain => has_event_type(
+            read,
+            &letter.delivery,
+            letter.event_type.as_ref(),
+            expected,
+            builder,
+        ),
         Some(_) | None => Ok(plain),
     }
 }
 
 /// Returns a delivery's dead letter, or `None` if the delivery is not dead.
-pub fn letter(read: &dyn Read, key: &DeliveryKey) -> Result<Option<DeadLetter>, StoreError> {
+pub fn for_delivery(read: &dyn StoreReader, key: &DeliveryKey) -> Result<Option<DeadLetter>, StoreError> {
     match tables::get(read, key)?.map(|delivery| delivery.state) {
-        Some(DeliveryState::Dead { at, .. }) => tables::get(read, &DeadLetterKey::of(key, at)),
+        Some(DeliveryState::Dead { at, .. }) => tables::get(read, &DeadLetterKey::for_delivery(key, at)),
         Some(
             DeliveryState::Scheduled { .. }
             | DeliveryState::Delivered { .. }
@@ -115,7 +125,7 @@ pub fn letter(read: &dyn Read, key: &DeliveryKey) -> Result<Option<DeadLetter>, 
 
 /// The number of a destination's dead letters with one cause.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OfCause {
+pub struct CauseTotal {
     /// The destination.
     pub destination: DestinationNo,
     /// The cause.
@@ -125,44 +135,44 @@ pub struct OfCause {
 }
 
 /// Lists the numbers of dead letters by cause, for a tenant or one of its destinations. It reads only counters.
-pub fn causes(
-    read: &dyn Read,
+pub fn count_by_cause(
+    read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     destination: Option<DestinationNo>,
     from: Option<&[u8]>,
     limit: usize,
-) -> Result<Page<OfCause>, StoreError> {
-    let of = match &destination {
+) -> Result<Page<CauseTotal>, StoreError> {
+    let key_prefix = match &destination {
         Some(destination) => prefix(&[&partition, &tenant, destination]),
         None => prefix(&[&partition, &tenant]),
     };
-    let mut budget = Budget {
+    let mut budget = PageBudget {
         rows: limit,
         reads: limit,
     };
-    let mut look = Look::new(&mut budget);
+    let mut builder = PageBuilder::new(&mut budget);
     tables::scan(
         read,
-        behind(KeyRange::prefix(&of), from),
+        range_after_cursor(KeyRange::prefix(&key_prefix), from),
         |key: CauseCountKey, CauseCount(dead)| {
-            if look.is_over() {
-                return Ok(look.stop());
+            if builder.is_exhausted() {
+                return Ok(builder.stop_scan());
             }
-            let group = OfCause {
+            let group = CauseTotal {
                 destination: key.destination,
                 cause: key.cause,
                 dead,
             };
-            look.at(key.encode(), Some(group));
-            Ok(more(true))
+            builder.record_row(key.encode(), Some(group));
+            Ok(continue_if(true))
         },
     )?;
-    Ok(look.page())
+    Ok(builder.finish())
 }
 
 /// A histogram of a destination's dead letters over time.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Deaths {
+pub struct DeadLetterHistogram {
     /// The start of each interval and its number of dead letters. The intervals have equal length.
     pub parts: Vec<(Timestamp, u64)>,
     /// An opaque cursor, if the count is incomplete. Pass it back with the same query to continue.
@@ -170,8 +180,8 @@ pub struct Deaths {
 }
 
 /// Returns the time of a destination's oldest dead letter.
-pub fn oldest(
-    read: &dyn Read,
+pub fn oldest_time(
+    read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     destination: DestinationNo,
 ) -> Result<Option<Timestamp>, StoreError> {
@@ -179,51 +189,57 @@ pub fn oldest(
     let range = KeyRange::prefix(&prefix(&[&partition, &tenant, &destination]));
     tables::scan_keys(read, range, |key: DeadLetterKey| {
         oldest = Some(key.died);
-        Ok(more(false))
+        Ok(continue_if(false))
     })?;
     Ok(oldest)
 }
 
 /// Divides a time range into `parts` intervals, and counts a destination's dead letters in each. Reads at most `reads`
 /// rows.
-pub fn deaths(
-    read: &dyn Read,
+pub fn histogram(
+    read: &dyn StoreReader,
     (partition, tenant, destination): (Partition, TenantNo, DestinationNo),
     cause: Option<Cause>,
     (since, until, parts): (Timestamp, Timestamp, u32),
     from: Option<&[u8]>,
     reads: usize,
-) -> Result<Deaths, StoreError> {
+) -> Result<DeadLetterHistogram, StoreError> {
     let at = |time: Timestamp| prefix(&[&partition, &tenant, &destination, &time]);
     let range = KeyRange {
         start: at(since),
         end: Some(at(until)),
         direction: Direction::Ascending,
     };
-    let mut deaths = Deaths {
-        parts: starts(since, until, parts).map(|start| (start, 0)).collect(),
+    let mut histogram = DeadLetterHistogram {
+        parts: interval_starts(since, until, parts)
+            .map(|start| (start, 0))
+            .collect(),
         next: None,
     };
-    let (mut looked, mut last) = (0, None);
-    tables::scan(read, behind(range, from), |key: DeadLetterKey, letter| {
-        if looked >= reads {
-            deaths.next = last.take();
-            return Ok(more(false));
-        }
-        looked += 1;
-        let part = deaths.parts.partition_point(|(start, _)| *start <= key.died);
-        if let Some((_, dead)) = deaths.parts.get_mut(part.saturating_sub(1)) {
-            *dead += u64::from(cause.is_none_or(|cause| cause == letter.cause));
-        }
-        last = Some(key.encode());
-        Ok(more(true))
-    })?;
-    Ok(deaths)
+    let (mut scanned, mut last) = (0, None);
+    tables::scan(
+        read,
+        range_after_cursor(range, from),
+        |key: DeadLetterKey, letter| {
+            if scanned >= reads {
+                histogram.next = last.take();
+                return Ok(continue_if(false));
+            }
+            scanned += 1;
+            let part = histogram.parts.partition_point(|(start, _)| *start <= key.died);
+            if let Some((_, dead)) = histogram.parts.get_mut(part.saturating_sub(1)) {
+                *dead += u64::from(cause.is_none_or(|cause| cause == letter.cause));
+            }
+            last = Some(key.encode());
+            Ok(continue_if(true))
+        },
+    )?;
+    Ok(histogram)
 }
 
 /// Returns the key after which the `CountCauses` backfill continues, or `None` if all dead letters have been counted by
 /// cause.
-pub fn counted_to(read: &dyn Read) -> Result<Option<Bytes>, StoreError> {
+pub fn counting_cursor(read: &dyn StoreReader) -> Result<Option<Bytes>, StoreError> {
     let counting = tables::get(read, &CauseCountingKey {})?.unwrap_or_default();
     Ok((!counting.done).then_some(counting.counted_to))
 }

@@ -6,20 +6,20 @@ use pushrail_model::ids::{DestinationNo, EventId, TenantNo};
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
-use crate::keys::{EventKey, Key, prefix};
+use crate::keys::{EventKey, TableKey, prefix};
 use crate::query::event::delivery_keys;
-use crate::query::events::first_since;
-use crate::query::page::{Budget, Look, Page, behind, just_after};
-use crate::store::{Direction, KeyRange, Read, StoreError};
-use crate::tables::{self, damaged, events, more};
+use crate::query::events::first_event_since;
+use crate::query::page::{Page, PageBudget, PageBuilder, range_after_cursor, successor_key};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if, damaged_error, events};
 
 /// A filter for deliveries. Unset fields match everything.
 #[derive(Clone, Debug)]
-pub struct Filter {
+pub struct DeliveryFilter {
     /// Only deliveries to this destination.
     pub destination: Option<DestinationNo>,
     /// Only deliveries in this state.
-    pub state: Option<Standing>,
+    pub state: Option<DeliveryStatus>,
     /// Only deliveries of events of this type.
     pub event_type: Option<EventType>,
     /// Only deliveries of events accepted at or after this time.
@@ -28,7 +28,7 @@ pub struct Filter {
     pub until: Timestamp,
 }
 
-impl Default for Filter {
+impl Default for DeliveryFilter {
     fn default() -> Self {
         Self {
             destination: None,
@@ -40,29 +40,34 @@ impl Default for Filter {
     }
 }
 
-impl Filter {
-    fn found(&self, key: DeliveryKey, delivery: Delivery, event: Option<&Event>) -> Option<Found> {
-        let wanted = match (&self.event_type, event) {
+impl DeliveryFilter {
+    fn row_if_type_matches(
+        &self,
+        key: DeliveryKey,
+        delivery: Delivery,
+        event: Option<&Event>,
+    ) -> Option<ListedDelivery> {
+        let is_match = match (&self.event_type, event) {
             (None, _) => true,
-            (Some(wanted), Some(event)) => event.new.event_type == *wanted,
+            (Some(expected), Some(event)) => event.new.event_type == *expected,
             (Some(_), None) => false,
         };
-        wanted.then(|| Found {
+        is_match.then(|| ListedDelivery {
             key,
             delivery,
             event: event.map(|event| (event.new.event_type.clone(), event.accepted)),
         })
     }
 
-    fn takes(&self, delivery: &Delivery) -> bool {
+    fn matches_state(&self, delivery: &Delivery) -> bool {
         self.state
-            .is_none_or(|state| state == Standing::of(delivery.state))
+            .is_none_or(|state| state == DeliveryStatus::from_state(delivery.state))
     }
 }
 
 /// The state of a delivery, without details.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Standing {
+pub enum DeliveryStatus {
     /// The delivery is waiting for its next attempt.
     Scheduled,
     /// The receiver accepted the event.
@@ -77,9 +82,9 @@ pub enum Standing {
     Cancelled,
 }
 
-impl Standing {
+impl DeliveryStatus {
     /// Returns the variant for `state`.
-    pub fn of(state: DeliveryState) -> Self {
+    pub fn from_state(state: DeliveryState) -> Self {
         match state {
             DeliveryState::Scheduled { .. } => Self::Scheduled,
             DeliveryState::Delivered { .. } => Self::Delivered,
@@ -93,7 +98,7 @@ impl Standing {
 
 /// A delivery in a list.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Found {
+pub struct ListedDelivery {
     /// The delivery's key.
     pub key: DeliveryKey,
     /// The delivery.
@@ -105,21 +110,21 @@ pub struct Found {
 /// Lists a tenant's deliveries. `from` is the previous page's `next`. Each call repeats the binary search for both ends
 /// of the time range, so callers should fetch a whole page with one call.
 pub fn list(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
-    filter: &Filter,
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
+    filter: &DeliveryFilter,
     direction: Direction,
     from: Option<&[u8]>,
-    budget: &mut Budget,
-) -> Result<Page<Found>, StoreError> {
-    let mut look = Look::new(budget);
+    budget: &mut PageBudget,
+) -> Result<Page<ListedDelivery>, StoreError> {
+    let mut builder = PageBuilder::new(budget);
     if filter.since >= filter.until {
-        return Ok(look.page());
+        return Ok(builder.finish());
     }
-    let since = first_since(read, of, filter.since, &mut look)?;
+    let since = first_event_since(read, tenant_key, filter.since, &mut builder)?;
     let until = match filter.until {
         Timestamp::MAX => None,
-        until => Some(first_since(read, of, until, &mut look)?),
+        until => Some(first_event_since(read, tenant_key, until, &mut builder)?),
     };
     let range = |prefix: Vec<u8>| KeyRange {
         start: [prefix.as_slice(), &since.to_bytes()].concat(),
@@ -129,58 +134,58 @@ pub fn list(
         },
         direction,
     };
-    let (partition, tenant) = of;
+    let (partition, tenant) = tenant_key;
     match &filter.destination {
         Some(destination) => {
             let range = range(prefix(&[&partition, &tenant, destination]));
-            of_destination(read, behind(range, from), filter, &mut look)?;
+            scan_destination(read, range_after_cursor(range, from), filter, &mut builder)?;
         }
         None => {
             let range = range(prefix(&[&partition, &tenant]));
-            of_tenant(read, range, filter, Place::of(from), &mut look)?;
+            scan_tenant(read, range, filter, DeliveryCursor::parse(from), &mut builder)?;
         }
     }
-    Ok(look.page())
+    Ok(builder.finish())
 }
 
-fn of_destination(
-    read: &dyn Read,
+fn scan_destination(
+    read: &dyn StoreReader,
     range: KeyRange,
-    filter: &Filter,
-    look: &mut Look<'_, Found>,
+    filter: &DeliveryFilter,
+    builder: &mut PageBuilder<'_, ListedDelivery>,
 ) -> Result<(), StoreError> {
     tables::scan(read, range, |key: DeliveryKey, delivery: Delivery| {
-        if look.is_over() {
-            return Ok(look.stop());
+        if builder.is_exhausted() {
+            return Ok(builder.stop_scan());
         }
         let mut found = None;
-        if filter.takes(&delivery) {
+        if filter.matches_state(&delivery) {
             let id = EventId {
                 partition: key.partition,
                 seq: key.seq,
             };
             let event = events::get(read, key.tenant, id)?;
-            look.read(event.as_ref().map_or(0, |event| event.new.payload.bytes.len()));
-            found = filter.found(key, delivery, event.as_ref());
+            builder.charge_read(event.as_ref().map_or(0, |event| event.new.payload.bytes.len()));
+            found = filter.row_if_type_matches(key, delivery, event.as_ref());
         }
-        look.at(key.encode(), found);
-        Ok(more(true))
+        builder.record_row(key.encode(), found);
+        Ok(continue_if(true))
     })
 }
 
 /// A cursor in a tenant's deliveries. It holds an event's key and an index into the event's deliveries, because a page
 /// can end between two deliveries of one event.
-struct Place<'a> {
+struct DeliveryCursor<'a> {
     event: &'a [u8],
-    place: u16,
+    index: u16,
 }
 
-impl<'a> Place<'a> {
-    fn of(cursor: Option<&'a [u8]>) -> Option<Self> {
-        let (event, place) = cursor?.split_last_chunk::<2>()?;
+impl<'a> DeliveryCursor<'a> {
+    fn parse(cursor: Option<&'a [u8]>) -> Option<Self> {
+        let (event, index) = cursor?.split_last_chunk::<2>()?;
         Some(Self {
             event,
-            place: u16::from_be_bytes(*place),
+            index: u16::from_be_bytes(*index),
         })
     }
 
@@ -193,7 +198,7 @@ impl<'a> Place<'a> {
                 }
             }
             Direction::Descending => {
-                let end = just_after(self.event);
+                let end = successor_key(self.event);
                 if range.end.as_deref().is_none_or(|known| end.as_slice() < known) {
                     range.end = Some(end);
                 }
@@ -202,24 +207,24 @@ impl<'a> Place<'a> {
         range
     }
 
-    /// Whether the delivery at index `place` of the event at `key` comes after the cursor, in the direction of the
+    /// Whether the delivery at index `index` of the event at `key` comes after the cursor, in the direction of the
     /// scan.
-    fn is_before(&self, key: &[u8], place: u16, direction: Direction) -> bool {
+    fn is_before(&self, key: &[u8], index: u16, direction: Direction) -> bool {
         self.event != key
             || match direction {
-                Direction::Ascending => place > self.place,
-                Direction::Descending => place < self.place,
+                Direction::Ascending => index > self.index,
+                Direction::Descending => index < self.index,
             }
     }
 }
 
 /// Scans a tenant's events, and reads the deliveries that each one lists.
-fn of_tenant(
-    read: &dyn Read,
+fn scan_tenant(
+    read: &dyn StoreReader,
     range: KeyRange,
-    filter: &Filter,
-    from: Option<Place<'_>>,
-    look: &mut Look<'_, Found>,
+    filter: &DeliveryFilter,
+    from: Option<DeliveryCursor<'_>>,
+    builder: &mut PageBuilder<'_, ListedDelivery>,
 ) -> Result<(), StoreError> {
     let direction = range.direction;
     let range = match &from {
@@ -227,50 +232,50 @@ fn of_tenant(
         None => range,
     };
     read.scan(EventKey::TABLE, range, &mut |event_key, value| {
-        if look.is_over() {
-            return Ok(look.stop());
+        if builder.is_exhausted() {
+            return Ok(builder.stop_scan());
         }
-        look.read(value.len());
-        let event = events::of_row(&tables::key_of(event_key)?, value)?;
+        builder.charge_read(value.len());
+        let event = events::decode_row(&tables::decode_key(event_key)?, value)?;
         let mut keys: Vec<(u16, DeliveryKey)> = (0..).zip(delivery_keys(&event)).collect();
         if keys.is_empty() && from.as_ref().is_none_or(|from| from.event != event_key) {
             // An event without deliveries adds no row, but it still counts against the limit on reads per page.
             // Otherwise a long series of such events would make the scan unbounded.
-            look.passed([event_key, &last_place(direction)].concat());
+            builder.set_cursor([event_key, &end_of_event_suffix(direction)].concat());
         }
         if direction == Direction::Descending {
             keys.reverse();
         }
-        for (place, key) in keys {
+        for (index, key) in keys {
             if from
                 .as_ref()
-                .is_some_and(|from| !from.is_before(event_key, place, direction))
+                .is_some_and(|from| !from.is_before(event_key, index, direction))
             {
                 continue;
             }
-            if look.is_over() {
-                return Ok(look.stop());
+            if builder.is_exhausted() {
+                return Ok(builder.stop_scan());
             }
             let delivery = tables::get(read, &key)?;
             let delivery = delivery.ok_or_else(|| {
-                damaged(
+                damaged_error(
                     DeliveryKey::TABLE,
                     &key.encode(),
                     "an event lists this delivery, but the delivery's row is missing",
                 )
             })?;
-            let found = match filter.takes(&delivery) {
-                true => filter.found(key, delivery, Some(&event)),
+            let found = match filter.matches_state(&delivery) {
+                true => filter.row_if_type_matches(key, delivery, Some(&event)),
                 false => None,
             };
-            look.at([event_key, &place.to_be_bytes()].concat(), found);
+            builder.record_row([event_key, &index.to_be_bytes()].concat(), found);
         }
-        Ok(more(true))
+        Ok(continue_if(true))
     })
 }
 
 /// Returns the cursor suffix that comes after all deliveries of an event.
-fn last_place(direction: Direction) -> [u8; 2] {
+fn end_of_event_suffix(direction: Direction) -> [u8; 2] {
     match direction {
         Direction::Ascending => u16::MAX.to_be_bytes(),
         Direction::Descending => 0_u16.to_be_bytes(),

@@ -13,10 +13,10 @@ use pushrail_model::payload::{TransformResult, WorkingKey};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 
-use crate::keys::{DestinationKey, DueKey, Key, TransformedKey, prefix};
+use crate::keys::{DestinationKey, DueKey, TableKey, TransformResultKey, prefix};
 use crate::ordering;
-use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
-use crate::tables::{self, damaged, events};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader, prefix_end};
+use crate::tables::{self, damaged_error, events};
 use crate::working_keys;
 
 /// The data that an owner needs to make one attempt.
@@ -35,11 +35,14 @@ pub struct DueDelivery {
 }
 
 /// Returns the earliest scheduled delivery of each destination in a shard. This costs one seek per destination.
-pub fn heads(read: &dyn Read, shard: ShardId) -> Result<Vec<(QueueKey, Timestamp, EventSeq)>, StoreError> {
-    let of_shard = prefix(&[&shard]);
-    let end = prefix_end(&of_shard);
+pub fn queue_heads(
+    read: &dyn StoreReader,
+    shard: ShardId,
+) -> Result<Vec<(QueueKey, Timestamp, EventSeq)>, StoreError> {
+    let shard_prefix = prefix(&[&shard]);
+    let end = prefix_end(&shard_prefix);
     let mut heads = Vec::new();
-    let mut start = Some(of_shard);
+    let mut start = Some(shard_prefix);
     while let Some(from) = start.take() {
         let range = KeyRange {
             start: from,
@@ -57,19 +60,19 @@ pub fn heads(read: &dyn Read, shard: ShardId) -> Result<Vec<(QueueKey, Timestamp
 
 /// Returns the due time and event position of up to `limit` scheduled deliveries of a destination, earliest first. The
 /// scan starts at the position `from` and ends at the due time `until`. Both bounds are inclusive.
-pub fn after(
-    read: &dyn Read,
+pub fn list_after(
+    read: &dyn StoreReader,
     queue: QueueKey,
     from: (Timestamp, EventSeq),
     until: Timestamp,
     limit: usize,
 ) -> Result<Vec<(Timestamp, EventSeq)>, StoreError> {
-    let of_queue = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
+    let queue_prefix = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
     let range = KeyRange {
-        start: DueKey::of(queue, from.0, from.1).encode(),
+        start: DueKey::new(queue, from.0, from.1).encode(),
         end: match until {
-            Timestamp::MAX => prefix_end(&of_queue),
-            Timestamp(until) => Some([of_queue.as_slice(), &(until + 1).to_be_bytes()].concat()),
+            Timestamp::MAX => prefix_end(&queue_prefix),
+            Timestamp(until) => Some([queue_prefix.as_slice(), &(until + 1).to_be_bytes()].concat()),
         },
         direction: Direction::Ascending,
     };
@@ -77,7 +80,7 @@ pub fn after(
     if limit > 0 {
         tables::scan_keys(read, range, |key: DueKey| {
             due.push((key.due, key.seq));
-            Ok(tables::more(due.len() < limit))
+            Ok(tables::continue_if(due.len() < limit))
         })?;
     }
     Ok(due)
@@ -86,21 +89,21 @@ pub fn after(
 /// Returns the newest delivery in `queue` that is due by `until` and has never been attempted. Only the newest `limit`
 /// due deliveries are examined.
 pub fn newest_untried(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     queue: QueueKey,
     until: Timestamp,
     limit: usize,
 ) -> Result<Option<(Timestamp, EventSeq)>, StoreError> {
-    let of_queue = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
+    let queue_prefix = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
     let range = KeyRange {
-        end: Some([of_queue.as_slice(), &until.0.saturating_add(1).to_be_bytes()].concat()),
-        start: of_queue,
+        end: Some([queue_prefix.as_slice(), &until.0.saturating_add(1).to_be_bytes()].concat()),
+        start: queue_prefix,
         direction: Direction::Descending,
     };
     let mut newest = Vec::new();
     tables::scan_keys(read, range, |key: DueKey| {
         newest.push((key.due, key.seq));
-        Ok(tables::more(newest.len() < limit))
+        Ok(tables::continue_if(newest.len() < limit))
     })?;
     for row in newest {
         let delivery = tables::get(read, &delivery_key(queue, row.1))?;
@@ -113,15 +116,15 @@ pub fn newest_untried(
 
 /// Returns the events of up to `limit` open deliveries in an ordering group, in order. The list starts after the event
 /// `after`, or at the start of the group if `after` is `None`.
-pub fn group(
-    read: &dyn Read,
+pub fn group_members(
+    read: &dyn StoreReader,
     queue: QueueKey,
     group: u64,
     after: Option<EventSeq>,
     limit: usize,
 ) -> Result<Vec<EventSeq>, StoreError> {
     let from = delivery_key(queue, after.unwrap_or(EventSeq::ZERO));
-    let mut members = ordering::members(read, &from, group, limit.saturating_add(1))?;
+    let mut members = ordering::list_members(read, &from, group, limit.saturating_add(1))?;
     members.retain(|seq| Some(*seq) != after);
     members.truncate(limit);
     Ok(members)
@@ -137,7 +140,11 @@ pub(crate) fn delivery_key(queue: QueueKey, seq: EventSeq) -> DeliveryKey {
 }
 
 /// Reads the data that an attempt needs. Returns `None` if the delivery is no longer scheduled.
-pub fn dispatch(read: &dyn Read, queue: QueueKey, seq: EventSeq) -> Result<Option<DueDelivery>, StoreError> {
+pub fn load_for_dispatch(
+    read: &dyn StoreReader,
+    queue: QueueKey,
+    seq: EventSeq,
+) -> Result<Option<DueDelivery>, StoreError> {
     let key = delivery_key(queue, seq);
     let Some(delivery) = tables::get(read, &key)? else {
         return Ok(None);
@@ -149,18 +156,20 @@ pub fn dispatch(read: &dyn Read, queue: QueueKey, seq: EventSeq) -> Result<Optio
         partition: key.partition,
         seq,
     };
-    let place = DestinationKey {
+    let destination_key = DestinationKey {
         partition: key.partition,
         tenant: key.tenant,
         destination: key.destination,
     };
-    let (Some(event), Some(destination)) = (events::get(read, key.tenant, id)?, tables::get(read, &place)?)
-    else {
-        let what = "the delivery is scheduled, but its event or its destination is missing";
-        return Err(damaged(DeliveryKey::TABLE, &key.encode(), what));
+    let (Some(event), Some(destination)) = (
+        events::get(read, key.tenant, id)?,
+        tables::get(read, &destination_key)?,
+    ) else {
+        let detail = "the delivery is scheduled, but its event or its destination is missing";
+        return Err(damaged_error(DeliveryKey::TABLE, &key.encode(), detail));
     };
     let transformed = match &delivery.transformed_by {
-        Some(by) => tables::get(read, &TransformedKey::of(&key, by))?,
+        Some(by) => tables::get(read, &TransformResultKey::for_attempt(&key, by))?,
         None => None,
     };
     let working_key = match event.new.payload.is_sealed() {

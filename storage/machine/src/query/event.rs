@@ -6,13 +6,13 @@ use pushrail_model::destination::Destination;
 use pushrail_model::event::{Event, EventType};
 use pushrail_model::ids::{EventId, TenantNo};
 
-use crate::keys::{DestinationKey, EventCursorKey, Key};
+use crate::keys::{DestinationKey, EventCursorKey, TableKey};
 use crate::ordering;
-use crate::query::page::Look;
+use crate::query::page::PageBuilder;
 use crate::query::{attempts, delivery};
-use crate::store::{Read, StoreError};
+use crate::store::{StoreError, StoreReader};
 use crate::tables::retained::EventCursor;
-use crate::tables::{self, damaged, events};
+use crate::tables::{self, damaged_error, events};
 
 /// The maximum total bytes of transform results that `explain` returns. The limit is large enough for the largest
 /// possible result, and small enough for the whole response to fit into a gRPC message.
@@ -20,7 +20,7 @@ const TRANSFORMED_BYTES_MAX: usize = 1280 * 1024;
 
 /// An event with its deliveries and their attempts.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Explained {
+pub struct ExplainedEvent {
     /// The event, with its routing decisions.
     pub event: Event,
     /// The event's deliveries, in the order of the event's destinations.
@@ -39,23 +39,27 @@ pub struct ExplainedDelivery {
     /// The delivery's latest attempts, oldest first.
     pub attempts: Vec<AttemptRecord>,
     /// The event that this delivery is waiting for, if another delivery with the same ordering key must end first.
-    pub behind: Option<EventId>,
+    pub blocked_by: Option<EventId>,
 }
 
 /// Returns a tenant's event.
-pub fn event(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<Option<Event>, StoreError> {
+pub fn event(read: &dyn StoreReader, tenant: TenantNo, id: EventId) -> Result<Option<Event>, StoreError> {
     events::get(read, tenant, id)
 }
 
 /// Returns the keys of an event's deliveries in order, or `None` if there is no such event.
-pub fn owed(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<Option<Vec<DeliveryKey>>, StoreError> {
+pub fn find_delivery_keys(
+    read: &dyn StoreReader,
+    tenant: TenantNo,
+    id: EventId,
+) -> Result<Option<Vec<DeliveryKey>>, StoreError> {
     let event = events::get(read, tenant, id)?;
     Ok(event.map(|event| delivery_keys(&event).collect()))
 }
 
 /// Whether retention has already deleted the tenant's events up to and including this id. If such an event existed, its
 /// attempts may still be stored, because attempts can be kept for longer than events.
-pub fn may_have_gone(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<bool, StoreError> {
+pub fn may_have_expired(read: &dyn StoreReader, tenant: TenantNo, id: EventId) -> Result<bool, StoreError> {
     let cursor = EventCursorKey {
         partition: id.partition,
         tenant,
@@ -67,103 +71,108 @@ pub fn may_have_gone(read: &dyn Read, tenant: TenantNo, id: EventId) -> Result<b
 /// Returns a tenant's event with its deliveries and their newest attempts. It reads about `attempts_max` attempts in
 /// total, and at least one per delivery.
 pub fn explain(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     tenant: TenantNo,
     id: EventId,
     attempts_max: usize,
-) -> Result<Option<Explained>, StoreError> {
+) -> Result<Option<ExplainedEvent>, StoreError> {
     let Some(event) = events::get(read, tenant, id)? else {
         return Ok(None);
     };
     let each = attempts_max.checked_div(event.new.destinations.len());
     let each = each.unwrap_or_default().max(1);
     let mut deliveries = Vec::with_capacity(event.new.destinations.len());
-    let mut room = TRANSFORMED_BYTES_MAX;
+    let mut remaining_bytes = TRANSFORMED_BYTES_MAX;
     for key in delivery_keys(&event) {
-        let place = DestinationKey {
+        let destination_key = DestinationKey {
             partition: key.partition,
             tenant: key.tenant,
             destination: key.destination,
         };
-        let (Some(delivery), Some(destination)) = (tables::get(read, &key)?, tables::get(read, &place)?)
+        let (Some(delivery), Some(destination)) =
+            (tables::get(read, &key)?, tables::get(read, &destination_key)?)
         else {
-            return Err(damaged(
+            return Err(damaged_error(
                 DeliveryKey::TABLE,
                 &key.encode(),
                 "an event lists this delivery, but the delivery's row is missing",
             ));
         };
-        let mut attempts = attempts::of_delivery(read, &key, &delivery, each)?;
-        add_transformed(read, &mut attempts, &mut room)?;
+        let mut attempts = attempts::list_for_delivery(read, &key, &delivery, each)?;
+        attach_transform_results(read, &mut attempts, &mut remaining_bytes)?;
         deliveries.push(ExplainedDelivery {
             key,
             destination,
             attempts,
-            behind: behind(read, &key, &delivery)?,
+            blocked_by: blocking_event(read, &key, &delivery)?,
             delivery,
         });
     }
-    Ok(Some(Explained { event, deliveries }))
+    Ok(Some(ExplainedEvent { event, deliveries }))
 }
 
-/// Attaches each transform result to the first attempt that sent that result. `room` is the number of bytes that may
+/// Attaches each transform result to the first attempt that sent that result. `remaining_bytes` is the number of bytes that may
 /// still be attached, and decreases with each result.
-fn add_transformed(
-    read: &dyn Read,
+fn attach_transform_results(
+    read: &dyn StoreReader,
     records: &mut [AttemptRecord],
-    room: &mut usize,
+    remaining_bytes: &mut usize,
 ) -> Result<(), StoreError> {
     let mut shown = None;
     for AttemptRecord { attempt, .. } in records {
         let Some(by) = attempt
             .transformed_by
-            .filter(|by| *room > 0 && shown.replace(*by) != Some(*by))
+            .filter(|by| *remaining_bytes > 0 && shown.replace(*by) != Some(*by))
         else {
             continue;
         };
-        let found = delivery::transformed(read, &attempt.delivery, &by)?;
+        let found = delivery::transform_result(read, &attempt.delivery, &by)?;
         let bytes = found
             .as_ref()
             .map_or(0, |found| found.body.plain_bytes + found.request.plain_bytes);
-        *room = room.saturating_sub(bytes as usize);
-        attempt.transformed = found.filter(|_| *room > 0);
+        *remaining_bytes = remaining_bytes.saturating_sub(bytes as usize);
+        attempt.transformed = found.filter(|_| *remaining_bytes > 0);
     }
     Ok(())
 }
 
 /// Returns the event at the head of the delivery's ordering group, if the delivery is waiting.
-fn behind(read: &dyn Read, key: &DeliveryKey, delivery: &Delivery) -> Result<Option<EventId>, StoreError> {
+fn blocking_event(
+    read: &dyn StoreReader,
+    key: &DeliveryKey,
+    delivery: &Delivery,
+) -> Result<Option<EventId>, StoreError> {
     let waits = delivery.state == DeliveryState::Scheduled { due: NEVER };
     let Some(group) = delivery.order_group.filter(|_| waits) else {
         return Ok(None);
     };
-    let first = ordering::present(read, key, group)?;
+    let first = ordering::current_head(read, key, group)?;
     Ok(first.map(|seq| EventId {
         partition: key.partition,
         seq,
     }))
 }
 
-/// Whether a delivery's event has the type `wanted`. `told` is the event type that is stored with an attempt or dead
+/// Whether a delivery's event has the type `expected`. `recorded` is the event type that is stored with an attempt or dead
 /// letter. Rows that older versions wrote do not store the type, so for those rows this function reads the event. It
 /// returns `false` if that event has been deleted.
-pub(crate) fn is_of_type<T>(
-    read: &dyn Read,
-    of: &DeliveryKey,
-    told: Option<&EventType>,
-    wanted: &EventType,
-    look: &mut Look<'_, T>,
+pub(crate) fn has_event_type<T>(
+    read: &dyn StoreReader,
+    delivery_key: &DeliveryKey,
+    recorded: Option<&EventType>,
+    expected: &EventType,
+    builder: &mut PageBuilder<'_, T>,
 ) -> Result<bool, StoreError> {
-    if let Some(told) = told {
-        return Ok(told == wanted);
+    if let Some(recorded) = recorded {
+        return Ok(recorded == expected);
     }
     let id = EventId {
-        partition: of.partition,
-        seq: of.seq,
+        partition: delivery_key.partition,
+        seq: delivery_key.seq,
     };
-    let event = events::get(read, of.tenant, id)?;
-    look.read(event.as_ref().map_or(0, |event| event.new.payload.bytes.len()));
-    Ok(event.is_some_and(|event| event.new.event_type == *wanted))
+    let event = events::get(read, delivery_key.tenant, id)?;
+    builder.charge_read(event.as_ref().map_or(0, |event| event.new.payload.bytes.len()));
+    Ok(event.is_some_and(|event| event.new.event_type == *expected))
 }
 
 /// Returns the keys of an event's deliveries, in the order of its destinations.

@@ -10,45 +10,45 @@ use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 
-use crate::change_record::hex;
+use crate::change_record::to_hex;
 use crate::codec::decode_event_type;
-use crate::keys::{EventKey, EventTypeKey, Key, TypeDocumentsKey, prefix};
-use crate::store::{KeyRange, Read, StoreError};
+use crate::keys::{EventKey, EventTypeKey, TableKey, TypeDocumentsKey, prefix};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::event_types::{DOCUMENTS_TAG, TYPES_TAG};
-use crate::tables::{self, more, unreadable};
+use crate::tables::{self, continue_if, unreadable_error};
 
 /// Returns the registered type with this name.
-pub fn find(read: &dyn Read, name: &EventType) -> Result<Option<RegisteredType>, StoreError> {
+pub fn find(read: &dyn StoreReader, name: &EventType) -> Result<Option<RegisteredType>, StoreError> {
     tables::get(read, &EventTypeKey { name: name.clone() })
 }
 
 /// Returns all registered types.
-pub fn all(read: &dyn Read) -> Result<BTreeMap<EventType, RegisteredType>, StoreError> {
-    let rows = tables::rows::<EventTypeKey>(read, KeyRange::prefix(&[TYPES_TAG]), usize::MAX)?;
+pub fn list_all(read: &dyn StoreReader) -> Result<BTreeMap<EventType, RegisteredType>, StoreError> {
+    let rows = tables::read_rows::<EventTypeKey>(read, KeyRange::prefix(&[TYPES_TAG]), usize::MAX)?;
     Ok(rows.into_iter().map(|(key, row)| (key.name, row)).collect())
 }
 
 /// Returns the schema and the example of a type. Both are empty if the type is not registered.
-pub fn documents(read: &dyn Read, name: &EventType) -> Result<TypeDocuments, StoreError> {
+pub fn documents(read: &dyn StoreReader, name: &EventType) -> Result<TypeDocuments, StoreError> {
     // Use a scan to bypass the store's row cache. Otherwise, large schemas would evict the rows that publishing needs.
     let range = KeyRange {
         start: TypeDocumentsKey { name: name.clone() }.encode(),
         ..KeyRange::prefix(&[DOCUMENTS_TAG])
     };
-    let first = tables::rows::<TypeDocumentsKey>(read, range, 1)?.pop();
+    let first = tables::read_rows::<TypeDocumentsKey>(read, range, 1)?.pop();
     let own = first.filter(|(key, _)| key.name == *name);
     Ok(own.map(|(_, documents)| documents).unwrap_or_default())
 }
 
 /// Returns the types of a tenant's newest events. Payloads are neither copied nor decompressed.
-pub fn recent(read: &dyn Read, tenant: &Tenant) -> Result<BTreeSet<EventType>, StoreError> {
+pub fn recent_types(read: &dyn StoreReader, tenant: &Tenant) -> Result<BTreeSet<EventType>, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(&tenant.id), &tenant.number])).descending();
     let (mut types, mut events, mut bytes) = (BTreeSet::new(), 0, 0);
     read.scan(EventKey::TABLE, range, &mut |key, row| {
-        types.insert(decode_event_type(row).map_err(|error| unreadable(EventKey::TABLE, key, &error))?);
+        types.insert(decode_event_type(row).map_err(|error| unreadable_error(EventKey::TABLE, key, &error))?);
         events += 1;
         bytes += row.len();
-        Ok(more(
+        Ok(continue_if(
             events < limits::RECENT_TYPES_EVENTS && bytes < limits::RECENT_TYPES_BYTES_MAX,
         ))
     })?;
@@ -59,6 +59,6 @@ pub fn recent(read: &dyn Read, tenant: &Tenant) -> Result<BTreeSet<EventType>, S
 pub(crate) fn hash(document: &str) -> String {
     match document {
         "" => String::new(),
-        _ => hex(&Sha256::digest(document)),
+        _ => to_hex(&Sha256::digest(document)),
     }
 }

@@ -15,17 +15,17 @@ use pushrail_model::search::SearchQuery;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
-use crate::event_index::Term;
-use crate::keys::{EventKey, FormatKey, IndexReachKey, Key, prefix};
+use crate::event_index::SearchTerm;
+use crate::keys::{EventKey, FormatKey, IndexCoverageKey, TableKey, prefix};
 use crate::query::event::delivery_keys;
 use crate::query::events::search::search;
-use crate::query::page::{Budget, Look, Page, behind, just_after};
-use crate::store::{Direction, KeyRange, Read, StoreError};
-use crate::tables::{self, events, more};
+use crate::query::page::{Page, PageBudget, PageBuilder, range_after_cursor, successor_key};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if, events};
 
 /// A filter for events. Unset fields match everything.
 #[derive(Clone, Debug)]
-pub struct Filter {
+pub struct EventFilter {
     /// Only events whose type matches one of these patterns. An empty list matches all types.
     pub patterns: Vec<Pattern>,
     /// Only events with all of these attributes.
@@ -43,12 +43,12 @@ pub struct Filter {
     /// Only events that this search finds.
     pub query: Option<SearchQuery>,
     /// Only events whose deliveries have this outcome.
-    pub outcome: Option<Outcome>,
+    pub outcome: Option<CombinedOutcome>,
 }
 
 /// The combined outcome of an event's deliveries. An event with several deliveries can be both waiting and failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum CombinedOutcome {
     /// At least one delivery succeeded, and none is waiting or has failed.
     Delivered,
     /// At least one delivery is scheduled.
@@ -57,12 +57,17 @@ pub enum Outcome {
     Failed,
 }
 
-impl Outcome {
+impl CombinedOutcome {
     /// Whether an event has this outcome. Each delivery that is read is charged to the page's budget.
-    fn applies<T>(self, read: &dyn Read, event: &Event, look: &mut Look<'_, T>) -> Result<bool, StoreError> {
+    fn matches_event<T>(
+        self,
+        read: &dyn StoreReader,
+        event: &Event,
+        builder: &mut PageBuilder<'_, T>,
+    ) -> Result<bool, StoreError> {
         let mut has_delivered = false;
         for key in delivery_keys(event) {
-            look.read(0);
+            builder.charge_read(0);
             let found = match tables::get(read, &key)?.map(|delivery| delivery.state) {
                 Some(DeliveryState::Delivered { .. }) => Self::Delivered,
                 Some(DeliveryState::Scheduled { .. }) => Self::Waiting,
@@ -83,7 +88,7 @@ impl Outcome {
     }
 }
 
-impl Default for Filter {
+impl Default for EventFilter {
     fn default() -> Self {
         Self {
             patterns: Vec::new(),
@@ -99,15 +104,15 @@ impl Default for Filter {
     }
 }
 
-impl Filter {
-    fn takes(&self, event: &Event) -> bool {
-        let is_wanted = |event_type: &EventType| {
+impl EventFilter {
+    fn matches(&self, event: &Event) -> bool {
+        let matches_type = |event_type: &EventType| {
             self.patterns.is_empty() || self.patterns.iter().any(|pattern| pattern.matches(event_type))
         };
         let new = &event.new;
-        let has_key = |wanted: &String| new.idempotency.as_ref().is_some_and(|key| key.key == *wanted);
+        let has_key = |expected: &String| new.idempotency.as_ref().is_some_and(|key| key.key == *expected);
         (self.since..self.until).contains(&event.accepted)
-            && is_wanted(&new.event_type)
+            && matches_type(&new.event_type)
             && self
                 .attributes
                 .iter()
@@ -118,113 +123,118 @@ impl Filter {
     }
 
     /// Returns the hashes of the filter's search terms. If there are none, the index cannot be used.
-    fn hashes(&self) -> Vec<u64> {
+    fn term_hashes(&self) -> Vec<u64> {
         let attributes = self.attributes.iter();
-        let attributes = attributes.map(|(name, value)| Term::Attribute(name, value));
-        let key = self.idempotency_key.as_deref().map(Term::IdempotencyKey);
-        let unrouted = self.unrouted.then_some(Term::Unrouted);
+        let attributes = attributes.map(|(name, value)| SearchTerm::Attribute(name, value));
+        let key = self.idempotency_key.as_deref().map(SearchTerm::IdempotencyKey);
+        let unrouted = self.unrouted.then_some(SearchTerm::Unrouted);
         let typed = match &self.query {
             Some(SearchQuery::Attributes(pairs)) => {
                 let pairs = pairs.iter();
-                pairs.map(|(name, value)| Term::Attribute(name, value)).collect()
+                pairs
+                    .map(|(name, value)| SearchTerm::Attribute(name, value))
+                    .collect()
             }
-            Some(SearchQuery::IdempotencyKey(key)) => vec![Term::IdempotencyKey(key)],
+            Some(SearchQuery::IdempotencyKey(key)) => vec![SearchTerm::IdempotencyKey(key)],
             Some(SearchQuery::Event(_) | SearchQuery::Text { .. }) | None => Vec::new(),
         };
         let terms = attributes.chain(key).chain(unrouted).chain(typed);
-        terms.map(Term::hash).collect()
+        terms.map(SearchTerm::hash).collect()
     }
 }
 
 /// The result of examining an event.
-enum Candidate<T> {
+enum MatchResult<T> {
     /// The event is added to the page.
     Row(T),
     /// The event does not match the filter.
-    Unwanted,
+    NoMatch,
     /// The event matches, but the page is full.
-    NoRoom,
+    PageFull,
 }
 
-/// Lists a tenant's events. `from` is the previous page's `next`, or a cursor from [`End::place`]. `show` converts each
-/// event to a row of the page. If `show` returns `None`, the page ends before that event.
+/// Lists a tenant's events. `from` is the previous page's `next`, or a cursor from [`EventsEnd::cursor`]. `to_row` converts each
+/// event to a row of the page. If `to_row` returns `None`, the page ends before that event.
 pub fn list<T>(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
-    filter: &Filter,
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
+    filter: &EventFilter,
     direction: Direction,
     from: Option<&[u8]>,
-    budget: &mut Budget,
-    mut show: impl FnMut(Event) -> Option<T>,
+    budget: &mut PageBudget,
+    mut to_row: impl FnMut(Event) -> Option<T>,
 ) -> Result<Page<T>, StoreError> {
-    let mut look = Look::new(budget);
-    let range = behind(range(read, of, filter, direction, from, &mut look)?, from);
-    let mut show = |event: Event, look: &mut Look<'_, T>| -> Result<Candidate<T>, StoreError> {
-        let is_wanted = match (filter.takes(&event), filter.outcome) {
-            (true, Some(outcome)) => outcome.applies(read, &event, look)?,
+    let mut builder = PageBuilder::new(budget);
+    let range = range_after_cursor(
+        key_range(read, tenant_key, filter, direction, from, &mut builder)?,
+        from,
+    );
+    let mut to_row = |event: Event, builder: &mut PageBuilder<'_, T>| -> Result<MatchResult<T>, StoreError> {
+        let matches_type = match (filter.matches(&event), filter.outcome) {
+            (true, Some(outcome)) => outcome.matches_event(read, &event, builder)?,
             (is_taken, _) => is_taken,
         };
-        Ok(match is_wanted {
-            true => show(event).map_or(Candidate::NoRoom, Candidate::Row),
-            false => Candidate::Unwanted,
+        Ok(match matches_type {
+            true => to_row(event).map_or(MatchResult::PageFull, MatchResult::Row),
+            false => MatchResult::NoMatch,
         })
     };
-    let hashes = filter.hashes();
+    let hashes = filter.term_hashes();
     if hashes.is_empty() {
-        scan(read, range, &mut look, &mut show)?;
-        return Ok(look.page());
+        scan(read, range, &mut builder, &mut to_row)?;
+        return Ok(builder.finish());
     }
-    let (before, indexed) = split(read, of, filter, range)?;
+    let (before, indexed) = split_at_index_start(read, tenant_key, filter, range)?;
     match direction {
         Direction::Ascending => {
-            if !scan(read, before, &mut look, &mut show)? {
-                search(read, of, &hashes, indexed, &mut look, &mut show)?;
+            if !scan(read, before, &mut builder, &mut to_row)? {
+                search(read, tenant_key, &hashes, indexed, &mut builder, &mut to_row)?;
             }
         }
         Direction::Descending => {
-            if !search(read, of, &hashes, indexed, &mut look, &mut show)? {
-                scan(read, before, &mut look, &mut show)?;
+            if !search(read, tenant_key, &hashes, indexed, &mut builder, &mut to_row)? {
+                scan(read, before, &mut builder, &mut to_row)?;
             }
         }
     }
-    Ok(look.page())
+    Ok(builder.finish())
 }
 
 /// Examines every event in `range`. Returns whether the page ended within the range.
 fn scan<T>(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     range: KeyRange,
-    look: &mut Look<'_, T>,
-    show: &mut impl FnMut(Event, &mut Look<'_, T>) -> Result<Candidate<T>, StoreError>,
+    builder: &mut PageBuilder<'_, T>,
+    to_row: &mut impl FnMut(Event, &mut PageBuilder<'_, T>) -> Result<MatchResult<T>, StoreError>,
 ) -> Result<bool, StoreError> {
     let mut ended = false;
     if range.is_empty() {
         return Ok(ended);
     }
     read.scan(EventKey::TABLE, range, &mut |key, value| {
-        ended = look.is_over();
+        ended = builder.is_exhausted();
         if ended {
-            return Ok(look.stop());
+            return Ok(builder.stop_scan());
         }
-        let row = match show(events::of_row(&tables::key_of(key)?, value)?, look)? {
-            Candidate::Row(row) => Some(row),
-            Candidate::Unwanted => None,
-            Candidate::NoRoom => {
+        let row = match to_row(events::decode_row(&tables::decode_key(key)?, value)?, builder)? {
+            MatchResult::Row(row) => Some(row),
+            MatchResult::NoMatch => None,
+            MatchResult::PageFull => {
                 ended = true;
-                return Ok(look.stop());
+                return Ok(builder.stop_scan());
             }
         };
-        look.at_value(key.to_vec(), value.len(), row);
-        Ok(more(true))
+        builder.record_sized_row(key.to_vec(), value.len(), row);
+        Ok(continue_if(true))
     })?;
     Ok(ended)
 }
 
 /// Splits `range` into the events that predate the index, which must be scanned, and the indexed events.
-fn split(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
-    filter: &Filter,
+fn split_at_index_start(
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
+    filter: &EventFilter,
     range: KeyRange,
 ) -> Result<(KeyRange, KeyRange), StoreError> {
     // Attributes were introduced together with the search index, so every event with attributes is indexed. A filter by
@@ -233,9 +243,9 @@ fn split(
         !filter.attributes.is_empty() || matches!(filter.query, Some(SearchQuery::Attributes(_)));
     let from = match has_attributes {
         true => 0,
-        false => tables::get(read, &IndexReachKey {})?.map_or(u64::MAX, |reach| reach.events_from),
+        false => tables::get(read, &IndexCoverageKey {})?.map_or(u64::MAX, |coverage| coverage.events_from),
     };
-    let from = prefix(&[&of.0, &of.1, &from]);
+    let from = prefix(&[&tenant_key.0, &tenant_key.1, &from]);
     let before = KeyRange {
         end: Some(
             range
@@ -253,14 +263,14 @@ fn split(
 }
 
 /// Returns the acceptance time up to which `list` has searched. `next` is the cursor of the page that it returned.
-pub fn reached(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
+pub fn cursor_time(
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
     next: &[u8],
 ) -> Result<Option<Timestamp>, StoreError> {
     let range = KeyRange {
         start: next.to_vec(),
-        ..KeyRange::prefix(&prefix(&[&of.0, &of.1]))
+        ..KeyRange::prefix(&prefix(&[&tenant_key.0, &tenant_key.1]))
     };
     Ok(first_event(read, range)?.map(|(_, accepted)| accepted))
 }
@@ -268,17 +278,17 @@ pub fn reached(
 /// Marks the end of a tenant's events in one view of the state. It is used to build a cursor that lists only later
 /// events.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct End {
-    of: (Partition, TenantNo),
+pub struct EventsEnd {
+    tenant_key: (Partition, TenantNo),
     id_offset: u64,
 }
 
-impl End {
+impl EventsEnd {
     /// Captures where the tenant's events end in the view `read`.
-    pub fn of(read: &dyn Read, of: (Partition, TenantNo)) -> Result<Self, StoreError> {
+    pub fn from_view(read: &dyn StoreReader, tenant_key: (Partition, TenantNo)) -> Result<Self, StoreError> {
         let format = tables::get(read, &FormatKey {})?;
         Ok(Self {
-            of,
+            tenant_key,
             id_offset: format.map_or(0, |format| format.id_offset),
         })
     }
@@ -286,46 +296,50 @@ impl End {
     /// Returns a cursor that sorts after all events in the view, and before all future events. `applied` is the last
     /// log index that the view includes. Future events sort later because an event id is the log index plus an offset,
     /// and neither ever decreases.
-    pub fn place(self, applied: LogIndex) -> Vec<u8> {
+    pub fn cursor(self, applied: LogIndex) -> Vec<u8> {
         let last = EventSeq {
             index: applied.0.saturating_add(self.id_offset),
             position: u32::MAX,
         };
-        [prefix(&[&self.of.0, &self.of.1]).as_slice(), &last.to_bytes()].concat()
+        [
+            prefix(&[&self.tenant_key.0, &self.tenant_key.1]).as_slice(),
+            &last.to_bytes(),
+        ]
+        .concat()
     }
 }
 
 /// Converts the filter's time range to a key range, with one binary search for each end. If there is a cursor, the scan
 /// starts there, so the starting end needs no search. The caller still checks each event's acceptance time against the
 /// filter.
-fn range<T>(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
-    filter: &Filter,
+fn key_range<T>(
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
+    filter: &EventFilter,
     direction: Direction,
     from: Option<&[u8]>,
-    look: &mut Look<'_, T>,
+    builder: &mut PageBuilder<'_, T>,
 ) -> Result<KeyRange, StoreError> {
-    let goes_on = |to| from.is_some() && direction == to;
-    let prefix = prefix(&[&of.0, &of.1]);
+    let resumes = |to| from.is_some() && direction == to;
+    let prefix = prefix(&[&tenant_key.0, &tenant_key.1]);
     let at = |seq: EventSeq| [prefix.as_slice(), &seq.to_bytes()].concat();
     if let Some(SearchQuery::Event(id)) = filter.query {
-        let after = filter.after.map(|after| just_after(&at(after)));
+        let after = filter.after.map(|after| successor_key(&at(after)));
         return Ok(KeyRange {
             start: at(id.seq).max(after.unwrap_or_default()),
-            end: Some(just_after(&at(id.seq))),
+            end: Some(successor_key(&at(id.seq))),
             direction,
         });
     }
     let since = match filter.since {
-        _ if goes_on(Direction::Ascending) => EventSeq::ZERO,
-        since => first_since(read, of, since, look)?,
+        _ if resumes(Direction::Ascending) => EventSeq::ZERO,
+        since => first_event_since(read, tenant_key, since, builder)?,
     };
-    let after = filter.after.map(|after| just_after(&at(after)));
+    let after = filter.after.map(|after| successor_key(&at(after)));
     let end = match filter.until {
         Timestamp::MAX => None,
-        _ if goes_on(Direction::Descending) => None,
-        until => Some(at(first_since(read, of, until, look)?)),
+        _ if resumes(Direction::Descending) => None,
+        until => Some(at(first_event_since(read, tenant_key, until, builder)?)),
     };
     Ok(KeyRange {
         start: at(since).max(after.unwrap_or_default()),
@@ -339,23 +353,23 @@ fn range<T>(
 /// Acceptance times never decrease along the log, so this is a binary search: about twenty reads for a million events.
 /// A page may make only a limited number of reads. Each read of the search counts as one, however large the event is,
 /// so that the search does not use up the reads that the page's rows need.
-pub(crate) fn first_since<T>(
-    read: &dyn Read,
+pub(crate) fn first_event_since<T>(
+    read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     time: Timestamp,
-    look: &mut Look<'_, T>,
+    builder: &mut PageBuilder<'_, T>,
 ) -> Result<EventSeq, StoreError> {
     if time == Timestamp::ZERO {
         return Ok(EventSeq::ZERO);
     }
-    let of_tenant = prefix(&[&partition, &tenant]);
+    let tenant_prefix = prefix(&[&partition, &tenant]);
     let mut first_event = |range| {
-        look.read(0);
+        builder.charge_read(0);
         first_event(read, range)
     };
     let (Some((first, _)), Some((last, _))) = (
-        first_event(KeyRange::prefix(&of_tenant))?,
-        first_event(KeyRange::prefix(&of_tenant).descending())?,
+        first_event(KeyRange::prefix(&tenant_prefix))?,
+        first_event(KeyRange::prefix(&tenant_prefix).descending())?,
     ) else {
         return Ok(EventSeq::ZERO);
     };
@@ -365,8 +379,8 @@ pub(crate) fn first_since<T>(
     while low < high {
         let middle = low + (high - low) / 2;
         let range = KeyRange {
-            start: [of_tenant.as_slice(), &middle.to_be_bytes()].concat(),
-            ..KeyRange::prefix(&of_tenant)
+            start: [tenant_prefix.as_slice(), &middle.to_be_bytes()].concat(),
+            ..KeyRange::prefix(&tenant_prefix)
         };
         match first_event(range)? {
             Some((seq, accepted)) if accepted < time => low = seq.index + 1,
@@ -379,11 +393,11 @@ pub(crate) fn first_since<T>(
     })
 }
 
-fn first_event(read: &dyn Read, range: KeyRange) -> Result<Option<(EventSeq, Timestamp)>, StoreError> {
+fn first_event(read: &dyn StoreReader, range: KeyRange) -> Result<Option<(EventSeq, Timestamp)>, StoreError> {
     let mut first = None;
     read.scan(EventKey::TABLE, range, &mut |key, value| {
-        let key: EventKey = tables::key_of(key)?;
-        first = Some((key.seq, events::of_row(&key, value)?.accepted));
+        let key: EventKey = tables::decode_key(key)?;
+        first = Some((key.seq, events::decode_row(&key, value)?.accepted));
         Ok(ControlFlow::Break(()))
     })?;
     Ok(first)

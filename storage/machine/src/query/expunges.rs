@@ -4,22 +4,22 @@ use pushrail_model::ids::TenantId;
 use pushrail_model::shard::Partition;
 
 use crate::command::AdvanceExpunge;
-use crate::keys::{ExpungeKey, Key, TenantKey, prefix};
-use crate::store::{KeyRange, Read, StoreError};
+use crate::keys::{ExpungeKey, TableKey, TenantKey, prefix};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
-pub use crate::tables::expunges::Expunge;
+pub use crate::tables::expunges::ExpungeProgress;
 
 /// Returns the latest payload erasure of each tenant that has this id, or had it before being removed.
-pub fn of_tenant(read: &dyn Read, id: &TenantId) -> Result<Vec<Expunge>, StoreError> {
+pub fn list_for_tenant(read: &dyn StoreReader, id: &TenantId) -> Result<Vec<ExpungeProgress>, StoreError> {
     let mut found = Vec::new();
-    for key in keys(read, id)? {
+    for key in erasure_keys(read, id)? {
         found.extend(tables::get(read, &key)?);
     }
     Ok(found)
 }
 
 /// Returns the next step of an unfinished erasure, if there is one.
-pub fn next_step(read: &dyn Read) -> Result<Option<AdvanceExpunge>, StoreError> {
+pub fn next_step(read: &dyn StoreReader) -> Result<Option<AdvanceExpunge>, StoreError> {
     let mut tag = ExpungeKey {
         partition: Partition::default(),
         tenant: Default::default(),
@@ -30,12 +30,12 @@ pub fn next_step(read: &dyn Read) -> Result<Option<AdvanceExpunge>, StoreError> 
     tables::scan(
         read,
         KeyRange::prefix(&tag),
-        |ExpungeKey { partition, tenant }, expunge: Expunge| {
+        |ExpungeKey { partition, tenant }, expunge: ExpungeProgress| {
             step = expunge
                 .ended
                 .is_none()
                 .then_some(AdvanceExpunge { partition, tenant });
-            Ok(tables::more(step.is_none()))
+            Ok(tables::continue_if(step.is_none()))
         },
     )?;
     Ok(step)
@@ -43,7 +43,7 @@ pub fn next_step(read: &dyn Read) -> Result<Option<AdvanceExpunge>, StoreError> 
 
 /// Returns the erasure key of each tenant that has or had this id. Removed tenants are included, because their events
 /// remain stored until they expire.
-pub(crate) fn keys(read: &dyn Read, id: &TenantId) -> Result<Vec<ExpungeKey>, StoreError> {
+pub(crate) fn erasure_keys(read: &dyn StoreReader, id: &TenantId) -> Result<Vec<ExpungeKey>, StoreError> {
     let mut keys = Vec::new();
     let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(id)]));
     tables::scan(read, range, |key: TenantKey, tenant| {
@@ -53,7 +53,7 @@ pub(crate) fn keys(read: &dyn Read, id: &TenantId) -> Result<Vec<ExpungeKey>, St
                 tenant: key.tenant,
             });
         }
-        Ok(tables::more(true))
+        Ok(tables::continue_if(true))
     })?;
     Ok(keys)
 }

@@ -13,29 +13,29 @@ use pushrail_model::time::{Span, Timestamp};
 
 use crate::keys::{DestinationCountsKey, DueKey, MinuteCountsKey, prefix};
 use crate::query::counts::DestinationCounts;
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
 const MINUTE: Span = Span::from_secs(60);
 
 /// Identifies a destination's counters.
-type Place = (Partition, TenantNo, DestinationNo);
+type CounterKey = (Partition, TenantNo, DestinationNo);
 
 /// Returns the inputs for a destination's health at `now`.
-pub fn signs(
-    read: &dyn Read,
+pub fn read_inputs(
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
     destination: &Destination,
     now: Timestamp,
 ) -> Result<HealthInputs, StoreError> {
-    let signs = signs_of_all(read, &[(partition, tenant, destination)], now, |_| true)?;
-    Ok(signs[0])
+    let inputs = read_all_inputs(read, &[(partition, tenant, destination)], now, |_| true)?;
+    Ok(inputs[0])
 }
 
-/// Returns the health of each destination at `now`, in order. This is much faster than calling `signs` for each.
-pub fn of_all(
-    read: &dyn Read,
+/// Returns the health of each destination at `now`, in order. This is much faster than calling `inputs` for each.
+pub fn evaluate_all(
+    read: &dyn StoreReader,
     destinations: &[(Partition, TenantNo, &Destination)],
     now: Timestamp,
 ) -> Result<Vec<Health>, StoreError> {
@@ -43,31 +43,31 @@ pub fn of_all(
     // in that case. "Recently" is `HEALTH_WINDOW` plus one minute, because the counters cover whole minutes.
     let since = now.minus(HEALTH_WINDOW.plus(MINUTE));
     let failed_lately = |latest: &LatestAttempts| latest.last_failed_at().is_some_and(|at| at >= since);
-    let signs = signs_of_all(read, destinations, now, failed_lately)?;
-    Ok(signs.iter().map(|signs| signs.evaluate().0).collect())
+    let inputs = read_all_inputs(read, destinations, now, failed_lately)?;
+    Ok(inputs.iter().map(|inputs| inputs.evaluate().0).collect())
 }
 
 /// Returns the inputs for the health of each destination. A destination's per-minute counters are read only if
 /// `needs_recent` returns true for it.
-fn signs_of_all(
-    read: &dyn Read,
+fn read_all_inputs(
+    read: &dyn StoreReader,
     destinations: &[(Partition, TenantNo, &Destination)],
     now: Timestamp,
     needs_recent: impl Fn(&LatestAttempts) -> bool,
 ) -> Result<Vec<HealthInputs>, StoreError> {
-    let places = || {
+    let keys = || {
         destinations
             .iter()
-            .map(|(partition, tenant, one)| (*partition, *tenant, one.number))
+            .map(|(partition, tenant, destination)| (*partition, *tenant, destination.number))
     };
-    let counts = counts_of_all(read, places())?;
+    let counts = read_all_counts(read, keys())?;
     let needed = counts.iter().filter(|(_, counts)| needs_recent(&counts.latest));
-    let recent = recent_of_all(read, needed.map(|(place, _)| *place), now)?;
-    let signs = destinations
+    let recent = read_all_recent_counts(read, needed.map(|(counter_key, _)| *counter_key), now)?;
+    let inputs = destinations
         .iter()
-        .zip(places())
-        .map(|((_, tenant, destination), place)| {
-            let counts = counts.get(&place).copied().unwrap_or_default();
+        .zip(keys())
+        .map(|((_, tenant, destination), counter_key)| {
+            let counts = counts.get(&counter_key).copied().unwrap_or_default();
             let queue = QueueKey {
                 shard: destination.shard,
                 tenant: *tenant,
@@ -75,42 +75,44 @@ fn signs_of_all(
             };
             Ok(HealthInputs {
                 latest: counts.latest,
-                recent: recent.get(&place).copied().unwrap_or_default(),
+                recent: recent.get(&counter_key).copied().unwrap_or_default(),
                 overdue: match destination.state {
                     // Scan the queue only if it has scheduled deliveries. Scanning an empty queue would be slow,
                     // because the scan would pass all the deletion markers (tombstones) of its former rows.
-                    DestinationState::Active if counts.scheduled > 0 => overdue(read, queue, now)?,
+                    DestinationState::Active if counts.scheduled > 0 => overdue_time(read, queue, now)?,
                     DestinationState::Active
                     | DestinationState::Paused
                     | DestinationState::Disabled { .. }
                     | DestinationState::Removed { .. } => Span::ZERO,
                 },
                 disabled: matches!(destination.state, DestinationState::Disabled { .. }),
-                blocked: destination.spec.hold_behind_dead && counts.dead > 0 && any_waits(read, queue)?,
+                blocked: destination.spec.hold_behind_dead
+                    && counts.dead > 0
+                    && has_blocked_delivery(read, queue)?,
             })
         });
-    signs.collect()
+    inputs.collect()
 }
 
 /// Returns a destination's attempt counters for the last 15 minutes.
-pub fn recent(
-    read: &dyn Read,
+pub fn recent_counts(
+    read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     destination: DestinationNo,
     now: Timestamp,
 ) -> Result<AttemptCounters, StoreError> {
-    let recent = recent_of_all(read, [(partition, tenant, destination)].into_iter(), now)?;
+    let recent = read_all_recent_counts(read, [(partition, tenant, destination)].into_iter(), now)?;
     Ok(recent.into_values().next().unwrap_or_default())
 }
 
-fn counts_of_all(
-    read: &dyn Read,
-    places: impl Iterator<Item = Place>,
-) -> Result<BTreeMap<Place, DestinationCounts>, StoreError> {
+fn read_all_counts(
+    read: &dyn StoreReader,
+    keys: impl Iterator<Item = CounterKey>,
+) -> Result<BTreeMap<CounterKey, DestinationCounts>, StoreError> {
     let ranges =
-        places.map(|(partition, tenant, number)| KeyRange::prefix(&prefix(&[&partition, &tenant, &number])));
+        keys.map(|(partition, tenant, number)| KeyRange::prefix(&prefix(&[&partition, &tenant, &number])));
     let mut found = BTreeMap::new();
-    tables::scan_ranges(read, &in_order(ranges), |key: DestinationCountsKey, counts| {
+    tables::scan_ranges(read, &sort_ranges(ranges), |key: DestinationCountsKey, counts| {
         found.insert((key.partition, key.tenant, key.destination), counts);
     })?;
     Ok(found)
@@ -118,24 +120,24 @@ fn counts_of_all(
 
 /// Sums each destination's per-minute counters for the last 15 minutes. The counters are grouped by hour. The scan
 /// skips an hour's older minutes with a seek, because reading them would otherwise take most of the time.
-fn recent_of_all(
-    read: &dyn Read,
-    places: impl Iterator<Item = Place>,
+fn read_all_recent_counts(
+    read: &dyn StoreReader,
+    keys: impl Iterator<Item = CounterKey>,
     now: Timestamp,
-) -> Result<BTreeMap<Place, AttemptCounters>, StoreError> {
+) -> Result<BTreeMap<CounterKey, AttemptCounters>, StoreError> {
     let (since, until) = (now.minus(HEALTH_WINDOW), now.plus(MINUTE));
-    let ranges = places.flat_map(|(partition, tenant, number)| {
+    let ranges = keys.flat_map(|(partition, tenant, number)| {
         (since.hour()..=until.hour()).map(move |hour| {
             let mut range = KeyRange::prefix(&prefix(&[&hour, &partition, &tenant, &number]));
             if hour == since.hour() {
-                range.start.push(MinuteCountsKey::minute_of(since));
+                range.start.push(MinuteCountsKey::minute_in_hour(since));
             }
             range
         })
     });
-    let mut found = BTreeMap::<Place, AttemptCounters>::new();
-    tables::scan_ranges(read, &in_order(ranges), |key: MinuteCountsKey, counted| {
-        if key.begins() < until {
+    let mut found = BTreeMap::<CounterKey, AttemptCounters>::new();
+    tables::scan_ranges(read, &sort_ranges(ranges), |key: MinuteCountsKey, counted| {
+        if key.start_time() < until {
             let sum = found
                 .entry((key.partition, key.tenant, key.destination))
                 .or_default();
@@ -145,7 +147,7 @@ fn recent_of_all(
     Ok(found)
 }
 
-fn in_order(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
+fn sort_ranges(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
     let mut ranges: Vec<_> = ranges.collect();
     ranges.sort_unstable_by(|a, b| a.start.cmp(&b.start));
     ranges.dedup();
@@ -153,24 +155,28 @@ fn in_order(ranges: impl Iterator<Item = KeyRange>) -> Vec<KeyRange> {
 }
 
 /// Returns how long the first delivery in a queue has been due.
-fn overdue(read: &dyn Read, queue: QueueKey, now: Timestamp) -> Result<Span, StoreError> {
+fn overdue_time(read: &dyn StoreReader, queue: QueueKey, now: Timestamp) -> Result<Span, StoreError> {
     let mut first = None;
-    let of_queue = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
-    tables::scan_keys(read, KeyRange::prefix(&of_queue), |key: DueKey| {
+    let queue_prefix = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
+    tables::scan_keys(read, KeyRange::prefix(&queue_prefix), |key: DueKey| {
         first = Some(key.due);
-        Ok(tables::more(false))
+        Ok(tables::continue_if(false))
     })?;
     Ok(first.map_or(Span::ZERO, |due| now.since(due)))
 }
 
 /// Whether any delivery in `queue` is waiting for an earlier delivery with the same ordering key. Such deliveries have
 /// the due time `NEVER`, so they sort last in the queue.
-fn any_waits(read: &dyn Read, queue: QueueKey) -> Result<bool, StoreError> {
+fn has_blocked_delivery(read: &dyn StoreReader, queue: QueueKey) -> Result<bool, StoreError> {
     let mut last = None;
-    let of_queue = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
-    tables::scan_keys(read, KeyRange::prefix(&of_queue).descending(), |key: DueKey| {
-        last = Some(key.due);
-        Ok(tables::more(false))
-    })?;
+    let queue_prefix = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
+    tables::scan_keys(
+        read,
+        KeyRange::prefix(&queue_prefix).descending(),
+        |key: DueKey| {
+            last = Some(key.due);
+            Ok(tables::continue_if(false))
+        },
+    )?;
     Ok(last == Some(NEVER))
 }

@@ -5,14 +5,14 @@ use pushrail_model::job::Job;
 use pushrail_model::shard::Partition;
 
 use crate::jobs;
-use crate::keys::{JobKey, Key as _, RunningJobKey};
-use crate::query::page::just_after;
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::{self, more};
+use crate::keys::{JobKey, RunningJobKey, TableKey as _};
+use crate::query::page::successor_key;
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if};
 
 /// Returns a tenant's job.
 pub fn job(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
     job: JobNo,
@@ -26,31 +26,31 @@ pub fn job(
 }
 
 /// Returns all jobs of a tenant, newest first. There are at most about a hundred.
-pub fn list(read: &dyn Read, partition: Partition, tenant: TenantNo) -> Result<Vec<Job>, StoreError> {
-    let all = jobs::of_tenant(read, partition, tenant)?;
+pub fn list(read: &dyn StoreReader, partition: Partition, tenant: TenantNo) -> Result<Vec<Job>, StoreError> {
+    let all = jobs::list_for_tenant(read, partition, tenant)?;
     Ok(all.into_iter().rev().map(|(_, job)| job).collect())
 }
 
 /// Identifies a job across tenants.
-pub type JobPlace = (Partition, TenantNo, JobNo);
+pub type JobRef = (Partition, TenantNo, JobNo);
 
-/// Returns up to `limit` running jobs of all tenants, starting after `behind` and wrapping around. Passing the last
-/// returned job as `behind` visits all jobs round-robin.
-pub fn running(
-    read: &dyn Read,
-    behind: Option<JobPlace>,
+/// Returns up to `limit` running jobs of all tenants, starting after `after` and wrapping around. Passing the last
+/// returned job as `after` visits all jobs round-robin.
+pub fn list_running(
+    read: &dyn StoreReader,
+    after: Option<JobRef>,
     limit: usize,
 ) -> Result<Vec<(Partition, TenantNo, Job)>, StoreError> {
     let all = KeyRange::prefix(&[]);
-    let ranges = match behind {
+    let ranges = match after {
         None => vec![all],
         Some((partition, tenant, job)) => {
-            let place = RunningJobKey {
+            let running_key = RunningJobKey {
                 partition,
                 tenant,
                 job,
             };
-            let middle = just_after(&place.encode());
+            let middle = successor_key(&running_key.encode());
             vec![
                 KeyRange {
                     start: middle.clone(),
@@ -69,7 +69,7 @@ pub fn running(
         if keys.len() < limit {
             tables::scan_keys(read, range, |key| {
                 keys.push(key);
-                Ok(more(keys.len() < limit))
+                Ok(continue_if(keys.len() < limit))
             })?;
         }
     }

@@ -6,7 +6,7 @@ use pushrail_model::ids::NodeId;
 use pushrail_model::member::DesiredMember;
 
 use crate::keys::MemberKey;
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
 /// The first byte of every `MemberKey` in the `Meta` table.
@@ -14,7 +14,10 @@ const TAG: u8 = 5;
 
 /// Returns the most recently requested membership of each node that a `ChangeMembers` command has added, removed or
 /// given new addresses.
-pub fn wishes(read: &dyn Read) -> Result<BTreeMap<NodeId, DesiredMember>, StoreError> {
-    let rows = tables::rows::<MemberKey>(read, KeyRange::prefix(&[TAG]), usize::MAX)?;
-    Ok(rows.into_iter().map(|(key, wish)| (key.node, wish)).collect())
+pub fn desired_members(read: &dyn StoreReader) -> Result<BTreeMap<NodeId, DesiredMember>, StoreError> {
+    let rows = tables::read_rows::<MemberKey>(read, KeyRange::prefix(&[TAG]), usize::MAX)?;
+    Ok(rows
+        .into_iter()
+        .map(|(key, desired)| (key.node, desired))
+        .collect())
 }

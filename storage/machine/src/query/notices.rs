@@ -15,18 +15,18 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::keys::{DeadLetterKey, prefix};
-use crate::query::stats::{self, Scope};
+use crate::query::stats::{self, StatsScope};
 use crate::query::{changes, config, counts};
-use crate::store::{Direction, KeyRange, Read, StoreError};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
 use crate::tables::{self, certificate_warnings};
 
 /// The maximum number of dead letters that are counted for notices, per destination and minute.
-const LETTERS_MAX: u64 = 10_000;
+const DEAD_LETTERS_MAX: u64 = 10_000;
 const MINUTE: Span = Span::from_secs(60);
 
 /// What happened to a destination.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Happened {
+pub enum NoticeDetails {
     /// The destination started failing.
     Failing {
         /// The number of consecutive failures.
@@ -44,7 +44,7 @@ pub enum Happened {
     /// The destination's client certificate expires soon.
     CertificateExpiring {
         /// The destination's internal numbers.
-        of: DestinationRef,
+        destination_ref: DestinationRef,
         /// When the certificate expires.
         expires: Timestamp,
     },
@@ -78,34 +78,35 @@ pub struct Notice {
     /// When the reported change happened.
     pub at: Timestamp,
     /// What happened.
-    pub happened: Happened,
+    pub details: NoticeDetails,
 }
 
 /// The destinations that must be checked for notices, because their health or their dead letters have changed.
 #[derive(Clone, Debug, Default)]
-pub struct Candidates {
+pub struct NoticeCandidates {
     /// The destinations whose health must be checked, each with the time of its earliest change since the last check.
     health: BTreeMap<DestinationRef, Timestamp>,
     /// The minutes in which a destination may have gained dead letters, each identified by the minute's start.
     minutes: BTreeSet<(Timestamp, DestinationRef)>,
 }
 
-impl Candidates {
+impl NoticeCandidates {
     /// Adds a destination whose health or dead letters changed at `at`.
-    pub fn add(&mut self, of: DestinationRef, at: Timestamp) {
-        let earliest = self.health.entry(of).or_insert(at);
+    pub fn add(&mut self, destination_ref: DestinationRef, at: Timestamp) {
+        let earliest = self.health.entry(destination_ref).or_insert(at);
         *earliest = at.min(*earliest);
-        self.minutes.insert((Timestamp(at.0 / MINUTE.0 * MINUTE.0), of));
+        self.minutes
+            .insert((Timestamp(at.0 / MINUTE.0 * MINUTE.0), destination_ref));
     }
 
     /// Adds all destinations that had attempts at or after `since`. This reads all per-minute counters from the hour of
     /// `since` on.
-    pub fn add_all(&mut self, read: &dyn Read, since: Timestamp) -> Result<(), StoreError> {
-        stats::minutes(read, Scope::default(), since, Timestamp::MAX, |minute| {
-            let of = (minute.partition, minute.tenant, minute.destination);
-            self.health.insert(of, since);
-            if minute.counted.dead > 0 {
-                self.minutes.insert((minute.begins, of));
+    pub fn add_all(&mut self, read: &dyn StoreReader, since: Timestamp) -> Result<(), StoreError> {
+        stats::scan_minutes(read, StatsScope::default(), since, Timestamp::MAX, |minute| {
+            let destination_ref = (minute.partition, minute.tenant, minute.destination);
+            self.health.insert(destination_ref, since);
+            if minute.counts.dead > 0 {
+                self.minutes.insert((minute.starts_at, destination_ref));
             }
             ControlFlow::Continue(())
         })
@@ -113,10 +114,10 @@ impl Candidates {
 
     /// Removes the candidates that a call to [`find`] has checked. `minutes_until` must be the value that was passed to
     /// that call.
-    pub fn remove_found(&mut self, minutes_until: Timestamp) {
+    pub fn remove_checked(&mut self, minutes_until: Timestamp) {
         self.health.clear();
         self.minutes
-            .retain(|(begins, _)| begins.plus(MINUTE) > minutes_until);
+            .retain(|(minute_start, _)| minute_start.plus(MINUTE) > minutes_until);
     }
 }
 
@@ -124,46 +125,53 @@ impl Candidates {
 /// Dead letters are reported per minute, and only for minutes that ended by `minutes_until`, because a later minute
 /// could still gain dead letters after it was counted.
 pub fn find(
-    read: &dyn Read,
-    candidates: &Candidates,
+    read: &dyn StoreReader,
+    candidates: &NoticeCandidates,
     changes_since: Timestamp,
     minutes_until: Timestamp,
 ) -> Result<Vec<Notice>, StoreError> {
     let mut found = Vec::new();
-    for (place, since) in &candidates.health {
-        found.extend(of_health(read, *place, *since)?);
+    for (destination_ref, since) in &candidates.health {
+        found.extend(health_notices(read, *destination_ref, *since)?);
     }
     let minutes = candidates.minutes.iter();
-    for (begins, place) in minutes.take_while(|(begins, _)| begins.plus(MINUTE) <= minutes_until) {
-        found.extend(of_dead_letters(read, *place, *begins)?);
+    for (minute_start, destination_ref) in
+        minutes.take_while(|(minute_start, _)| minute_start.plus(MINUTE) <= minutes_until)
+    {
+        found.extend(dead_letter_notices(read, *destination_ref, *minute_start)?);
     }
-    of_changes(read, changes_since, &mut found)?;
+    collect_change_notices(read, changes_since, &mut found)?;
     Ok(found)
 }
 
 /// Returns up to `limit` notices for client certificates that expire soon. A notice is returned until
 /// [`crate::command::RecordCertificateWarning`] records that it was published.
 pub fn expiring_certificates(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     now: Timestamp,
     limit: usize,
 ) -> Result<Vec<Notice>, StoreError> {
     let mut found = Vec::new();
-    for key in certificate_warnings::pending(read, now.plus(limits::CERTIFICATE_WARNING), limit)? {
-        let (of, expires) = ((key.partition, key.tenant, key.destination), key.expires);
-        found.extend(named(read, of)?.map(|(tenant, destination)| Notice {
-            tenant,
-            destination: destination.id.to_string(),
-            kind: destination.spec.kind,
-            at: now,
-            happened: Happened::CertificateExpiring { of, expires },
-        }));
+    for key in certificate_warnings::list_pending(read, now.plus(limits::CERTIFICATE_WARNING), limit)? {
+        let (destination_ref, expires) = ((key.partition, key.tenant, key.destination), key.expires);
+        found.extend(
+            resolve_destination(read, destination_ref)?.map(|(tenant, destination)| Notice {
+                tenant,
+                destination: destination.id.to_string(),
+                kind: destination.spec.kind,
+                at: now,
+                details: NoticeDetails::CertificateExpiring {
+                    destination_ref,
+                    expires,
+                },
+            }),
+        );
     }
     Ok(found)
 }
 
-fn named(
-    read: &dyn Read,
+fn resolve_destination(
+    read: &dyn StoreReader,
     (partition, tenant, number): DestinationRef,
 ) -> Result<Option<(TenantId, Destination)>, StoreError> {
     let destination = config::destination_by_number(read, partition, tenant, number)?;
@@ -172,49 +180,55 @@ fn named(
     Ok(tenant.map(|tenant| tenant.id).zip(destination))
 }
 
-fn of_health(read: &dyn Read, place: DestinationRef, since: Timestamp) -> Result<Vec<Notice>, StoreError> {
-    let latest = counts::destination(read, place.0, place.1, place.2)?.latest;
+fn health_notices(
+    read: &dyn StoreReader,
+    destination_ref: DestinationRef,
+    since: Timestamp,
+) -> Result<Vec<Notice>, StoreError> {
+    let latest =
+        counts::for_destination(read, destination_ref.0, destination_ref.1, destination_ref.2)?.latest;
     let failing = latest.failing.map(|at| {
-        let happened = Happened::Failing {
+        let notice_details = NoticeDetails::Failing {
             failures: latest.failures,
             last: latest.last_failure,
         };
-        (at, happened)
+        (at, notice_details)
     });
-    let recovered = latest.recovered.map(|at| (at, Happened::Recovered));
-    let news: Vec<_> = [recovered, failing]
+    let recovered = latest.recovered.map(|at| (at, NoticeDetails::Recovered));
+    let transitions: Vec<_> = [recovered, failing]
         .into_iter()
         .flatten()
         .filter(|(at, _)| *at >= since)
         .collect();
-    if news.is_empty() {
+    if transitions.is_empty() {
         return Ok(Vec::new());
     }
-    let Some((tenant, destination)) = named(read, place)? else {
+    let Some((tenant, destination)) = resolve_destination(read, destination_ref)? else {
         return Ok(Vec::new());
     };
-    let notices = news.into_iter().map(|(at, happened)| Notice {
+    let notices = transitions.into_iter().map(|(at, notice_details)| Notice {
         tenant: tenant.clone(),
         destination: destination.id.to_string(),
         kind: destination.spec.kind.clone(),
         at,
-        happened,
+        details: notice_details,
     });
     Ok(notices.collect())
 }
 
-/// Returns one notice per cause for a destination's dead letters in the minute that starts at `begins`. A dead letter
+/// Returns one notice per cause for a destination's dead letters in the minute that starts at `minute_start`. A dead letter
 /// is not counted if its event is itself a notice. Otherwise each undeliverable notice would trigger another one,
 /// endlessly.
-fn of_dead_letters(
-    read: &dyn Read,
-    place: DestinationRef,
-    begins: Timestamp,
+fn dead_letter_notices(
+    read: &dyn StoreReader,
+    destination_ref: DestinationRef,
+    minute_start: Timestamp,
 ) -> Result<Vec<Notice>, StoreError> {
-    let of_minute = |at: Timestamp| prefix(&[&place.0, &place.1, &place.2, &at]);
+    let minute_prefix =
+        |at: Timestamp| prefix(&[&destination_ref.0, &destination_ref.1, &destination_ref.2, &at]);
     let range = KeyRange {
-        start: of_minute(begins),
-        end: Some(of_minute(begins.plus(MINUTE))),
+        start: minute_prefix(minute_start),
+        end: Some(minute_prefix(minute_start.plus(MINUTE))),
         direction: Direction::Ascending,
     };
     let mut causes: BTreeMap<Cause, u64> = BTreeMap::new();
@@ -225,23 +239,27 @@ fn of_dead_letters(
         if !event_type.is_some_and(|event_type| event_type.as_str().starts_with("pushrail.")) {
             *causes.entry(letter.cause).or_default() += 1;
         }
-        Ok(tables::more(read_so_far < LETTERS_MAX))
+        Ok(tables::continue_if(read_so_far < DEAD_LETTERS_MAX))
     })?;
-    let Some((tenant, destination)) = named(read, place)? else {
+    let Some((tenant, destination)) = resolve_destination(read, destination_ref)? else {
         return Ok(Vec::new());
     };
     let notices = causes.into_iter().map(|(cause, count)| Notice {
         tenant: tenant.clone(),
         destination: destination.id.to_string(),
         kind: destination.spec.kind.clone(),
-        at: begins,
-        happened: Happened::DeadLetters { cause, count },
+        at: minute_start,
+        details: NoticeDetails::DeadLetters { cause, count },
     });
     Ok(notices.collect())
 }
 
-fn of_changes(read: &dyn Read, since: Timestamp, found: &mut Vec<Notice>) -> Result<(), StoreError> {
-    let wanted = changes::Wanted {
+fn collect_change_notices(
+    read: &dyn StoreReader,
+    since: Timestamp,
+    found: &mut Vec<Notice>,
+) -> Result<(), StoreError> {
+    let query = changes::ChangeQuery {
         tenant: None,
         since,
         until: Timestamp::MAX,
@@ -255,11 +273,11 @@ fn of_changes(read: &dyn Read, since: Timestamp, found: &mut Vec<Notice>) -> Res
                 Action::DestinationDisabled | Action::JobDone
             )
         };
-        let page = changes::list(read, &wanted, from.as_deref(), keep, |_| false)?;
+        let page = changes::list(read, &query, from.as_deref(), keep, |_| false)?;
         found.extend(
             page.rows
                 .into_iter()
-                .filter_map(|(id, change)| of_change(id, change)),
+                .filter_map(|(id, change)| notice_for_change(id, change)),
         );
         from = page.next;
         if from.is_none() {
@@ -268,10 +286,10 @@ fn of_changes(read: &dyn Read, since: Timestamp, found: &mut Vec<Notice>) -> Res
     }
 }
 
-fn of_change(change: ChangeId, Change { at, details, .. }: Change) -> Option<Notice> {
-    let (kind, happened) = match (details.action, details.after) {
+fn notice_for_change(change: ChangeId, Change { at, details, .. }: Change) -> Option<Notice> {
+    let (kind, notice_details) = match (details.action, details.after) {
         (Action::DestinationDisabled, Some(ObjectState::Destination { spec, .. })) => {
-            (spec.kind, Happened::Disabled { change })
+            (spec.kind, NoticeDetails::Disabled { change })
         }
         (
             Action::JobDone,
@@ -280,12 +298,12 @@ fn of_change(change: ChangeId, Change { at, details, .. }: Change) -> Option<Not
                 ..
             }),
         ) => {
-            let happened = Happened::Replayed {
+            let notice_details = NoticeDetails::Replayed {
                 change,
                 job: details.job.map(JobId),
                 count: details.count,
             };
-            (String::new(), happened)
+            (String::new(), notice_details)
         }
         _ => return None,
     };
@@ -294,6 +312,6 @@ fn of_change(change: ChangeId, Change { at, details, .. }: Change) -> Option<Not
         destination: details.object,
         kind,
         at,
-        happened,
+        details: notice_details,
     })
 }

@@ -7,11 +7,11 @@ use pushrail_model::tenant::Tenant;
 
 use crate::keys::{DestinationCountsKey, QuotaUseKey, prefix};
 use crate::query::config;
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
 /// Returns how much of its publishing rate limits the tenant has recently used.
-pub fn used(read: &dyn Read, tenant: &Tenant) -> Result<QuotaUse, StoreError> {
+pub fn recent_usage(read: &dyn StoreReader, tenant: &Tenant) -> Result<QuotaUse, StoreError> {
     let key = QuotaUseKey {
         partition: Partition::for_tenant(&tenant.id),
         tenant: tenant.number,
@@ -20,9 +20,9 @@ pub fn used(read: &dyn Read, tenant: &Tenant) -> Result<QuotaUse, StoreError> {
 }
 
 /// Counts the tenant's scheduled deliveries, except at disabled destinations. It reads up to two rows per destination.
-pub fn waiting(read: &dyn Read, tenant: &Tenant) -> Result<u64, StoreError> {
+pub fn count_scheduled(read: &dyn StoreReader, tenant: &Tenant) -> Result<u64, StoreError> {
     let range = KeyRange::prefix(&prefix(&[&Partition::for_tenant(&tenant.id), &tenant.number]));
-    let rows = tables::rows::<DestinationCountsKey>(read, range, usize::MAX)?;
+    let rows = tables::read_rows::<DestinationCountsKey>(read, range, usize::MAX)?;
     let mut waiting = 0;
     for (key, counts) in rows.iter().filter(|(_, counts)| counts.scheduled > 0) {
         let destination = config::destination_by_number(read, key.partition, key.tenant, key.destination)?;

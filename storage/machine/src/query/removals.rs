@@ -3,15 +3,18 @@
 use crate::command::{AdvanceTenantRemoval, CancelDeliveries};
 use crate::keys::{ExpungeKey, RemovalKey, TenantRemovalKey, prefix};
 use crate::query::config;
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
 /// The first byte of a `TenantRemovalKey`.
-pub(crate) const TENANT_REMOVALS: u8 = 130;
+pub(crate) const TENANT_REMOVALS_TAG: u8 = 130;
 
 /// Returns the next step for each of the first `limit` removed destinations that still have open deliveries.
-pub fn steps(read: &dyn Read, limit: usize) -> Result<Vec<CancelDeliveries>, StoreError> {
-    let rows = tables::rows::<RemovalKey>(read, KeyRange::prefix(&[]), limit)?;
+pub fn next_destination_steps(
+    read: &dyn StoreReader,
+    limit: usize,
+) -> Result<Vec<CancelDeliveries>, StoreError> {
+    let rows = tables::read_rows::<RemovalKey>(read, KeyRange::prefix(&[]), limit)?;
     let steps = rows.into_iter().map(|(key, _)| CancelDeliveries {
         partition: key.partition,
         tenant: key.tenant,
@@ -21,9 +24,9 @@ pub fn steps(read: &dyn Read, limit: usize) -> Result<Vec<CancelDeliveries>, Sto
 }
 
 /// Finds the first tenant removal that can continue now, and returns its next step.
-pub fn tenant_step(read: &dyn Read) -> Result<Option<AdvanceTenantRemoval>, StoreError> {
-    let all = KeyRange::prefix(&[TENANT_REMOVALS]);
-    for (key, removal) in tables::rows::<TenantRemovalKey>(read, all, usize::MAX)? {
+pub fn next_tenant_step(read: &dyn StoreReader) -> Result<Option<AdvanceTenantRemoval>, StoreError> {
+    let all = KeyRange::prefix(&[TENANT_REMOVALS_TAG]);
+    for (key, removal) in tables::read_rows::<TenantRemovalKey>(read, all, usize::MAX)? {
         let tenant = config::tenant_by_number(read, key.partition, key.tenant)?;
         if tenant.is_some_and(|tenant| removal.has_objects_left(&tenant)) || !is_waiting(read, &key)? {
             return Ok(Some(AdvanceTenantRemoval {
@@ -37,12 +40,12 @@ pub fn tenant_step(read: &dyn Read) -> Result<Option<AdvanceTenantRemoval>, Stor
 
 /// Whether a tenant's removal must wait, because its deliveries are still being cancelled or its payloads are still
 /// being erased.
-pub(crate) fn is_waiting(read: &dyn Read, key: &TenantRemovalKey) -> Result<bool, StoreError> {
+pub(crate) fn is_waiting(read: &dyn StoreReader, key: &TenantRemovalKey) -> Result<bool, StoreError> {
     let own = KeyRange::prefix(&prefix(&[&key.partition, &key.tenant]));
     let erasure = ExpungeKey {
         partition: key.partition,
         tenant: key.tenant,
     };
-    Ok(!tables::rows::<RemovalKey>(read, own, 1)?.is_empty()
+    Ok(!tables::read_rows::<RemovalKey>(read, own, 1)?.is_empty()
         || tables::get(read, &erasure)?.is_some_and(|erasure| erasure.ended.is_none()))
 }

@@ -5,12 +5,12 @@ use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 
 use crate::keys::ReplayKey;
-use crate::store::{Read, StoreError};
+use crate::store::{StoreError, StoreReader};
 use crate::tables;
 
 /// Returns the tenant's replay with this request id.
-pub fn replay(
-    read: &dyn Read,
+pub fn find_by_request_id(
+    read: &dyn StoreReader,
     tenant: &Tenant,
     request_id: &str,
 ) -> Result<Option<ReplayRecord>, StoreError> {

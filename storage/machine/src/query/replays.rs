@@ -11,16 +11,16 @@ use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::command::{PassedBy, is_served, range, takes, waits_since_before};
-use crate::keys::{DestinationKey, DueKey, Key, prefix};
-use crate::query::events::first_since;
-use crate::query::page::{Budget, Look, just_after};
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::{self, more};
+use crate::command::{SkippedRange, delivery_range, is_included, is_selected, was_waiting_before};
+use crate::keys::{DestinationKey, DueKey, TableKey, prefix};
+use crate::query::events::first_event_since;
+use crate::query::page::{PageBudget, PageBuilder, successor_key};
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if};
 
 /// Selects the deliveries of a time-range replay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Wanted {
+pub struct ReplaySelection {
     /// Only deliveries of events accepted at or after this time.
     pub since: Timestamp,
     /// Only deliveries of events accepted before this time. [`Timestamp::MAX`] means up to now.
@@ -28,14 +28,14 @@ pub struct Wanted {
     /// Whether to skip deliveries that succeeded.
     pub failed_only: bool,
     /// Whether to include deliveries that a transform cancelled.
-    pub cancelled_too: bool,
+    pub include_cancelled: bool,
     /// Whether to include deliveries that the filters of an earlier replay excluded.
-    pub excluded_too: bool,
+    pub include_excluded: bool,
 }
 
 /// The number of deliveries in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Counts {
+pub struct StateCounts {
     /// Deliveries that are waiting for their next attempt.
     pub scheduled: u64,
     /// Deliveries that succeeded.
@@ -50,7 +50,7 @@ pub struct Counts {
     pub to_replay: u64,
 }
 
-impl Counts {
+impl StateCounts {
     fn add(&mut self, delivery: &Delivery, window: &JobWindow) {
         match delivery.state {
             DeliveryState::Scheduled { .. } => self.scheduled += 1,
@@ -60,61 +60,69 @@ impl Counts {
             DeliveryState::Discarded { .. } => self.discarded += 1,
             DeliveryState::Cancelled { .. } => {}
         }
-        self.to_replay += u64::from(takes(window, delivery));
+        self.to_replay += u64::from(is_selected(window, delivery));
     }
 }
 
 /// One interval of the time range, with its counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct IntervalCounts {
     /// The start of the interval. It ends at the start of the next one, or at the end of the range.
     pub start: Timestamp,
     /// The interval's deliveries by state.
-    pub counts: Counts,
+    pub counts: StateCounts,
 }
 
 /// The result of counting deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Counted {
+pub struct ReplayCounts {
     /// The intervals, in order.
-    pub parts: Vec<Part>,
+    pub parts: Vec<IntervalCounts>,
     /// An opaque cursor, if the count is incomplete. Pass it back with the same query to continue.
     pub next: Option<Vec<u8>>,
 }
 
-/// Converts the selection `wanted` to a `JobWindow`, which adds the log positions of both ends of the time range.
-pub fn window(read: &dyn Read, of: (Partition, TenantNo), wanted: Wanted) -> Result<JobWindow, StoreError> {
+/// Converts the selection `selection` to a `JobWindow`, which adds the log positions of both ends of the time range.
+pub fn resolve_window(
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
+    selection: ReplaySelection,
+) -> Result<JobWindow, StoreError> {
     Ok(JobWindow {
-        since: wanted.since,
-        until: wanted.until,
-        failed_only: wanted.failed_only,
-        include_cancelled: wanted.cancelled_too,
-        include_excluded: wanted.excluded_too,
-        first: place(read, of, wanted.since)?,
-        end: place(read, of, wanted.until)?,
+        since: selection.since,
+        until: selection.until,
+        failed_only: selection.failed_only,
+        include_cancelled: selection.include_cancelled,
+        include_excluded: selection.include_excluded,
+        first: first_seq_since(read, tenant_key, selection.since)?,
+        end: first_seq_since(read, tenant_key, selection.until)?,
     })
 }
 
 /// Returns the position of the first event at or after `time`, or a position after all events.
-fn place(read: &dyn Read, of: (Partition, TenantNo), time: Timestamp) -> Result<EventSeq, StoreError> {
-    let mut budget = Budget { rows: 1, reads: 0 };
-    first_since::<()>(read, of, time, &mut Look::new(&mut budget))
+fn first_seq_since(
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
+    time: Timestamp,
+) -> Result<EventSeq, StoreError> {
+    let mut budget = PageBudget { rows: 1, reads: 0 };
+    first_event_since::<()>(read, tenant_key, time, &mut PageBuilder::new(&mut budget))
 }
 
 /// Counts the deliveries of a tenant or destination, with the time range split into `parts` intervals. It reads at most
 /// `reads` deliveries. Like a tenant-wide replay, a tenant-wide count skips paused and disabled destinations.
-pub fn count(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
+pub fn count_deliveries(
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
     destination: Option<DestinationNo>,
-    wanted: Wanted,
+    selection: ReplaySelection,
     parts: u32,
     from: Option<&[u8]>,
     reads: usize,
-) -> Result<Counted, StoreError> {
-    let mut counter = Counter {
+) -> Result<ReplayCounts, StoreError> {
+    let mut counter = DeliveryCounter {
         read,
-        window: window(read, of, wanted)?,
+        window: resolve_window(read, tenant_key, selection)?,
         parts: Vec::new(),
         starts: Vec::new(),
         from: from.and_then(DeliveryKey::decode),
@@ -122,14 +130,14 @@ pub fn count(
         reads,
         more: false,
     };
-    for start in starts(wanted.since, wanted.until, parts) {
-        counter.starts.push(place(read, of, start)?);
-        counter.parts.push(Part {
+    for start in interval_starts(selection.since, selection.until, parts) {
+        counter.starts.push(first_seq_since(read, tenant_key, start)?);
+        counter.parts.push(IntervalCounts {
             start,
-            counts: Counts::default(),
+            counts: StateCounts::default(),
         });
     }
-    let (partition, tenant) = of;
+    let (partition, tenant) = tenant_key;
     let key = |destination| DestinationKey {
         partition,
         tenant,
@@ -137,7 +145,7 @@ pub fn count(
     };
     match destination {
         Some(destination) => {
-            let _end = counter.destination(&key(destination))?;
+            let _end = counter.count_destination(&key(destination))?;
         }
         None => {
             let mut range = KeyRange::prefix(&prefix(&[&partition, &tenant]));
@@ -147,31 +155,35 @@ pub fn count(
             tables::scan(
                 read,
                 range,
-                |place: DestinationKey, row: Destination| match is_served(&row) {
-                    true => counter.destination(&place),
-                    false => Ok(more(true)),
+                |destination_key: DestinationKey, row: Destination| match is_included(&row) {
+                    true => counter.count_destination(&destination_key),
+                    false => Ok(continue_if(true)),
                 },
             )?;
         }
     }
-    Ok(Counted {
+    Ok(ReplayCounts {
         parts: counter.parts,
         next: counter.last.filter(|_| counter.more).map(|last| last.encode()),
     })
 }
 
 /// Splits a time range into `parts` equal intervals, and returns their starts.
-pub(crate) fn starts(since: Timestamp, until: Timestamp, parts: u32) -> impl Iterator<Item = Timestamp> {
+pub(crate) fn interval_starts(
+    since: Timestamp,
+    until: Timestamp,
+    parts: u32,
+) -> impl Iterator<Item = Timestamp> {
     let length = until.since(since).0;
     let parts = u64::from(parts.max(1)).min(length.max(1));
     // Multiply in two steps, because `length * part` could overflow.
     (0..parts).map(move |part| since.plus(Span(length / parts * part + length % parts * part / parts)))
 }
 
-struct Counter<'r> {
-    read: &'r dyn Read,
+struct DeliveryCounter<'r> {
+    read: &'r dyn StoreReader,
     window: JobWindow,
-    parts: Vec<Part>,
+    parts: Vec<IntervalCounts>,
     /// The first event of each interval.
     starts: Vec<EventSeq>,
     from: Option<DeliveryKey>,
@@ -180,16 +192,16 @@ struct Counter<'r> {
     more: bool,
 }
 
-impl Counter<'_> {
-    fn destination(&mut self, place: &DestinationKey) -> Result<ControlFlow<()>, StoreError> {
-        let mut range = range(place, &self.window);
+impl DeliveryCounter<'_> {
+    fn count_destination(&mut self, destination_key: &DestinationKey) -> Result<ControlFlow<()>, StoreError> {
+        let mut range = delivery_range(destination_key, &self.window);
         if let Some(from) = &self.from {
-            range.start = range.start.max(just_after(&from.encode()));
+            range.start = range.start.max(successor_key(&from.encode()));
         }
         tables::scan(self.read, range, |key: DeliveryKey, row: Delivery| {
             if self.reads == 0 {
                 self.more = true;
-                return Ok(more(false));
+                return Ok(continue_if(false));
             }
             self.reads -= 1;
             self.last = Some(key);
@@ -197,9 +209,9 @@ impl Counter<'_> {
             if let Some(part) = self.parts.get_mut(part.saturating_sub(1)) {
                 part.counts.add(&row, &self.window);
             }
-            Ok(more(true))
+            Ok(continue_if(true))
         })?;
-        Ok(more(!self.more))
+        Ok(continue_if(!self.more))
     }
 }
 
@@ -208,12 +220,12 @@ impl Counter<'_> {
 ///
 /// The leader passes the result to the job's next step, which jumps over the series. Replaying a few failures among
 /// millions of deliveries then takes only a few steps.
-pub fn passed_by(
-    read: &dyn Read,
+pub fn find_skipped_range(
+    read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     job: &Job,
     reads: usize,
-) -> Result<Option<PassedBy>, StoreError> {
+) -> Result<Option<SkippedRange>, StoreError> {
     let destination = match job.destination {
         DestinationNo(0) => job.cursor.destination,
         number => number,
@@ -224,41 +236,41 @@ pub fn passed_by(
     else {
         return Ok(None);
     };
-    let place = DestinationKey {
+    let destination_key = DestinationKey {
         partition,
         tenant,
         destination,
     };
-    let met = DeliveryKey {
+    let cursor_key = DeliveryKey {
         partition,
         tenant,
         destination,
         seq: job.cursor.seq,
     };
-    let mut range = range(&place, &window);
-    range.start = range.start.max(just_after(&met.encode()));
-    let (mut to, mut looked) = (job.cursor, 0);
+    let mut range = delivery_range(&destination_key, &window);
+    range.start = range.start.max(successor_key(&cursor_key.encode()));
+    let (mut to, mut scanned) = (job.cursor, 0);
     tables::scan(read, range, |key: DeliveryKey, row: Delivery| {
-        if looked >= reads || takes(&window, &row) {
-            return Ok(more(false));
+        if scanned >= reads || is_selected(&window, &row) {
+            return Ok(continue_if(false));
         }
-        looked += 1;
+        scanned += 1;
         to.seq = key.seq;
-        Ok(more(true))
+        Ok(continue_if(true))
     })?;
-    let deliveries = u64::try_from(looked).unwrap_or(u64::MAX);
-    Ok((looked > limits::JOB_STEP_READ_MAX).then_some(PassedBy { to, deliveries }))
+    let deliveries = u64::try_from(scanned).unwrap_or(u64::MAX);
+    Ok((scanned > limits::JOB_STEP_READ_MAX).then_some(SkippedRange { to, deliveries }))
 }
 
 /// Counts a destination's deliveries that are waiting for a retry. Returns `None` if counting would read more than
 /// `reads` deliveries.
-pub fn waiting(
-    read: &dyn Read,
+pub fn count_waiting(
+    read: &dyn StoreReader,
     queue: QueueKey,
     now: Timestamp,
     reads: usize,
 ) -> Result<Option<u64>, StoreError> {
-    let of_queue = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
+    let queue_prefix = prefix(&[&queue.shard, &queue.tenant, &queue.destination]);
     let range = KeyRange {
         start: prefix(&[
             &queue.shard,
@@ -266,13 +278,13 @@ pub fn waiting(
             &queue.destination,
             &now.plus(Span(1)),
         ]),
-        ..KeyRange::prefix(&of_queue)
+        ..KeyRange::prefix(&queue_prefix)
     };
-    let (mut found, mut looked) = (0, 0);
+    let (mut found, mut scanned) = (0, 0);
     tables::scan_keys(read, range, |row: DueKey| {
-        looked += 1;
-        if looked > reads {
-            return Ok(more(false));
+        scanned += 1;
+        if scanned > reads {
+            return Ok(continue_if(false));
         }
         let delivery = DeliveryKey {
             partition: queue.shard.partition(),
@@ -281,8 +293,8 @@ pub fn waiting(
             seq: row.seq,
         };
         let delivery = tables::get(read, &delivery)?;
-        found += u64::from(delivery.is_some_and(|delivery| waits_since_before(&delivery, Timestamp::MAX)));
-        Ok(more(true))
+        found += u64::from(delivery.is_some_and(|delivery| was_waiting_before(&delivery, Timestamp::MAX)));
+        Ok(continue_if(true))
     })?;
-    Ok((looked <= reads).then_some(found))
+    Ok((scanned <= reads).then_some(found))
 }

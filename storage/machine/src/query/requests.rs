@@ -8,33 +8,36 @@ use pushrail_model::time::Span;
 
 use crate::command::PutDestination;
 use crate::requests;
-use crate::store::{Read, StoreError};
+use crate::store::{StoreError, StoreReader};
 
-pub use crate::requests::{Act, Asked, Object};
+pub use crate::requests::{RequestIdentity, RequestOperation, RequestTarget};
 
 /// A request that was already applied.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Remembered {
-    /// The hash of the request's content; see [`creation_content`] and [`rotation_content`].
+pub struct AppliedRequest {
+    /// The hash of the request's content; see [`creation_hash`] and [`rotation_hash`].
     pub content_hash: u128,
     /// Whether the tenant, destination or route that the request applied to still exists.
-    pub stands: bool,
+    pub object_exists: bool,
 }
 
 /// Looks up a request that was applied earlier. Returns `None` if no result is stored for the request.
-pub fn remembered(read: &dyn Read, asked: &Asked<'_>) -> Result<Option<Remembered>, StoreError> {
-    let Some(known) = requests::known(read, asked)? else {
+pub fn find_applied(
+    read: &dyn StoreReader,
+    request: &RequestIdentity<'_>,
+) -> Result<Option<AppliedRequest>, StoreError> {
+    let Some(known) = requests::find_stored(read, request)? else {
         return Ok(None);
     };
-    Ok(Some(Remembered {
+    Ok(Some(AppliedRequest {
         content_hash: known.content_hash,
-        stands: requests::exists(read, asked, &known.led)?,
+        object_exists: requests::object_exists(read, request, &known.result)?,
     }))
 }
 
 /// Returns the hash that a repeated request to create a destination must match. The hash excludes the credential,
 /// because a node may generate a new credential for each repeat.
-pub fn creation_content(command: &PutDestination) -> u128 {
+pub fn creation_hash(command: &PutDestination) -> u128 {
     requests::content_hash(&PutDestination {
         spec: DestinationSpec {
             credential: Bytes::new(),
@@ -49,6 +52,6 @@ pub fn creation_content(command: &PutDestination) -> u128 {
 
 /// Returns the hash that a repeated request to rotate a credential must match. The hash excludes the credential,
 /// because a node may generate a new credential for each repeat.
-pub fn rotation_content(overlap: Span) -> u128 {
+pub fn rotation_hash(overlap: Span) -> u128 {
     u128::from(overlap.0)
 }

@@ -8,12 +8,12 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::keys::{MinuteCountsKey, prefix};
-use crate::store::{Direction, KeyRange, Read, StoreError, prefix_end};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader, prefix_end};
 use crate::tables;
 
 /// Selects the counters to read: those of one destination, of one tenant or of the whole cluster.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Scope {
+pub struct StatsScope {
     /// The tenant, or `None` for all tenants.
     pub tenant: Option<(Partition, TenantNo)>,
     /// The tenant's destination, or `None` for all of them.
@@ -22,7 +22,7 @@ pub struct Scope {
 
 /// A destination's counters for one minute.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Minute {
+pub struct MinuteStats {
     /// The tenant's partition.
     pub partition: Partition,
     /// The tenant.
@@ -30,26 +30,26 @@ pub struct Minute {
     /// The destination.
     pub destination: DestinationNo,
     /// The start of the minute.
-    pub begins: Timestamp,
+    pub starts_at: Timestamp,
     /// The counters.
-    pub counted: AttemptCounters,
+    pub counts: AttemptCounters,
 }
 
-/// Calls `show` with the counters of each destination and minute, from the minute that contains `since` up to `until`.
+/// Calls `visitor` with the counters of each destination and minute, from the minute that contains `since` up to `until`.
 /// The hours are visited in order.
-pub fn minutes(
-    read: &dyn Read,
-    scope: Scope,
+pub fn scan_minutes(
+    read: &dyn StoreReader,
+    scope: StatsScope,
     since: Timestamp,
     until: Timestamp,
-    mut show: impl FnMut(Minute) -> ControlFlow<()>,
+    mut visitor: impl FnMut(MinuteStats) -> ControlFlow<()>,
 ) -> Result<(), StoreError> {
     const MINUTE: u64 = Span::from_secs(60).0;
     let since = Timestamp(since.0 / MINUTE * MINUTE);
     let mut next = Some(since.hour());
     let mut ended = false;
     while let Some(hour) = next.take().filter(|hour| *hour <= until.hour()) {
-        let of_scope = match (scope.tenant, scope.destination) {
+        let scope_prefix = match (scope.tenant, scope.destination) {
             (Some((partition, tenant)), Some(destination)) => {
                 prefix(&[&hour, &partition, &tenant, &destination])
             }
@@ -58,20 +58,20 @@ pub fn minutes(
         };
         tables::scan(
             read,
-            KeyRange::prefix(&of_scope),
-            |key: MinuteCountsKey, counted| {
-                let begins = key.begins();
-                if begins >= since && begins < until {
-                    let minute = Minute {
+            KeyRange::prefix(&scope_prefix),
+            |key: MinuteCountsKey, counts| {
+                let starts_at = key.start_time();
+                if starts_at >= since && starts_at < until {
+                    let minute = MinuteStats {
                         partition: key.partition,
                         tenant: key.tenant,
                         destination: key.destination,
-                        begins,
-                        counted,
+                        starts_at,
+                        counts,
                     };
-                    ended = show(minute).is_break();
+                    ended = visitor(minute).is_break();
                 }
-                Ok(tables::more(!ended))
+                Ok(tables::continue_if(!ended))
             },
         )?;
         if let Some(start) = prefix_end(&prefix(&[&hour])).filter(|_| !ended && hour < until.hour()) {
@@ -83,7 +83,7 @@ pub fn minutes(
             };
             tables::scan_keys(read, later, |key: MinuteCountsKey| {
                 next = Some(key.hour);
-                Ok(tables::more(false))
+                Ok(tables::continue_if(false))
             })?;
         }
     }

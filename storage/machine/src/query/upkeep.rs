@@ -3,10 +3,10 @@
 
 pub mod buckets;
 pub mod events;
+pub mod expired_dead_letters;
 pub mod failing;
 pub mod held;
 pub mod index;
-pub mod letters;
 pub mod requests;
 pub mod retained;
 
@@ -15,12 +15,12 @@ use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
 
 use crate::keys::TenantKey;
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
 /// A tenant with its retention settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Keeper {
+pub struct TenantRetention {
     /// The tenant's partition.
     pub partition: Partition,
     /// The tenant's number.
@@ -30,12 +30,12 @@ pub struct Keeper {
 }
 
 /// Returns all tenants, in key order.
-pub fn keepers(read: &dyn Read) -> Result<Vec<Keeper>, StoreError> {
-    let rows = tables::rows::<TenantKey>(read, KeyRange::prefix(&[]), usize::MAX)?;
-    let keepers = rows.into_iter().map(|(key, tenant)| Keeper {
+pub fn tenant_retentions(read: &dyn StoreReader) -> Result<Vec<TenantRetention>, StoreError> {
+    let rows = tables::read_rows::<TenantKey>(read, KeyRange::prefix(&[]), usize::MAX)?;
+    let retentions = rows.into_iter().map(|(key, tenant)| TenantRetention {
         partition: key.partition,
         tenant: key.tenant,
         retention: tenant.retention,
     });
-    Ok(keepers.collect())
+    Ok(retentions.collect())
 }

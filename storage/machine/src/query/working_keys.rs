@@ -3,17 +3,21 @@
 use pushrail_model::ids::EventId;
 
 use crate::command::SealedKey;
-use crate::keys::{HeldKeyKey, Key};
-use crate::query::page::just_after;
-use crate::store::{KeyRange, Read, StoreError};
+use crate::keys::{TableKey, WorkingKeyRowKey};
+use crate::query::page::successor_key;
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
 /// Returns up to `limit` keys of all tenants, starting after `after`.
-pub fn list(read: &dyn Read, after: Option<&SealedKey>, limit: usize) -> Result<Vec<SealedKey>, StoreError> {
+pub fn list(
+    read: &dyn StoreReader,
+    after: Option<&SealedKey>,
+    limit: usize,
+) -> Result<Vec<SealedKey>, StoreError> {
     let mut range = KeyRange::prefix(&[]);
     if let Some(SealedKey { tenant, event, .. }) = after {
-        range.start = just_after(
-            &HeldKeyKey {
+        range.start = successor_key(
+            &WorkingKeyRowKey {
                 partition: event.partition,
                 tenant: *tenant,
                 seq: event.seq,
@@ -21,12 +25,12 @@ pub fn list(read: &dyn Read, after: Option<&SealedKey>, limit: usize) -> Result<
             .encode(),
         );
     }
-    let rows = tables::rows::<HeldKeyKey>(read, range, limit)?.into_iter();
-    let keys = rows.map(|(place, held)| SealedKey {
-        tenant: place.tenant,
+    let rows = tables::read_rows::<WorkingKeyRowKey>(read, range, limit)?.into_iter();
+    let keys = rows.map(|(row_key, held)| SealedKey {
+        tenant: row_key.tenant,
         event: EventId {
-            partition: place.partition,
-            seq: place.seq,
+            partition: row_key.partition,
+            seq: row_key.seq,
         },
         sealed: held.key.sealed,
     });

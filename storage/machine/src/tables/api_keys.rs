@@ -3,8 +3,8 @@
 use pushrail_model::api_key::{ApiKey, DenialSummary, Role};
 
 use crate::codec::wire::{choice, message};
-use crate::keys::{ApiKeyKey, DeniedKey};
-use crate::tables::Row;
+use crate::keys::{ApiKeyKey, DeniedRequestsKey};
+use crate::tables::RowKey;
 
 choice!(
     Role = Role {
@@ -39,10 +39,10 @@ message!(
     }
 );
 
-impl Row for ApiKeyKey {
+impl RowKey for ApiKeyKey {
     type Value = ApiKey;
 }
 
-impl Row for DeniedKey {
+impl RowKey for DeniedRequestsKey {
     type Value = DenialSummary;
 }

@@ -11,16 +11,16 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
 use crate::keys::{CertificateWarningKey, prefix};
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::{self, Mark};
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::{self, MarkerKey};
 use crate::txn::Txn;
 
 /// The tag of `CertificateWarningKey`.
 const TAG: u8 = 160;
 
-impl Mark for CertificateWarningKey {}
+impl MarkerKey for CertificateWarningKey {}
 
-pub(crate) fn key(
+pub(crate) fn warning_key(
     (partition, tenant, destination): DestinationRef,
     expires: Timestamp,
 ) -> CertificateWarningKey {
@@ -44,18 +44,18 @@ pub(crate) fn set_expiry(
     if before == expires {
         return;
     }
-    let of = (partition, tenant, destination.number);
+    let destination_ref = (partition, tenant, destination.number);
     if let Some(before) = before {
-        tables::delete(txn, &key(of, before));
+        tables::delete(txn, &warning_key(destination_ref, before));
     }
     if let Some(expires) = expires {
-        tables::mark(txn, &key(of, expires));
+        tables::put_marker(txn, &warning_key(destination_ref, expires));
     }
 }
 
 /// Returns the first `limit` pending warnings for certificates that expire before `until`.
-pub(crate) fn pending(
-    read: &dyn Read,
+pub(crate) fn list_pending(
+    read: &dyn StoreReader,
     until: Timestamp,
     limit: usize,
 ) -> Result<Vec<CertificateWarningKey>, StoreError> {
@@ -66,7 +66,7 @@ pub(crate) fn pending(
     let mut keys = Vec::new();
     tables::scan_keys(read, range, |key: CertificateWarningKey| {
         keys.push(key);
-        Ok(tables::more(keys.len() < limit))
+        Ok(tables::continue_if(keys.len() < limit))
     })?;
     Ok(keys)
 }

@@ -5,7 +5,7 @@ use pushrail_model::change::ChangeLink;
 
 use crate::codec::wire::message;
 use crate::keys::ChangeHeadKey;
-use crate::tables::Row;
+use crate::tables::RowKey;
 
 /// The end of the hash chain that links a tenant's change log entries. The tenant's next entry links to this hash.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -25,6 +25,6 @@ message!(
     }
 );
 
-impl Row for ChangeHeadKey {
+impl RowKey for ChangeHeadKey {
     type Value = ChangeHead;
 }

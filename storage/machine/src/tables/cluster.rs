@@ -6,9 +6,11 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
-use crate::keys::{ClockKey, ClusterKey, FormatKey, MemberKey, NextTenantKey, RestoredKey, VerificationKey};
-use crate::store::{Read, StoreError};
-use crate::tables::{Row, get};
+use crate::keys::{
+    ClockKey, ClusterKey, FormatKey, MemberKey, NextTenantKey, RestoreOriginKey, VerificationKey,
+};
+use crate::store::{StoreError, StoreReader};
+use crate::tables::{RowKey, get};
 
 /// The cluster's identity.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +25,7 @@ pub struct ClusterRow {
 
 /// Marks a cluster that was restored and has not been resumed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Restored {
+pub struct RestoreOrigin {
     /// The id of the cluster that the data came from.
     pub source: u128,
     /// The time of the last log entry in the restored data. Everything that the restored cluster does has a later
@@ -33,7 +35,7 @@ pub struct Restored {
 
 /// An entry at which the nodes compare their states.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Verification {
+pub struct VerificationPoint {
     /// The entry's index.
     pub index: LogIndex,
     /// The entry's time.
@@ -42,11 +44,11 @@ pub struct Verification {
 
 /// The cluster time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Clock(pub(crate) Timestamp);
+pub(crate) struct ClockRow(pub(crate) Timestamp);
 
 /// The data format, and the mapping from log indexes to ids. Without this row, the data format is 1.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Format {
+pub(crate) struct FormatRow {
     pub(crate) format: u32,
     /// The term of the last applied entry.
     pub(crate) term: u64,
@@ -71,9 +73,9 @@ message!(
         created
     }
 );
-message!(Clock = Clock { 0: now });
+message!(ClockRow = Clock { 0: now });
 message!(
-    Format = Format {
+    FormatRow = Format {
         format,
         term,
         id_offset
@@ -86,43 +88,43 @@ message!(
     }
 );
 message!(
-    Restored = Restored {
+    RestoreOrigin = Restored {
         source: (source_high, source_low),
         data_time
     }
 );
-message!(Verification = Verification { index, at });
+message!(VerificationPoint = Verification { index, at });
 
-impl Row for RestoredKey {
-    type Value = Restored;
+impl RowKey for RestoreOriginKey {
+    type Value = RestoreOrigin;
 }
 
-impl Row for VerificationKey {
-    type Value = Verification;
+impl RowKey for VerificationKey {
+    type Value = VerificationPoint;
 }
 
-impl Row for ClockKey {
-    type Value = Clock;
+impl RowKey for ClockKey {
+    type Value = ClockRow;
 }
 
-impl Row for ClusterKey {
+impl RowKey for ClusterKey {
     type Value = ClusterRow;
 }
 
-impl Row for FormatKey {
-    type Value = Format;
+impl RowKey for FormatKey {
+    type Value = FormatRow;
 }
 
-impl Row for MemberKey {
+impl RowKey for MemberKey {
     type Value = DesiredMember;
 }
 
-impl Row for NextTenantKey {
+impl RowKey for NextTenantKey {
     type Value = NextTenant;
 }
 
 /// Returns the initial values for the next tenant of `partition`.
-pub(crate) fn next_tenant(read: &dyn Read, partition: Partition) -> Result<NextTenant, StoreError> {
+pub(crate) fn next_tenant(read: &dyn StoreReader, partition: Partition) -> Result<NextTenant, StoreError> {
     let next = get(read, &NextTenantKey { partition })?;
     Ok(next.unwrap_or(NextTenant {
         number: TenantNo(1),
@@ -131,6 +133,6 @@ pub(crate) fn next_tenant(read: &dyn Read, partition: Partition) -> Result<NextT
 }
 
 /// Returns the cluster time, which is zero before the first entry.
-pub(crate) fn clock(read: &dyn Read) -> Result<Timestamp, StoreError> {
-    Ok(get(read, &ClockKey {})?.map_or(Timestamp::ZERO, |Clock(now)| now))
+pub(crate) fn clock(read: &dyn StoreReader) -> Result<Timestamp, StoreError> {
+    Ok(get(read, &ClockKey {})?.map_or(Timestamp::ZERO, |ClockRow(now)| now))
 }

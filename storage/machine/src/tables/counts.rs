@@ -5,10 +5,10 @@ use bytes::Bytes;
 use pushrail_model::health::{AttemptCounters, LastFailure, LatestAttempts};
 use pushrail_model::time::Timestamp;
 
-use crate::codec::wire::{Field, message};
+use crate::codec::wire::{WireField, message};
 use crate::codec::{DecodeError, proto};
 use crate::keys::{CauseCountKey, CauseCountingKey, DestinationCountsKey, MinuteCountsKey, ShardCountKey};
-use crate::tables::Row;
+use crate::tables::RowKey;
 
 /// The number of a destination's deliveries in each state.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -40,16 +40,16 @@ pub(crate) struct CauseCount(pub(crate) u64);
 /// The progress of counting dead letters by cause. The per-cause counters include every dead letter up to this
 /// position, and none after it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct CauseCounting {
+pub(crate) struct CauseCountProgress {
     /// The last key that was counted, or empty at the start.
     pub(crate) counted_to: Bytes,
     /// Whether all dead letters have been counted.
     pub(crate) done: bool,
 }
 
-impl CauseCounting {
+impl CauseCountProgress {
     /// Whether the counters include the dead letter at `key`.
-    pub(crate) fn holds(&self, key: &[u8]) -> bool {
+    pub(crate) fn covers(&self, key: &[u8]) -> bool {
         self.done || key <= self.counted_to.as_ref()
     }
 }
@@ -83,7 +83,7 @@ message!(
 );
 
 /// The protobuf field is omitted if no attempt has been counted.
-impl Field<Option<proto::Latest>> for LatestAttempts {
+impl WireField<Option<proto::Latest>> for LatestAttempts {
     fn to_field(&self) -> Option<proto::Latest> {
         (*self != Self::default()).then(|| proto::Latest {
             delivered: self.delivered.to_field(),
@@ -102,7 +102,7 @@ impl Field<Option<proto::Latest>> for LatestAttempts {
             delivered: found.delivered.map(Timestamp),
             failures: found.failures,
             failing_since: found.failing_since.map(Timestamp),
-            last_failure: Field::from_field(found.last_failure, name)?,
+            last_failure: WireField::from_field(found.last_failure, name)?,
             failing: found.failing.map(Timestamp),
             recovered: found.recovered.map(Timestamp),
             failed_earlier: found.failed_earlier.map(Timestamp),
@@ -110,25 +110,25 @@ impl Field<Option<proto::Latest>> for LatestAttempts {
     }
 }
 message!(CauseCount = CauseCount { 0: dead });
-message!(CauseCounting = CauseCounting { counted_to, done });
+message!(CauseCountProgress = CauseCounting { counted_to, done });
 message!(ShardCount = ShardCount { 0: scheduled });
 
-impl Row for DestinationCountsKey {
+impl RowKey for DestinationCountsKey {
     type Value = DestinationCounts;
 }
 
-impl Row for MinuteCountsKey {
+impl RowKey for MinuteCountsKey {
     type Value = AttemptCounters;
 }
 
-impl Row for CauseCountKey {
+impl RowKey for CauseCountKey {
     type Value = CauseCount;
 }
 
-impl Row for CauseCountingKey {
-    type Value = CauseCounting;
+impl RowKey for CauseCountingKey {
+    type Value = CauseCountProgress;
 }
 
-impl Row for ShardCountKey {
+impl RowKey for ShardCountKey {
     type Value = ShardCount;
 }

@@ -4,7 +4,7 @@ use pushrail_model::event_types::{RegisteredType, TypeDocuments};
 
 use crate::codec::wire::message;
 use crate::keys::{EventTypeKey, TypeCountsKey, TypeDocumentsKey};
-use crate::tables::Row;
+use crate::tables::RowKey;
 
 /// The first byte of every `EventTypeKey`.
 pub(crate) const TYPES_TAG: u8 = 100;
@@ -40,14 +40,14 @@ message!(
     }
 );
 
-impl Row for EventTypeKey {
+impl RowKey for EventTypeKey {
     type Value = RegisteredType;
 }
 
-impl Row for TypeDocumentsKey {
+impl RowKey for TypeDocumentsKey {
     type Value = TypeDocuments;
 }
 
-impl Row for TypeCountsKey {
+impl RowKey for TypeCountsKey {
     type Value = TypeCounts;
 }

@@ -6,12 +6,12 @@ use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
 use crate::keys::ExpungeKey;
-use crate::tables::Row;
+use crate::tables::RowKey;
 
 /// The progress of erasing a tenant's payloads. The erasure processes the events first. It then processes the attempts
 /// separately, because attempts can be kept for longer than their events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Expunge {
+pub struct ExpungeProgress {
     /// The id of the request that started the erasure.
     pub(crate) request_id: String,
     /// The caller.
@@ -29,7 +29,7 @@ pub struct Expunge {
 }
 
 message!(
-    Expunge = Expunge {
+    ExpungeProgress = Expunge {
         request_id,
         actor,
         started,
@@ -40,6 +40,6 @@ message!(
     }
 );
 
-impl Row for ExpungeKey {
-    type Value = Expunge;
+impl RowKey for ExpungeKey {
+    type Value = ExpungeProgress;
 }

@@ -4,12 +4,12 @@ use pushrail_model::ids::EventId;
 use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
-use crate::keys::KeptKeyKey;
-use crate::tables::Row;
+use crate::keys::IdempotencyRecordKey;
+use crate::tables::RowKey;
 
 /// An idempotency key that is in use.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct KeptKey {
+pub(crate) struct IdempotencyRecord {
     /// The caller's key.
     pub(crate) key: String,
     /// The hash of the event's content. A repeated request must have the same hash.
@@ -23,7 +23,7 @@ pub(crate) struct KeptKey {
 }
 
 message!(
-    KeptKey = KeptKey {
+    IdempotencyRecord = KeptKey {
         key,
         content_hash: (content_hash_high, content_hash_low),
         event,
@@ -32,6 +32,6 @@ message!(
     }
 );
 
-impl Row for KeptKeyKey {
-    type Value = KeptKey;
+impl RowKey for IdempotencyRecordKey {
+    type Value = IdempotencyRecord;
 }

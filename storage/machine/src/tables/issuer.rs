@@ -7,10 +7,10 @@ use pushrail_model::time::Timestamp;
 
 use crate::changes;
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::IssuerKey;
-use crate::tables::requests::Led;
-use crate::tables::{self, Row};
+use crate::tables::requests::RequestResult;
+use crate::tables::{self, RowKey};
 
 message!(
     SigningKey = SigningKey {
@@ -22,18 +22,18 @@ message!(
 );
 message!(Issuer = Issuer { url, keys, version });
 
-impl Row for IssuerKey {
+impl RowKey for IssuerKey {
     type Value = Issuer;
 }
 
 /// Stores the next version of the issuer, and records the change in the change log. Returns the request's result.
-pub(crate) fn change(
-    context: &mut Context<'_, '_>,
+pub(crate) fn store_and_record(
+    context: &mut ApplyContext<'_, '_>,
     action: Action,
     (actor, request_id): (Option<&Actor>, &str),
     before: &Issuer,
     mut after: Issuer,
-) -> Led {
+) -> RequestResult {
     after.version = before.version + 1;
     tables::put(context.txn, &IssuerKey {}, &after);
     let details = ChangeDetails {
@@ -43,7 +43,7 @@ pub(crate) fn change(
         ..ChangeDetails::new(&TenantId::none(), "", action)
     };
     changes::record(context, actor, request_id, details);
-    Led {
+    RequestResult {
         tenant: TenantNo(0),
         object: 0,
         version: after.version,

@@ -7,13 +7,15 @@ use pushrail_model::destination::Destination;
 use pushrail_model::tenant::Tenant;
 
 use crate::codec::wire::message;
-use crate::keys::{DestinationKey, DestinationNameKey, FormerDestinationKey, Key, TenantKey, TenantNameKey};
-use crate::store::{Read, StoreError};
-use crate::tables::{Row, damaged, get};
+use crate::keys::{
+    DestinationKey, DestinationNameKey, RemovedDestinationKey, TableKey, TenantKey, TenantNameKey,
+};
+use crate::store::{StoreError, StoreReader};
+use crate::tables::{RowKey, damaged_error, get};
 
 /// The partition and number that a tenant's id maps to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct TenantPlace {
+pub(crate) struct TenantNameRow {
     /// The tenant's partition.
     pub(crate) partition: Partition,
     /// The tenant's number within the partition.
@@ -22,35 +24,35 @@ pub(crate) struct TenantPlace {
 
 /// The number that a destination's id maps to, within its tenant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct DestinationPlace(pub(crate) DestinationNo);
+pub(crate) struct DestinationNameRow(pub(crate) DestinationNo);
 
-message!(TenantPlace = TenantPlace { partition, number });
-message!(DestinationPlace = DestinationPlace { 0: number });
+message!(TenantNameRow = TenantPlace { partition, number });
+message!(DestinationNameRow = DestinationPlace { 0: number });
 
-impl Row for TenantNameKey {
-    type Value = TenantPlace;
+impl RowKey for TenantNameKey {
+    type Value = TenantNameRow;
 }
 
-impl Row for DestinationNameKey {
-    type Value = DestinationPlace;
+impl RowKey for DestinationNameKey {
+    type Value = DestinationNameRow;
 }
 
-impl Row for FormerDestinationKey {
-    type Value = DestinationPlace;
+impl RowKey for RemovedDestinationKey {
+    type Value = DestinationNameRow;
 }
 
 /// Returns the tenant with this id.
-pub(crate) fn tenant(read: &dyn Read, id: &TenantId) -> Result<Option<Tenant>, StoreError> {
-    let Some(place) = get(read, &TenantNameKey { id: id.clone() })? else {
+pub(crate) fn find_tenant(read: &dyn StoreReader, id: &TenantId) -> Result<Option<Tenant>, StoreError> {
+    let Some(name_row) = get(read, &TenantNameKey { id: id.clone() })? else {
         return Ok(None);
     };
     let key = TenantKey {
-        partition: place.partition,
-        tenant: place.number,
+        partition: name_row.partition,
+        tenant: name_row.number,
     };
     let tenant = get(read, &key)?;
     tenant.map(Some).ok_or_else(|| {
-        damaged(
+        damaged_error(
             TenantKey::TABLE,
             &key.encode(),
             "a public id maps to this row, but the row is missing",
@@ -59,15 +61,15 @@ pub(crate) fn tenant(read: &dyn Read, id: &TenantId) -> Result<Option<Tenant>, S
 }
 
 /// Returns the id of the tenant with this number, even if it has been removed.
-pub(crate) fn of_tenant(
-    read: &dyn Read,
+pub(crate) fn tenant_id(
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
 ) -> Result<TenantId, StoreError> {
     let key = TenantKey { partition, tenant };
     let row = get(read, &key)?;
     row.map(|tenant| tenant.id).ok_or_else(|| {
-        damaged(
+        damaged_error(
             TenantKey::TABLE,
             &key.encode(),
             "this tenant is missing, although another row belongs to it",
@@ -76,19 +78,19 @@ pub(crate) fn of_tenant(
 }
 
 /// Returns the id of the destination with this number, even if it has been removed.
-pub(crate) fn of_destination(
-    read: &dyn Read,
+pub(crate) fn destination_id(
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
     destination: DestinationNo,
 ) -> Result<DestinationId, StoreError> {
-    let named = named(read, partition, tenant, DestinationPlace(destination))?;
+    let named = load_destination(read, partition, tenant, DestinationNameRow(destination))?;
     Ok(named.id)
 }
 
 /// Returns the tenant's destination with this id.
-pub(crate) fn destination(
-    read: &dyn Read,
+pub(crate) fn find_destination(
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
     id: &DestinationId,
@@ -99,34 +101,34 @@ pub(crate) fn destination(
         id: id.clone(),
     };
     match get(read, &name)? {
-        Some(place) => named(read, partition, tenant, place).map(Some),
+        Some(name_row) => load_destination(read, partition, tenant, name_row).map(Some),
         None => Ok(None),
     }
 }
 
 /// Returns the last removed destination that had this id.
-pub(crate) fn former_destination(
-    read: &dyn Read,
+pub(crate) fn find_removed_destination(
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
     id: &DestinationId,
 ) -> Result<Option<Destination>, StoreError> {
-    let name = FormerDestinationKey {
+    let name = RemovedDestinationKey {
         partition,
         tenant,
         id: id.clone(),
     };
     match get(read, &name)? {
-        Some(place) => named(read, partition, tenant, place).map(Some),
+        Some(name_row) => load_destination(read, partition, tenant, name_row).map(Some),
         None => Ok(None),
     }
 }
 
-fn named(
-    read: &dyn Read,
+fn load_destination(
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
-    DestinationPlace(destination): DestinationPlace,
+    DestinationNameRow(destination): DestinationNameRow,
 ) -> Result<Destination, StoreError> {
     let key = DestinationKey {
         partition,
@@ -134,7 +136,7 @@ fn named(
         destination,
     };
     get(read, &key)?.ok_or_else(|| {
-        damaged(
+        damaged_error(
             DestinationKey::TABLE,
             &key.encode(),
             "this row is missing, although another row refers to it",

@@ -6,7 +6,7 @@ use pushrail_model::portal::{Logo, PortalSettings, Theme};
 
 use crate::codec::wire::{choice, message};
 use crate::keys::{PortalImageKey, PortalKey};
-use crate::tables::Row;
+use crate::tables::RowKey;
 
 /// The image of the portal's logo.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,10 +34,10 @@ message!(
 );
 message!(PortalImage = PortalImage { 0: image });
 
-impl Row for PortalKey {
+impl RowKey for PortalKey {
     type Value = PortalSettings;
 }
 
-impl Row for PortalImageKey {
+impl RowKey for PortalImageKey {
     type Value = PortalImage;
 }

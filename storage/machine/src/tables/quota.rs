@@ -3,10 +3,10 @@
 use pushrail_model::quota::{Quota, QuotaUse};
 
 use crate::codec::wire::message;
-use crate::context::Context;
+use crate::context::ApplyContext;
 use crate::keys::QuotaUseKey;
 use crate::store::StoreError;
-use crate::tables::{self, Row};
+use crate::tables::{self, RowKey};
 
 message!(
     QuotaUse = QuotaUse {
@@ -15,14 +15,14 @@ message!(
     }
 );
 
-impl Row for QuotaUseKey {
+impl RowKey for QuotaUseKey {
     type Value = QuotaUse;
 }
 
 /// Adds an accepted event to the tenant's quota usage. This never rejects the event, because nodes enforce the quota
 /// before they propose an event.
-pub(crate) fn spend(
-    context: &mut Context<'_, '_>,
+pub(crate) fn record_usage(
+    context: &mut ApplyContext<'_, '_>,
     key: &QuotaUseKey,
     quota: &Quota,
     bytes: u64,

@@ -5,11 +5,11 @@ use pushrail_model::time::Timestamp;
 
 use crate::codec::wire::message;
 use crate::keys::{AttemptKey, AttemptsByRecordKey, RecordOrderKey};
-use crate::tables::Row;
+use crate::tables::RowKey;
 
 /// The time from which attempts are also indexed by the order in which they were recorded.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct RecordOrderBegun(pub(crate) Timestamp);
+pub(crate) struct RecordOrderStart(pub(crate) Timestamp);
 
 /// Identifies an attempt within its tenant.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -26,7 +26,7 @@ pub(crate) struct RecordedAttempt {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct RecordedAttempts(pub(crate) Vec<RecordedAttempt>);
 
-message!(RecordOrderBegun = RecordOrderBegun { 0: at });
+message!(RecordOrderStart = RecordOrderBegun { 0: at });
 message!(
     RecordedAttempt = RecordedAttempt {
         destination,
@@ -39,17 +39,17 @@ message!(
 );
 message!(RecordedAttempts = RecordedAttempts { 0: attempts });
 
-impl Row for RecordOrderKey {
-    type Value = RecordOrderBegun;
+impl RowKey for RecordOrderKey {
+    type Value = RecordOrderStart;
 }
 
-impl Row for AttemptsByRecordKey {
+impl RowKey for AttemptsByRecordKey {
     type Value = RecordedAttempts;
 }
 
 impl AttemptsByRecordKey {
     /// Returns the key in the attempt log for one of the attempts that this index row lists.
-    pub(crate) fn attempt(&self, attempt: &RecordedAttempt) -> AttemptKey {
+    pub(crate) fn attempt_key(&self, attempt: &RecordedAttempt) -> AttemptKey {
         AttemptKey {
             day: attempt.start.day(),
             partition: self.partition,

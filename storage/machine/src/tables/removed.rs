@@ -6,14 +6,14 @@ use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId};
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
 
-use crate::codec::wire::{Field, message};
+use crate::codec::wire::{WireField, message};
 use crate::codec::{DecodeError, proto};
 use crate::keys::{RemovalKey, TenantRemovalKey};
-use crate::tables::Row;
+use crate::tables::RowKey;
 
 /// A removed destination that still has open deliveries.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Removal {
+pub(crate) struct DestinationRemoval {
     /// The tenant's id.
     pub(crate) tenant: TenantId,
     /// The destination's id.
@@ -25,16 +25,16 @@ pub(crate) struct Removal {
     /// The number of deliveries that have been cancelled so far.
     pub(crate) cancelled: u64,
     /// Where the next step starts in the queue. No scheduled delivery is before this position.
-    pub(crate) waiting: Reached,
+    pub(crate) waiting: RemovalCursor,
     /// Where the next step starts among the dead letters. No dead letter is before this position.
-    pub(crate) dead: Reached,
+    pub(crate) dead: RemovalCursor,
 }
 
 /// A position in a queue or among dead letters: the due time or failure time, and the event.
-pub(crate) type Reached = (Timestamp, EventSeq);
+pub(crate) type RemovalCursor = (Timestamp, EventSeq);
 
 message!(
-    Removal = Removal {
+    DestinationRemoval = Removal {
         tenant,
         destination,
         request_id,
@@ -45,12 +45,12 @@ message!(
     }
 );
 
-impl Row for RemovalKey {
-    type Value = Removal;
+impl RowKey for RemovalKey {
+    type Value = DestinationRemoval;
 }
 
 /// The protobuf field is omitted if the position is still at the start.
-impl Field<Option<proto::RemovalPlace>> for Reached {
+impl WireField<Option<proto::RemovalPlace>> for RemovalCursor {
     fn to_field(&self) -> Option<proto::RemovalPlace> {
         let (at, seq) = *self;
         (*self != Self::default()).then_some(proto::RemovalPlace {
@@ -61,12 +61,12 @@ impl Field<Option<proto::RemovalPlace>> for Reached {
     }
 
     fn from_field(found: Option<proto::RemovalPlace>, _: &'static str) -> Result<Self, DecodeError> {
-        let place = found.unwrap_or_default();
+        let cursor = found.unwrap_or_default();
         let seq = EventSeq {
-            index: place.index,
-            position: place.position,
+            index: cursor.index,
+            position: cursor.position,
         };
-        Ok((Timestamp(place.at), seq))
+        Ok((Timestamp(cursor.at), seq))
     }
 }
 
@@ -102,6 +102,6 @@ message!(
     }
 );
 
-impl Row for TenantRemovalKey {
+impl RowKey for TenantRemovalKey {
     type Value = TenantRemoval;
 }

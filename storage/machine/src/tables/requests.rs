@@ -3,25 +3,25 @@
 use pushrail_model::ids::TenantNo;
 use pushrail_model::time::Timestamp;
 
-use crate::codec::wire::{Pair, Wire};
+use crate::codec::wire::{WireFieldPair, WireMessage};
 use crate::codec::{DecodeError, proto};
 use crate::keys::RequestKey;
-use crate::tables::Row;
+use crate::tables::RowKey;
 
 /// The stored result of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct KnownRequest {
+pub(crate) struct StoredRequest {
     /// The hash of the request's content, without credentials. A request with the same id and another hash is rejected.
     pub(crate) content_hash: u128,
     /// The object and version that resulted from the request.
-    pub(crate) led: Led,
+    pub(crate) result: RequestResult,
     /// When the request was applied, in cluster time.
     pub(crate) at: Timestamp,
 }
 
 /// The object and version that resulted from a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Led {
+pub(crate) struct RequestResult {
     /// The tenant's number.
     pub(crate) tenant: TenantNo,
     /// Identifies the object. For a destination, this is its internal number. For a route, it is the number that the
@@ -31,7 +31,7 @@ pub(crate) struct Led {
     pub(crate) version: u64,
 }
 
-impl Wire for KnownRequest {
+impl WireMessage for StoredRequest {
     type Message = proto::KnownRequest;
 
     fn to_wire(&self) -> proto::KnownRequest {
@@ -39,17 +39,17 @@ impl Wire for KnownRequest {
         proto::KnownRequest {
             content_hash_high,
             content_hash_low,
-            tenant: self.led.tenant.0,
-            object: self.led.object,
-            version: self.led.version,
+            tenant: self.result.tenant.0,
+            object: self.result.object,
+            version: self.result.version,
             at: self.at.0,
         }
     }
 
     fn from_wire(message: proto::KnownRequest) -> Result<Self, DecodeError> {
         Ok(Self {
-            content_hash: Pair::join(message.content_hash_high, message.content_hash_low),
-            led: Led {
+            content_hash: WireFieldPair::join(message.content_hash_high, message.content_hash_low),
+            result: RequestResult {
                 tenant: TenantNo(message.tenant),
                 object: message.object,
                 version: message.version,
@@ -59,6 +59,6 @@ impl Wire for KnownRequest {
     }
 }
 
-impl Row for RequestKey {
-    type Value = KnownRequest;
+impl RowKey for RequestKey {
+    type Value = StoredRequest;
 }

@@ -4,8 +4,8 @@
 use pushrail_model::ids::{DestinationNo, EventSeq};
 
 use crate::codec::wire::message;
-use crate::keys::{BackfilledKey, EventCursorKey, RetainedKey};
-use crate::tables::Row;
+use crate::keys::{BackfillWatermarkKey, EventCursorKey, RetainedEventKey};
+use crate::tables::RowKey;
 
 /// The position before which all of a tenant's events have been deleted, except the retained ones.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -13,11 +13,11 @@ pub(crate) struct EventCursor(pub(crate) EventSeq);
 
 /// The log position just after the newest event to which a backfill has added a destination, for one tenant.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Backfilled(pub(crate) EventSeq);
+pub(crate) struct BackfillWatermark(pub(crate) EventSeq);
 
 /// An event that is kept past its retention.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Retained {
+pub(crate) struct RetainedEvent {
     /// The event's destinations, so that its deliveries can be found without reading its payload.
     /// Invariant: the list is complete, because a backfill skips the events before the deletion cursor.
     pub(crate) destinations: Vec<DestinationNo>,
@@ -26,22 +26,22 @@ pub(crate) struct Retained {
 }
 
 message!(EventCursor = EventCursor { 0: (index, position) });
-message!(Backfilled = EventCursor { 0: (index, position) });
+message!(BackfillWatermark = EventCursor { 0: (index, position) });
 message!(
-    Retained = Retained {
+    RetainedEvent = Retained {
         destinations,
         stripped
     }
 );
 
-impl Row for EventCursorKey {
+impl RowKey for EventCursorKey {
     type Value = EventCursor;
 }
 
-impl Row for RetainedKey {
-    type Value = Retained;
+impl RowKey for RetainedEventKey {
+    type Value = RetainedEvent;
 }
 
-impl Row for BackfilledKey {
-    type Value = Backfilled;
+impl RowKey for BackfillWatermarkKey {
+    type Value = BackfillWatermark;
 }

@@ -3,10 +3,10 @@
 
 use pushrail_model::ids::{BatchNumber, BootId};
 
-use crate::answers::Answers;
 use crate::codec::wire::message;
 use crate::keys::{SessionBatchKey, SessionKey};
-use crate::tables::Row;
+use crate::responses::BatchResponses;
+use crate::tables::RowKey;
 
 /// The row that is used to detect a node's repeated and obsolete batches.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,10 +19,10 @@ pub(crate) struct Session {
 
 message!(Session = Session { boot, lowest_open });
 
-impl Row for SessionKey {
+impl RowKey for SessionKey {
     type Value = Session;
 }
 
-impl Row for SessionBatchKey {
-    type Value = Answers;
+impl RowKey for SessionBatchKey {
+    type Value = BatchResponses;
 }

@@ -7,18 +7,18 @@ use pushrail_model::ids::{EventSeq, TenantNo};
 use pushrail_model::payload::TransformResult;
 use pushrail_model::shard::Partition;
 
-use crate::keys::{TransformedKey, prefix};
+use crate::keys::{TransformResultKey, prefix};
 use crate::store::{KeyRange, StoreError};
-use crate::tables::{self, Row};
+use crate::tables::{self, RowKey};
 use crate::txn::Txn;
 
-impl Row for TransformedKey {
+impl RowKey for TransformResultKey {
     type Value = TransformResult;
 }
 
-impl TransformedKey {
+impl TransformResultKey {
     /// Returns the key of the result of the transform that `attempt` ran.
-    pub(crate) fn of(delivery: &DeliveryKey, attempt: &AttemptMark) -> Self {
+    pub(crate) fn for_attempt(delivery: &DeliveryKey, attempt: &AttemptMark) -> Self {
         Self {
             partition: delivery.partition,
             tenant: delivery.tenant,
@@ -31,23 +31,23 @@ impl TransformedKey {
     }
 }
 
-/// Deletes the transform results of each event in the range `events` for which `goes` returns true.
+/// Deletes the transform results of each event in the range `events` for which `should_delete` returns true.
 pub(crate) fn delete(
     txn: &mut Txn<'_>,
     (partition, tenant): (Partition, TenantNo),
     events: RangeInclusive<EventSeq>,
-    goes: impl Fn(&EventSeq) -> bool,
+    should_delete: impl Fn(&EventSeq) -> bool,
 ) -> Result<(), StoreError> {
     let range = KeyRange {
         start: prefix(&[&partition, &tenant, events.start()]),
         ..KeyRange::prefix(&prefix(&[&partition, &tenant, events.end()]))
     };
     let mut keys = Vec::new();
-    tables::scan_keys(txn, range, |key: TransformedKey| {
+    tables::scan_keys(txn, range, |key: TransformResultKey| {
         keys.push(key);
-        Ok(tables::more(true))
+        Ok(tables::continue_if(true))
     })?;
-    for key in keys.iter().filter(|key| goes(&key.seq)) {
+    for key in keys.iter().filter(|key| should_delete(&key.seq)) {
         tables::delete(txn, key);
     }
     Ok(())

@@ -10,10 +10,10 @@ use pushrail_model::response::{Rejection, Response};
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::samples::tenant;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
-fn put(world: &mut World, id: &str, tenant: Option<&str>) -> Response {
-    world.run(Command::PutApiKey(PutApiKey {
+fn put_api_key(machine: &mut TestMachine, id: &str, tenant: Option<&str>) -> Response {
+    machine.run(Command::PutApiKey(PutApiKey {
         key: ApiKey {
             id: id.parse().unwrap(),
             secret_hash: 7,
@@ -31,22 +31,22 @@ fn put(world: &mut World, id: &str, tenant: Option<&str>) -> Response {
     }))
 }
 
-fn remove(world: &mut World, id: &str) -> Response {
-    world.run(Command::RemoveApiKey(RemoveApiKey {
+fn remove_api_key(machine: &mut TestMachine, id: &str) -> Response {
+    machine.run(Command::RemoveApiKey(RemoveApiKey {
         id: id.parse().unwrap(),
         actor: Some(Actor::default()),
     }))
 }
 
 #[test]
-fn a_key_stands_until_it_is_revoked_and_keeps_its_tenant() {
-    let mut world = World::new();
-    world.run(tenant("acme", "r1"));
-    assert_eq!(put(&mut world, "all", None), Response::Done);
-    assert_eq!(put(&mut world, "shop", Some("acme")), Response::Done);
+fn api_key_blocks_tenant_removal_until_revoked() {
+    let mut machine = TestMachine::new();
+    machine.run(tenant("acme", "r1"));
+    assert_eq!(put_api_key(&mut machine, "all", None), Response::Done);
+    assert_eq!(put_api_key(&mut machine, "shop", Some("acme")), Response::Done);
 
-    let again = put(&mut world, "shop", None);
-    let nobodys = put(&mut world, "other", Some("globex"));
+    let again = put_api_key(&mut machine, "shop", None);
+    let unknown_tenant = put_api_key(&mut machine, "other", Some("globex"));
     let removal = || {
         Command::RemoveTenant(RemoveTenant {
             id: "acme".parse().unwrap(),
@@ -55,58 +55,64 @@ fn a_key_stands_until_it_is_revoked_and_keeps_its_tenant() {
             actor: None,
         })
     };
-    let still_used = world.run(removal());
+    let still_used = machine.run(removal());
 
     assert!(matches!(
         again,
         Response::Rejected(Rejection::AlreadyExists { .. })
     ));
-    assert!(matches!(nobodys, Response::Rejected(Rejection::NotFound { .. })));
+    assert!(matches!(
+        unknown_tenant,
+        Response::Rejected(Rejection::NotFound { .. })
+    ));
     assert!(
         matches!(still_used, Response::Rejected(Rejection::NotEmpty { .. })),
         "another tenant may get its name"
     );
-    assert_eq!(remove(&mut world, "shop"), Response::Done);
+    assert_eq!(remove_api_key(&mut machine, "shop"), Response::Done);
     assert!(matches!(
-        remove(&mut world, "shop"),
+        remove_api_key(&mut machine, "shop"),
         Response::Rejected(Rejection::NotFound { .. })
     ));
-    let left: Vec<String> = api_keys::all(&world.store)
+    let left: Vec<String> = api_keys::list_all(&machine.store)
         .unwrap()
         .iter()
         .map(|key| key.id.to_string())
         .collect();
     assert_eq!(left, ["all"]);
-    assert!(!matches!(world.run(removal()), Response::Rejected(_)));
+    assert!(!matches!(machine.run(removal()), Response::Rejected(_)));
 }
 
 #[test]
-fn refused_requests_are_counted_by_minute_and_go_after_ninety_days() {
-    let mut world = World::new();
-    let refuse = |world: &mut World, denied: Vec<DenialSummary>| {
-        let minute = api_keys::minute(world.time);
+fn denials_count_per_minute_and_expire() {
+    let mut machine = TestMachine::new();
+    let record_denied = |machine: &mut TestMachine, denied: Vec<DenialSummary>| {
+        let minute = api_keys::epoch_minute(machine.time);
         let node = NodeId(2);
-        world.run(Command::RecordDenied(RecordDenied { node, minute, denied }))
+        machine.run(Command::RecordDenied(RecordDenied { node, minute, denied }))
     };
-    let stranger = DenialSummary {
+    let anonymous = DenialSummary {
         key: None,
         count: 3,
         method: "pushrail.v1.Events/Get".to_owned(),
         address: "192.0.2.7:40000".to_owned(),
         reason: "no key".to_owned(),
     };
-    refuse(&mut world, vec![stranger.clone()]);
-    refuse(&mut world, vec![stranger.clone()]);
-    let found = api_keys::denied(&world.store, world.time, None, 10).unwrap();
+    record_denied(&mut machine, vec![anonymous.clone()]);
+    record_denied(&mut machine, vec![anonymous.clone()]);
+    let found = api_keys::list_denied(&machine.store, machine.time, None, 10).unwrap();
     assert_eq!((found.len(), found[0].1.denied.count), (1, 6));
 
-    world.time = world
+    machine.time = machine
         .time
         .plus(limits::DENIAL_RETENTION)
         .plus(Span::from_secs(120));
 
-    assert_eq!(api_keys::denied(&world.store, world.time, None, 10).unwrap(), []);
-    assert!(api_keys::has_old_denied(&world.store, world.time).unwrap());
-    refuse(&mut world, vec![]);
-    assert!(!api_keys::has_old_denied(&world.store, world.time).unwrap());
+    assert_eq!(
+        api_keys::list_denied(&machine.store, machine.time, None, 10).unwrap(),
+        []
+    );
+    assert!(api_keys::has_expired_denials(&machine.store, machine.time).unwrap());
+    record_denied(&mut machine, vec![]);
+    assert!(!api_keys::has_expired_denials(&machine.store, machine.time).unwrap());
 }

@@ -20,13 +20,13 @@ use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::Verdict;
 
-use crate::health::{attempt, publish, tenant, world};
+use crate::health::{machine_in_format, publish, record_attempt, tenant};
 use crate::samples;
+use crate::test_machine::TestMachine;
 use crate::upkeep::run_upkeep;
-use crate::world::World;
 
 /// Returns a command that starts a job with outcome tracking. If the job is a backfill, it covers all events.
-pub(crate) fn start(tenant: &str, kind: JobKind, destination: &str) -> StartJob {
+pub(crate) fn start_job_command(tenant: &str, kind: JobKind, destination: &str) -> StartJob {
     let all = JobWindow {
         since: Timestamp::ZERO,
         until: Timestamp::MAX,
@@ -44,7 +44,7 @@ pub(crate) fn start(tenant: &str, kind: JobKind, destination: &str) -> StartJob 
         kind,
         destination: Some(destination.parse().unwrap()),
         cause: None,
-        former_actor: String::new(),
+        legacy_actor: String::new(),
         request_id: String::new(),
         actor: None,
         window: (kind == JobKind::Backfill).then_some(all),
@@ -58,10 +58,22 @@ pub(crate) fn start(tenant: &str, kind: JobKind, destination: &str) -> StartJob 
 
 /// Returns a step that selects the job's next `limit` events without checking whether they can be backfilled. This
 /// leaves the check to `apply`.
-pub(crate) fn step(world: &World, tenant: &Tenant, job: &Job, limit: usize) -> AdvanceBackfill {
+pub(crate) fn next_step_command(
+    machine: &TestMachine,
+    tenant: &Tenant,
+    job: &Job,
+    limit: usize,
+) -> AdvanceBackfill {
     let range = (job.cursor.seq, job.window.unwrap().end);
-    let found =
-        backfill::candidates(&world.store, tenant, job.destination, range, limit, world.time).unwrap();
+    let found = backfill::read_candidates(
+        &machine.store,
+        tenant,
+        job.destination,
+        range,
+        limit,
+        machine.time,
+    )
+    .unwrap();
     let seqs: Vec<EventSeq> = found.events.iter().map(|(event, _)| event.id.seq).collect();
     let selected = |&seq: &EventSeq| SelectedEvent {
         seq,
@@ -85,51 +97,55 @@ pub(crate) fn step(world: &World, tenant: &Tenant, job: &Job, limit: usize) -> A
 }
 
 /// Returns the newest job of the tenant `acme`.
-pub(crate) fn job(world: &World) -> Job {
-    let tenant = tenant(world);
-    let jobs = query::jobs::list(&world.store, Partition::for_tenant(&tenant.id), tenant.number);
+pub(crate) fn newest_job(machine: &TestMachine) -> Job {
+    let tenant = tenant(machine);
+    let jobs = query::jobs::list(&machine.store, Partition::for_tenant(&tenant.id), tenant.number);
     jobs.unwrap().remove(0)
 }
 
 /// Creates the destination `lake` and starts its backfill. Returns the step for its first `limit` events.
-pub(crate) fn begin(world: &mut World, limit: usize) -> AdvanceBackfill {
-    world.run(samples::destination("acme", "lake", "r4"));
-    world.run(Command::StartJob(start("acme", JobKind::Backfill, "lake")));
-    step(world, &tenant(world), &job(world), limit)
+pub(crate) fn start_backfill(machine: &mut TestMachine, limit: usize) -> AdvanceBackfill {
+    machine.run(samples::destination("acme", "lake", "r4"));
+    machine.run(Command::StartJob(start_job_command(
+        "acme",
+        JobKind::Backfill,
+        "lake",
+    )));
+    next_step_command(machine, &tenant(machine), &newest_job(machine), limit)
 }
 
-fn publish_with(world: &mut World, change: impl FnOnce(&mut NewEvent)) {
-    let tenant = tenant(world);
-    let mut event = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
+fn publish_with(machine: &mut TestMachine, change: impl FnOnce(&mut NewEvent)) {
+    let tenant = tenant(machine);
+    let mut event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
     change(&mut event);
-    world.run(samples::accept(&tenant, vec![event]));
+    machine.run(samples::accept_events(&tenant, vec![event]));
 }
 
-fn event(world: &World, number: usize) -> Option<Event> {
-    let (tenant, id) = world.events[number];
-    query::event::event(&world.store, tenant, id).unwrap()
+fn event(machine: &TestMachine, number: usize) -> Option<Event> {
+    let (tenant, id) = machine.events[number];
+    query::event::event(&machine.store, tenant, id).unwrap()
 }
 
-fn at_lake(world: &World, number: usize) -> (DeliveryKey, DeliveryState) {
-    let (tenant, id) = world.events[number];
+fn backfilled_delivery(machine: &TestMachine, number: usize) -> (DeliveryKey, DeliveryState) {
+    let (tenant, id) = machine.events[number];
     let key = DeliveryKey {
         partition: id.partition,
         tenant,
-        destination: job(world).destination,
+        destination: newest_job(machine).destination,
         seq: id.seq,
     };
     (
         key,
-        query::delivery::delivery(&world.store, &key)
+        query::delivery::delivery(&machine.store, &key)
             .unwrap()
             .unwrap()
             .state,
     )
 }
 
-fn keep_events(world: &mut World, days: u64) {
-    let tenant = tenant(world);
-    world.run(Command::UpdateTenant(UpdateTenant {
+fn set_event_retention(machine: &mut TestMachine, days: u64) {
+    let tenant = tenant(machine);
+    machine.run(Command::UpdateTenant(UpdateTenant {
         retention: Retention {
             events: Some(Span(days * Span::DAY.0)),
             ..Retention::default()
@@ -147,45 +163,45 @@ fn keep_events(world: &mut World, days: u64) {
 }
 
 #[test]
-fn a_step_appends_the_destination_once_however_often_it_is_applied() {
-    let mut world = world(FORMAT_V3);
-    let first = publish(&mut world);
-    publish(&mut world);
-    let mut step = begin(&mut world, 1);
+fn repeated_step_appends_destination_once() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let first = publish(&mut machine);
+    publish(&mut machine);
+    let mut step = start_backfill(&mut machine, 1);
     step.events[0].filter_error = Some("it failed".to_owned());
 
-    world.run(Command::AdvanceBackfill(step.clone()));
-    world.run(Command::AdvanceBackfill(step));
+    machine.run(Command::AdvanceBackfill(step.clone()));
+    machine.run(Command::AdvanceBackfill(step));
 
-    let (job, new) = (job(&world), event(&world, 0).unwrap().new);
+    let (job, new) = (newest_job(&machine), event(&machine, 0).unwrap().new);
     assert_eq!(new.destinations, [first.destination, job.destination]);
     assert_eq!(new.filter_error(job.destination), Some("it failed"));
     assert_eq!((job.state, job.taken, job.passed), (JobState::Running, 1, 0));
 }
 
 #[test]
-fn a_backfilled_event_leaves_the_index_of_unrouted_events() {
-    let mut world = world(FORMAT_V3);
-    publish_with(&mut world, |event| {
+fn backfilled_event_leaves_unrouted_index() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    publish_with(&mut machine, |event| {
         event.destinations.clear();
         event.decisions.clear();
     });
-    let step = begin(&mut world, 9);
+    let step = start_backfill(&mut machine, 9);
 
-    world.run(Command::AdvanceBackfill(step));
+    machine.run(Command::AdvanceBackfill(step));
 
-    assert_eq!(job(&world).taken, 1);
-    assert_eq!(invariants::check(&world.store), Ok(()));
+    assert_eq!(newest_job(&machine).taken, 1);
+    assert_eq!(invariants::check(&machine.store), Ok(()));
 }
 
 #[test]
-fn backfills_recoveries_and_outcomes_need_the_third_format() {
+fn backfill_and_recovery_require_format_v3() {
     let format = |kind, follow| {
         let command = StartJob {
             follow,
-            ..start("acme", kind, "hook")
+            ..start_job_command("acme", kind, "hook")
         };
-        Command::StartJob(command).format()
+        Command::StartJob(command).required_format()
     };
 
     assert_eq!(format(JobKind::Backfill, false), FORMAT_V3);
@@ -195,45 +211,45 @@ fn backfills_recoveries_and_outcomes_need_the_third_format() {
 }
 
 #[test]
-fn a_step_has_no_effect_once_the_routes_have_changed() {
-    let mut world = world(FORMAT_V3);
-    publish(&mut world);
-    let step = begin(&mut world, 9);
-    let before = job(&world);
+fn step_is_ignored_after_route_change() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    publish(&mut machine);
+    let step = start_backfill(&mut machine, 9);
+    let before = newest_job(&machine);
 
-    world.run(samples::route("acme", "more", "user.*", "lake", "r5"));
-    world.run(Command::AdvanceBackfill(step));
+    machine.run(samples::route("acme", "more", "user.*", "lake", "r5"));
+    machine.run(Command::AdvanceBackfill(step));
 
-    assert_eq!(job(&world), before);
+    assert_eq!(newest_job(&machine), before);
 }
 
 #[test]
-fn events_that_cannot_be_sent_are_skipped_and_counted() {
-    let mut world = world(FORMAT_V3);
-    publish(&mut world);
-    world.run(Command::ExpungeTenant(ExpungeTenant {
-        tenant: tenant(&world).id,
+fn unsendable_events_are_skipped_and_counted() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    publish(&mut machine);
+    machine.run(Command::ExpungeTenant(ExpungeTenant {
+        tenant: tenant(&machine).id,
         request_id: "erase".to_owned(),
         actor: Actor::default(),
     }));
-    world.time = world.time.plus(Span::HOUR);
-    let soon = world.time.plus(Span(1));
-    publish_with(&mut world, |event| event.details.expires_at = Some(soon));
-    publish_with(&mut world, |event| event.payload.encoding = Encoding::Age);
-    world.run(samples::destination("acme", "lake", "r4"));
-    publish_with(&mut world, |event| event.destinations.push(DestinationNo(2)));
+    machine.time = machine.time.plus(Span::HOUR);
+    let soon = machine.time.plus(Span(1));
+    publish_with(&mut machine, |event| event.details.expires_at = Some(soon));
+    publish_with(&mut machine, |event| event.payload.encoding = Encoding::Age);
+    machine.run(samples::destination("acme", "lake", "r4"));
+    publish_with(&mut machine, |event| event.destinations.push(DestinationNo(2)));
     let most = u32::try_from(limits::EVENT_DESTINATIONS_MAX).unwrap();
     let others = (0..most).map(|number| samples::destination("acme", &format!("other-{number}"), "r5"));
-    let batch = world.batch(others.collect());
-    world.apply(vec![batch]);
-    publish_with(&mut world, |event| {
+    let batch = machine.batch(others.collect());
+    machine.apply(vec![batch]);
+    publish_with(&mut machine, |event| {
         event.destinations = (3..most + 3).map(DestinationNo).collect()
     });
-    publish(&mut world);
-    world.time = world.time.plus(Span::HOUR);
+    publish(&mut machine);
+    machine.time = machine.time.plus(Span::HOUR);
 
-    let step = begin(&mut world, 9);
-    world.run(Command::AdvanceBackfill(step));
+    let step = start_backfill(&mut machine, 9);
+    machine.run(Command::AdvanceBackfill(step));
 
     let expected = SkipCounts {
         erased: 1,
@@ -243,7 +259,7 @@ fn events_that_cannot_be_sent_are_skipped_and_counted() {
         too_many_destinations: 1,
         ..SkipCounts::default()
     };
-    let job = job(&world);
+    let job = newest_job(&machine);
     assert_eq!(
         (job.state, job.taken, job.skipped),
         (JobState::Done, 1, Some(expected))
@@ -251,61 +267,64 @@ fn events_that_cannot_be_sent_are_skipped_and_counted() {
 }
 
 #[test]
-fn events_with_one_ordering_key_are_sent_in_order() {
-    let mut world = world(FORMAT_V3);
+fn backfill_preserves_ordering_key_order() {
+    let mut machine = machine_in_format(FORMAT_V3);
     for _ in 0..2 {
-        publish_with(&mut world, |event| {
+        publish_with(&mut machine, |event| {
             event.details.ordering_key = "order-17".to_owned()
         });
     }
-    let step = begin(&mut world, 9);
-    world.run(Command::AdvanceBackfill(step));
-    assert_eq!(at_lake(&world, 1).1, DeliveryState::Scheduled { due: NEVER });
+    let step = start_backfill(&mut machine, 9);
+    machine.run(Command::AdvanceBackfill(step));
+    assert_eq!(
+        backfilled_delivery(&machine, 1).1,
+        DeliveryState::Scheduled { due: NEVER }
+    );
 
-    let (first, _) = at_lake(&world, 0);
-    attempt(&mut world, first, Outcome::Delivered, Verdict::Settle);
+    let (first, _) = backfilled_delivery(&machine, 0);
+    record_attempt(&mut machine, first, Outcome::Delivered, Verdict::Settle);
 
     assert_eq!(
-        at_lake(&world, 1).1,
-        DeliveryState::Scheduled { due: world.clock() }
+        backfilled_delivery(&machine, 1).1,
+        DeliveryState::Scheduled { due: machine.clock() }
     );
 }
 
 #[test]
-fn a_deletion_that_was_proposed_before_a_backfill_keeps_the_payload() {
-    let mut world = world(FORMAT_V3);
-    let key = publish(&mut world);
-    attempt(&mut world, key, Outcome::Delivered, Verdict::Settle);
-    let later = world.time.plus(Span(31 * Span::DAY.0));
-    let keeper = upkeep::keepers(&world.store).unwrap().remove(0);
-    let stale = upkeep::events::over(&world.store, &keeper, later)
+fn stale_deletion_keeps_backfilled_payload() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let key = publish(&mut machine);
+    record_attempt(&mut machine, key, Outcome::Delivered, Verdict::Settle);
+    let later = machine.time.plus(Span(31 * Span::DAY.0));
+    let tenant_retention = upkeep::tenant_retentions(&machine.store).unwrap().remove(0);
+    let stale = upkeep::events::find_expired(&machine.store, &tenant_retention, later)
         .unwrap()
         .unwrap();
-    let step = begin(&mut world, 9);
-    world.run(Command::AdvanceBackfill(step));
+    let step = start_backfill(&mut machine, 9);
+    machine.run(Command::AdvanceBackfill(step));
 
-    world.time = later;
-    world.run(Command::DropEvents(stale));
-    run_upkeep(&mut world);
+    machine.time = later;
+    machine.run(Command::DropEvents(stale));
+    run_upkeep(&mut machine);
 
-    assert_eq!(event(&world, 0).unwrap().stripped, None);
-    let (owed, _) = at_lake(&world, 0);
-    attempt(&mut world, owed, Outcome::Delivered, Verdict::Settle);
-    run_upkeep(&mut world);
-    assert_eq!(event(&world, 0), None);
+    assert_eq!(event(&machine, 0).unwrap().stripped, None);
+    let (pending, _) = backfilled_delivery(&machine, 0);
+    record_attempt(&mut machine, pending, Outcome::Delivered, Verdict::Settle);
+    run_upkeep(&mut machine);
+    assert_eq!(event(&machine, 0), None);
 }
 
 #[test]
-fn a_retained_event_is_skipped_even_if_the_retention_is_extended() {
-    let mut world = world(FORMAT_V3);
-    publish(&mut world);
-    world.time = world.time.plus(Span(31 * Span::DAY.0));
-    run_upkeep(&mut world);
-    keep_events(&mut world, 90);
+fn skips_retained_event_after_retention_grows() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    publish(&mut machine);
+    machine.time = machine.time.plus(Span(31 * Span::DAY.0));
+    run_upkeep(&mut machine);
+    set_event_retention(&mut machine, 90);
 
-    let step = begin(&mut world, 9);
-    world.run(Command::AdvanceBackfill(step));
+    let step = start_backfill(&mut machine, 9);
+    machine.run(Command::AdvanceBackfill(step));
 
-    let job = job(&world);
+    let job = newest_job(&machine);
     assert_eq!((job.taken, job.skipped.unwrap().expired), (0, 1));
 }

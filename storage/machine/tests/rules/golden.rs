@@ -2,19 +2,19 @@
 //! log or state would be misread. `UPDATE=1` only creates missing files, because those of a released format must never
 //! change. To regenerate a file of an unreleased format, delete it first.
 
-mod asking_world;
+mod audited;
 mod backfill;
+mod basic_fixture;
+mod decoding;
 mod event_types;
 mod format;
-mod full_world;
+mod format_v2_fixture;
 mod issuer;
-mod kept_world;
-mod reading;
-mod recorded;
+mod jobs_fixture;
+mod redelivery;
+mod retention_fixture;
 mod routing;
-mod searched;
-mod second;
-mod sent_again;
+mod search_index;
 mod settings;
 mod tenants;
 mod traces;
@@ -27,13 +27,13 @@ use std::path::{Path, PathBuf};
 use bytes::{Buf, BufMut, Bytes};
 
 use pushrail_machine::codec::{
-    decode_answers, decode_batch, decode_entry, encode_answers, encode_batch, encode_entry_payload,
+    decode_batch, decode_entry, decode_responses, encode_batch, encode_entry_payload, encode_responses,
 };
 use pushrail_machine::command::{Batch, Command, ReleaseShards};
 use pushrail_machine::digest::digest;
 use pushrail_machine::memory::MemoryStore;
-use pushrail_machine::store::{Change, Changes, KeyRange, Read, Table};
-use pushrail_machine::{Answers, invariants, query};
+use pushrail_machine::store::{KeyRange, StoreReader, Table, WriteOp, WriteSet};
+use pushrail_machine::{BatchResponses, invariants, query};
 use pushrail_model::ids::{
     BatchNumber, BootId, Epoch, EventId, EventSeq, JobNo, LogIndex, NodeId, RouteNo, TenantNo,
 };
@@ -45,30 +45,30 @@ use pushrail_model::retention::Retention;
 use pushrail_model::shard::{Partition, ShardId};
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::golden::asking_world::asking_world;
-use crate::golden::full_world::full_world;
-use crate::golden::kept_world::kept_world;
-use crate::golden::recorded::recorded_world;
-use crate::golden::second::second_world;
-use crate::health::counted_world;
-use crate::ordering::ordered_world;
-use crate::payloads::private_world;
+use crate::golden::audited::machine_with_audited_jobs;
+use crate::golden::basic_fixture::machine_with_basic_rows;
+use crate::golden::format_v2_fixture::format_v2_machine;
+use crate::golden::jobs_fixture::machine_with_jobs;
+use crate::golden::retention_fixture::machine_after_retention;
+use crate::health::machine_with_attempt_counts;
+use crate::ordering::machine_with_blocked_event;
+use crate::payloads::machine_with_private_events;
 use crate::samples;
-use crate::world::{BEGINNING, World};
+use crate::test_machine::{START_TIME, TestMachine};
 
-/// Checks that `comes`, the actual bytes, equals the contents of the golden file `name`, and returns those contents. If
-/// `UPDATE=1` is set, a missing file is first created from `comes`.
-fn golden(name: &str, comes: &[u8]) -> Bytes {
+/// Checks that `actual`, the actual bytes, equals the contents of the golden file `name`, and returns those contents. If
+/// `UPDATE=1` is set, a missing file is first created from `actual`.
+fn assert_golden(name: &str, actual: &[u8]) -> Bytes {
     let path = PathBuf::from(env!("CARGO_MANIFEST_DIR"))
         .join("golden")
         .join(name);
     let update = std::env::var("UPDATE").is_ok_and(|update| update == "1");
-    let kept = read_golden(&path, update.then_some(comes));
+    let stored = read_golden(&path, update.then_some(actual));
     assert_eq!(
-        kept, comes,
+        stored, actual,
         "{name}: what was written once must be written so for good"
     );
-    kept.into()
+    stored.into()
 }
 
 /// Reads a golden file. If it is missing, it is first created from `initial`.
@@ -93,7 +93,7 @@ fn update_never_overwrites_golden_file() {
     assert_eq!(updated, b"released");
 }
 
-fn batch_of(command: Command) -> Batch {
+fn single_command_batch(command: Command) -> Batch {
     Batch {
         node: NodeId(3),
         boot: BootId(1_700_000_000),
@@ -104,7 +104,7 @@ fn batch_of(command: Command) -> Batch {
 }
 
 /// Returns the name by which a command appears in the names of golden files.
-fn name_of(command: &Command) -> &'static str {
+fn command_name(command: &Command) -> &'static str {
     match command {
         Command::InitCluster(_) => "init_cluster",
         Command::RaiseFormat(_) => "raise_format",
@@ -164,29 +164,38 @@ fn name_of(command: &Command) -> &'static str {
 }
 
 #[test]
-fn every_command_is_written_as_it_was() {
-    let (world, kept, asking) = (full_world(), kept_world(), asking_world());
+fn command_encoding_is_stable() {
+    let (machine, stored, with_jobs) = (
+        machine_with_basic_rows(),
+        machine_after_retention(),
+        machine_with_jobs(),
+    );
     let mut kinds = Vec::new();
-    let commands_of = |world: &World| -> Vec<Command> {
-        let batches = world.entries.iter().flat_map(|entry| &entry.batches);
+    let commands_of = |machine: &TestMachine| -> Vec<Command> {
+        let batches = machine.entries.iter().flat_map(|entry| &entry.batches);
         batches.flat_map(|batch| batch.commands.clone()).collect()
     };
-    let commands = commands_of(&world);
-    let later = commands_of(&kept).into_iter().filter(is_of_upkeep);
-    let asked = commands_of(&asking).into_iter().filter(is_of_jobs);
+    let commands = commands_of(&machine);
+    let later = commands_of(&stored).into_iter().filter(is_retention_command);
+    let job_commands = commands_of(&with_jobs).into_iter().filter(is_job_command);
     let release = Command::ReleaseShards(ReleaseShards {
         node: NodeId(1),
         shards: vec![(ShardId::new(1023).unwrap(), Epoch(9))],
     });
-    for command in commands.into_iter().chain([release]).chain(later).chain(asked) {
-        let name = name_of(&command);
-        let place = kinds.iter().filter(|kind| **kind == name).count();
+    for command in commands
+        .into_iter()
+        .chain([release])
+        .chain(later)
+        .chain(job_commands)
+    {
+        let name = command_name(&command);
+        let index = kinds.iter().filter(|kind| **kind == name).count();
         kinds.push(name);
-        let batch = batch_of(command.clone());
+        let batch = single_command_batch(command.clone());
 
-        let kept = golden(&format!("command-{name}-{place}.bin"), &encode_batch(&batch));
+        let stored = assert_golden(&format!("command-{name}-{index}.bin"), &encode_batch(&batch));
 
-        assert_eq!(decode_batch(kept).unwrap(), batch);
+        assert_eq!(decode_batch(stored).unwrap(), batch);
     }
     kinds.sort_unstable();
     kinds.dedup();
@@ -197,7 +206,7 @@ fn every_command_is_written_as_it_was() {
     );
 }
 
-fn is_of_jobs(command: &Command) -> bool {
+fn is_job_command(command: &Command) -> bool {
     matches!(
         command,
         Command::DiscardDeadLetters(_)
@@ -209,7 +218,7 @@ fn is_of_jobs(command: &Command) -> bool {
 }
 
 /// Whether this command deletes expired data, or uses a field that was introduced together with the retention feature.
-fn is_of_upkeep(command: &Command) -> bool {
+fn is_retention_command(command: &Command) -> bool {
     let upkeep = matches!(
         command,
         Command::DropBuckets(_)
@@ -224,15 +233,15 @@ fn is_of_upkeep(command: &Command) -> bool {
 }
 
 #[test]
-fn an_entry_is_written_as_it_was() {
+fn entry_encoding_is_stable() {
     let batches: Vec<Bytes> = (0..2)
-        .map(|_| encode_batch(&batch_of(samples::tenant("acme", "r1"))))
+        .map(|_| encode_batch(&single_command_batch(samples::tenant("acme", "r1"))))
         .collect();
     let time = Timestamp(1_790_000_000_123_456);
 
-    let kept = golden("entry.bin", &encode_entry_payload(time, &batches));
+    let stored = assert_golden("entry.bin", &encode_entry_payload(time, &batches));
 
-    let entry = decode_entry(1, LogIndex(7), &kept).unwrap();
+    let entry = decode_entry(1, LogIndex(7), &stored).unwrap();
     assert_eq!(
         (entry.index, entry.time, entry.batches.len()),
         (LogIndex(7), time, 2)
@@ -240,7 +249,7 @@ fn an_entry_is_written_as_it_was() {
 }
 
 #[test]
-fn every_answer_is_written_as_it_was() {
+fn response_encoding_is_stable() {
     let event = EventId {
         partition: Partition::new(33).unwrap(),
         seq: EventSeq {
@@ -301,16 +310,16 @@ fn every_answer_is_written_as_it_was() {
         Response::Shards(0),
     ];
     responses.extend(rejections.map(Response::Rejected));
-    let answers = Answers {
+    let responses = BatchResponses {
         index: LogIndex(9),
         responses,
     };
 
-    let kept = golden("answers.bin", &encode_answers(&answers));
+    let stored = assert_golden("answers.bin", &encode_responses(&responses));
 
-    assert_eq!(decode_answers(kept).unwrap(), answers);
+    assert_eq!(decode_responses(stored).unwrap(), responses);
 
-    let later = Answers {
+    let later = BatchResponses {
         index: LogIndex(9),
         responses: vec![Response::Swept {
             dropped: 3,
@@ -318,30 +327,30 @@ fn every_answer_is_written_as_it_was() {
             more: true,
         }],
     };
-    let kept = golden("answers-upkeep.bin", &encode_answers(&later));
-    assert_eq!(decode_answers(kept).unwrap(), later);
+    let stored = assert_golden("answers-upkeep.bin", &encode_responses(&later));
+    assert_eq!(decode_responses(stored).unwrap(), later);
 }
 
 #[test]
-fn every_command_about_private_payloads_is_written_as_it_was() {
-    let world = private_world();
-    let commands = world
+fn private_payload_command_encoding_is_stable() {
+    let machine = machine_with_private_events();
+    let commands = machine
         .entries
         .iter()
         .flat_map(|entry| &entry.batches)
         .flat_map(|batch| batch.commands.clone());
     let batch = Batch {
         commands: commands.collect(),
-        ..world.entries[0].batches[0].clone()
+        ..machine.entries[0].batches[0].clone()
     };
 
-    let kept = golden("private-commands.bin", &encode_batch(&batch));
+    let stored = assert_golden("private-commands.bin", &encode_batch(&batch));
 
-    assert_eq!(decode_batch(kept).unwrap(), batch);
+    assert_eq!(decode_batch(stored).unwrap(), batch);
 }
 
 #[test]
-fn every_answer_about_jobs_is_written_as_it_was() {
+fn job_response_encoding_is_stable() {
     let states = [JobState::Running, JobState::Done, JobState::Cancelled];
     let mut responses: Vec<Response> = states
         .map(|state| Response::Job {
@@ -354,78 +363,78 @@ fn every_answer_about_jobs_is_written_as_it_was() {
         DiscardOutcome::NotDead,
         DiscardOutcome::Unknown,
     ]));
-    let answers = Answers {
+    let responses = BatchResponses {
         index: LogIndex(9),
         responses,
     };
 
-    let kept = golden("answers-jobs.bin", &encode_answers(&answers));
+    let stored = assert_golden("answers-jobs.bin", &encode_responses(&responses));
 
-    assert_eq!(decode_answers(kept).unwrap(), answers);
+    assert_eq!(decode_responses(stored).unwrap(), responses);
 }
 
 #[test]
-fn every_table_is_written_as_it_was_and_read_as_it_was_meant() {
+fn table_encoding_is_stable_and_round_trips() {
     // Check several test states. The golden files of `full_world` must never change, so features that were added later
     // create their rows in separate states.
-    let worlds = [
-        ("", full_world()),
-        ("kept-", kept_world()),
-        ("asking-", asking_world()),
-        ("recorded-", recorded_world()),
-        ("counted-", counted_world()),
-        ("ordered-", ordered_world()),
-        ("second-", second_world()),
-        ("private-", private_world()),
+    let machines = [
+        ("", machine_with_basic_rows()),
+        ("kept-", machine_after_retention()),
+        ("asking-", machine_with_jobs()),
+        ("recorded-", machine_with_audited_jobs()),
+        ("counted-", machine_with_attempt_counts()),
+        ("ordered-", machine_with_blocked_event()),
+        ("second-", format_v2_machine()),
+        ("private-", machine_with_private_events()),
     ];
     let mut written = BTreeSet::new();
-    for (prefix, world) in &worlds {
+    for (prefix, machine) in &machines {
         let mut changes = Vec::new();
         for table in Table::ALL {
-            let comes = rows_of(&world.store, table);
-            if comes.is_empty() {
+            let actual = serialize_table(&machine.store, table);
+            if actual.is_empty() {
                 continue;
             }
             written.insert(table);
-            let kept = golden(&format!("{prefix}table-{table:?}.bin").to_lowercase(), &comes);
-            changes.extend(puts(table, kept));
+            let stored = assert_golden(&format!("{prefix}table-{table:?}.bin").to_lowercase(), &actual);
+            changes.extend(parse_table_writes(table, stored));
         }
         let mut read_back = MemoryStore::default();
-        read_back.commit(&Changes(changes));
+        read_back.commit(&WriteSet(changes));
         assert_eq!(invariants::check(&read_back), Ok(()));
-        assert_eq!(digest(&read_back).unwrap(), digest(&world.store).unwrap());
-        assert_eq!(query::clock(&read_back).unwrap(), world.clock());
+        assert_eq!(digest(&read_back).unwrap(), digest(&machine.store).unwrap());
+        assert_eq!(query::clock(&read_back).unwrap(), machine.clock());
     }
     written.extend(settings::TABLES);
-    written.extend(searched::TABLES);
+    written.extend(search_index::TABLES);
     assert_eq!(written, BTreeSet::from(Table::ALL), "every table has a row");
-    assert_eq!(worlds[0].1.time, BEGINNING.plus(Span::from_secs(3)));
+    assert_eq!(machines[0].1.time, START_TIME.plus(Span::from_secs(3)));
 }
 
 /// Serializes all rows of a table as length-prefixed keys and values.
-fn rows_of(store: &MemoryStore, table: Table) -> Vec<u8> {
-    let mut comes = Vec::new();
+fn serialize_table(store: &MemoryStore, table: Table) -> Vec<u8> {
+    let mut actual = Vec::new();
     store
         .scan(table, KeyRange::prefix(&[]), &mut |key, value| {
-            comes.put_u32(u32::try_from(key.len()).unwrap());
-            comes.put_slice(key);
-            comes.put_u32(u32::try_from(value.len()).unwrap());
-            comes.put_slice(value);
+            actual.put_u32(u32::try_from(key.len()).unwrap());
+            actual.put_slice(key);
+            actual.put_u32(u32::try_from(value.len()).unwrap());
+            actual.put_slice(value);
             Ok(ControlFlow::Continue(()))
         })
         .unwrap();
-    comes
+    actual
 }
 
-/// Parses the output of `rows_of` into the writes that recreate those rows.
-fn puts(table: Table, mut kept: Bytes) -> Vec<Change> {
+/// Parses the output of `serialize_table` into the writes that recreate those rows.
+fn parse_table_writes(table: Table, mut stored: Bytes) -> Vec<WriteOp> {
     let mut changes = Vec::new();
-    while kept.has_remaining() {
-        let length = usize::try_from(kept.get_u32()).unwrap();
-        let key = kept.split_to(length).to_vec();
-        let length = usize::try_from(kept.get_u32()).unwrap();
-        let value = kept.split_to(length);
-        changes.push(Change::Put { table, key, value });
+    while stored.has_remaining() {
+        let length = usize::try_from(stored.get_u32()).unwrap();
+        let key = stored.split_to(length).to_vec();
+        let length = usize::try_from(stored.get_u32()).unwrap();
+        let value = stored.split_to(length);
+        changes.push(WriteOp::Put { table, key, value });
     }
     changes
 }

@@ -21,14 +21,14 @@ use pushrail_model::retry::{RetryDelays, RetryPolicy};
 use pushrail_model::tenant::Profile;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::stored_strings::delivery;
+use crate::stored_strings::sample_delivery_id;
 
 fn details(action: Action) -> ChangeDetails {
     ChangeDetails::new(&"acme".parse().unwrap(), "hook", action)
 }
 
 /// Returns the text that is hashed for a change.
-fn record(details: ChangeDetails) -> String {
+fn hashed_json(details: ChangeDetails) -> String {
     let change = Change {
         at: Timestamp(1_790_000_000_123_456),
         actor: Actor {
@@ -44,12 +44,12 @@ fn record(details: ChangeDetails) -> String {
             hash: vec![7].into(),
         }),
     };
-    change_record::text(ChangeId(EventSeq::ZERO), &change)
+    change_record::to_json(ChangeId(EventSeq::ZERO), &change)
 }
 
 /// Returns the JSON that a change log entry contains for the object snapshot `state`.
-fn snapshot(state: ObjectState) -> String {
-    let record = record(ChangeDetails {
+fn snapshot_json(state: ObjectState) -> String {
+    let record = hashed_json(ChangeDetails {
         after: Some(state),
         ..details(Action::TenantUpdated)
     });
@@ -58,7 +58,7 @@ fn snapshot(state: ObjectState) -> String {
 }
 
 #[test]
-fn the_record_of_a_disabled_route_with_several_patterns_never_changes() {
+fn disabled_multi_pattern_route_record_is_stable() {
     let route = ObjectState::Route {
         patterns: "order.*,invoice.sent".parse().unwrap(),
         disabled: true,
@@ -66,7 +66,7 @@ fn the_record_of_a_disabled_route_with_several_patterns_never_changes() {
         filter: String::new(),
     };
 
-    let text = record(ChangeDetails {
+    let text = hashed_json(ChangeDetails {
         after: Some(route),
         ..details(Action::RouteCreated)
     });
@@ -76,8 +76,8 @@ fn the_record_of_a_disabled_route_with_several_patterns_never_changes() {
 }
 
 #[test]
-fn the_record_of_a_refiltered_replay_never_changes() {
-    let text = record(ChangeDetails {
+fn refiltered_replay_record_is_stable() {
+    let text = hashed_json(ChangeDetails {
         refilter: true,
         ..details(Action::TenantUpdated)
     });
@@ -86,7 +86,7 @@ fn the_record_of_a_refiltered_replay_never_changes() {
 }
 
 #[test]
-fn the_fields_of_a_change_record_never_change() {
+fn change_record_fields_are_stable() {
     let route = ObjectState::Route {
         patterns: "order.*".parse().unwrap(),
         disabled: false,
@@ -101,12 +101,12 @@ fn the_fields_of_a_change_record_never_change() {
         },
     };
 
-    let text = record(ChangeDetails {
+    let text = hashed_json(ChangeDetails {
         version: 3,
         before: Some(route),
         after: Some(member),
         count: 4,
-        deliveries: vec![delivery()],
+        deliveries: vec![sample_delivery_id()],
         overlap_before: Some(Timestamp(1)),
         overlap_until: Some(Timestamp(2)),
         job: Some(JobNo(5)),
@@ -129,7 +129,7 @@ fn the_fields_of_a_change_record_never_change() {
 }
 
 #[test]
-fn the_names_of_actions_never_change() {
+fn action_names_are_stable() {
     for (action, name) in [
         (Action::TenantCreated, "tenant_created"),
         (Action::TenantUpdated, "tenant_updated"),
@@ -173,14 +173,14 @@ fn the_names_of_actions_never_change() {
         (Action::ExpungeDone, "expunge_done"),
         (Action::ClusterResumed, "cluster_resumed"),
     ] {
-        let text = record(details(action));
+        let text = hashed_json(details(action));
         assert!(text.contains(&format!(r#""fact":"{name}""#)), "{text}");
     }
 }
 
 #[test]
-fn the_snapshot_of_the_issuer_never_changes() {
-    let text = snapshot(ObjectState::Issuer {
+fn issuer_snapshot_is_stable() {
+    let text = snapshot_json(ObjectState::Issuer {
         url: "https://a.example".to_owned(),
         keys: vec!["k1".to_owned(), "k2".to_owned()],
     });
@@ -192,8 +192,8 @@ fn the_snapshot_of_the_issuer_never_changes() {
 }
 
 #[test]
-fn the_snapshot_of_an_event_type_never_changes() {
-    let text = snapshot(ObjectState::EventType(RegisteredType {
+fn event_type_snapshot_is_stable() {
+    let text = snapshot_json(ObjectState::EventType(RegisteredType {
         description: "d".to_owned(),
         deprecated: true,
         schema_hash: "ab".to_owned(),
@@ -206,7 +206,7 @@ fn the_snapshot_of_an_event_type_never_changes() {
 }
 
 #[test]
-fn the_snapshot_of_a_tenant_never_changes() {
+fn tenant_snapshot_is_stable() {
     let tenant = ObjectState::Tenant {
         description: "d".to_owned(),
         retention: Retention {
@@ -228,7 +228,7 @@ fn the_snapshot_of_a_tenant_never_changes() {
     };
 
     assert_eq!(
-        snapshot(tenant),
+        snapshot_json(tenant),
         concat!(
             r#"{"description":"d","#,
             r#""retention":{"attempts":"1d","events":"1d","dead_letters":"1d","idempotency_keys":"1h"},"#,
@@ -239,7 +239,7 @@ fn the_snapshot_of_a_tenant_never_changes() {
 }
 
 #[test]
-fn the_snapshot_of_a_destination_never_changes() {
+fn destination_snapshot_is_stable() {
     let destination = |waits: RetryDelays, state: DestinationState| {
         let spec = Box::new(DestinationSpec {
             kind: "webhook".to_owned(),
@@ -259,7 +259,7 @@ fn the_snapshot_of_a_destination_never_changes() {
             description: "d".to_owned(),
             labels: BTreeMap::from([("k".to_owned(), "v".to_owned())]),
         });
-        snapshot(ObjectState::Destination { spec, state })
+        snapshot_json(ObjectState::Destination { spec, state })
     };
     let exponential = RetryDelays::Exponential {
         first: Span::from_secs(5),
@@ -293,7 +293,7 @@ fn the_snapshot_of_a_destination_never_changes() {
 }
 
 #[test]
-fn the_snapshot_of_the_portal_never_changes() {
+fn portal_snapshot_is_stable() {
     for (theme, name) in [
         (Theme::System, "system"),
         (Theme::Light, "light"),
@@ -301,7 +301,7 @@ fn the_snapshot_of_the_portal_never_changes() {
     ] {
         let settings = PortalSettings {
             name: "n".to_owned(),
-            logo: crate::portal::branding().logo,
+            logo: crate::portal::full_portal_update().logo,
             accent: "a".to_owned(),
             theme,
             kinds: vec!["k".to_owned()],
@@ -310,7 +310,7 @@ fn the_snapshot_of_the_portal_never_changes() {
             version: 2,
         };
 
-        let text = snapshot(ObjectState::Portal(Box::new(settings)));
+        let text = snapshot_json(ObjectState::Portal(Box::new(settings)));
 
         let start =
             r#"{"name":"n","logo":{"content_type":"image/png","size":5,"digest":"ab01"},"accent":"a""#;
@@ -320,9 +320,9 @@ fn the_snapshot_of_the_portal_never_changes() {
 }
 
 #[test]
-fn the_snapshot_of_a_job_never_changes() {
+fn job_snapshot_is_stable() {
     let job = |kind: JobKind, cause: Cause, state: JobState| {
-        snapshot(ObjectState::Job {
+        snapshot_json(ObjectState::Job {
             kind,
             cause: Some(cause),
             state,
@@ -387,7 +387,7 @@ fn the_snapshot_of_a_job_never_changes() {
 }
 
 #[test]
-fn the_snapshot_of_an_api_key_never_changes() {
+fn api_key_snapshot_is_stable() {
     let rest = r#""tenant":"acme","description":"d","expires":"1970-01-01T00:00:00.000002Z"}"#;
     for (role, name) in [
         (Role::Admin, "admin"),
@@ -409,7 +409,7 @@ fn the_snapshot_of_an_api_key_never_changes() {
             expires: Some(Timestamp(2)),
         };
 
-        let text = snapshot(ObjectState::ApiKey(Box::new(key)));
+        let text = snapshot_json(ObjectState::ApiKey(Box::new(key)));
 
         assert_eq!(text, format!(r#"{{"role":"{name}",{rest}"#));
     }

@@ -11,11 +11,11 @@ use pushrail_model::response::{Rejection, Response};
 use pushrail_model::time::Span;
 
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
 const URL: &str = "https://events.example.com";
 
-fn key(id: &str, sealed: &'static str) -> SigningKey {
+fn signing_key(id: &str, sealed: &'static str) -> SigningKey {
     SigningKey {
         id: id.to_owned(),
         modulus: Bytes::from_static(b"modulus"),
@@ -24,34 +24,34 @@ fn key(id: &str, sealed: &'static str) -> SigningKey {
     }
 }
 
-pub(crate) fn set(url: &str, key_id: Option<&str>, request_id: &str) -> Command {
+pub(crate) fn set_issuer_command(url: &str, key_id: Option<&str>, request_id: &str) -> Command {
     let command = SetIssuer {
         url: url.to_owned(),
-        key: key_id.map(|id| key(id, "sealed")),
+        key: key_id.map(|id| signing_key(id, "sealed")),
         request_id: request_id.to_owned(),
         actor: None,
     };
-    samples::by(Command::SetIssuer(command), "ann")
+    samples::with_actor(Command::SetIssuer(command), "ann")
 }
 
 /// Returns a rotation with this overlap, or a revocation if there is none.
-pub(crate) fn rotate(key_id: &str, overlap: Option<Span>, request_id: &str) -> Command {
+pub(crate) fn rotate_command(key_id: &str, overlap: Option<Span>, request_id: &str) -> Command {
     let command = RotateIssuerKey {
-        key: key(key_id, "sealed"),
+        key: signing_key(key_id, "sealed"),
         overlap: overlap.unwrap_or_default(),
         revoke: overlap.is_none(),
         request_id: request_id.to_owned(),
         actor: None,
     };
-    samples::by(Command::RotateIssuerKey(command), "ann")
+    samples::with_actor(Command::RotateIssuerKey(command), "ann")
 }
 
-pub(crate) fn rewrap(key_ids: &[&str]) -> Command {
-    let keys = key_ids.iter().map(|id| key(id, "rewrapped")).collect();
+pub(crate) fn rewrap_command(key_ids: &[&str]) -> Command {
+    let keys = key_ids.iter().map(|id| signing_key(id, "rewrapped")).collect();
     Command::RewrapIssuerKeys(RewrapIssuerKeys { keys })
 }
 
-pub(crate) fn assign(subject: &str) -> Command {
+pub(crate) fn assign_subject_command(subject: &str) -> Command {
     Command::AssignSubject(AssignSubject {
         tenant: "acme".parse().unwrap(),
         subject: subject.to_owned(),
@@ -59,29 +59,35 @@ pub(crate) fn assign(subject: &str) -> Command {
 }
 
 /// Returns the ids of the stored keys. The key that signs is marked with a star.
-fn keys(world: &World) -> String {
-    let issuer = query::issuer(&world.store).unwrap();
-    let signing = issuer.signing_key(query::clock(&world.store).unwrap());
+fn stored_key_ids(machine: &TestMachine) -> String {
+    let issuer = query::issuer(&machine.store).unwrap();
+    let signing = issuer.signing_key(query::clock(&machine.store).unwrap());
     let mark = |key: &SigningKey| format!("{}{}", key.id, if Some(key) == signing { "*" } else { "" });
     issuer.keys.iter().map(mark).collect::<Vec<_>>().join(" ")
 }
 
-fn with_issuer() -> World {
-    let mut world = World::new();
-    assert_eq!(world.run(set(URL, Some("a"), "r1")), Response::Done);
-    world
+fn machine_with_issuer() -> TestMachine {
+    let mut machine = TestMachine::new();
+    assert_eq!(
+        machine.run(set_issuer_command(URL, Some("a"), "r1")),
+        Response::Done
+    );
+    machine
 }
 
 #[test]
-fn a_new_url_keeps_the_keys_and_turning_off_deletes_them() {
-    let mut world = with_issuer();
+fn url_change_keeps_keys_and_disable_deletes_them() {
+    let mut machine = machine_with_issuer();
 
-    world.run(set("https://other.example.com", Some("b"), ""));
-    let moved = keys(&world);
-    world.run(set("", None, ""));
-    let late = [world.run(set(URL, None, "")), world.run(rotate("c", None, ""))];
+    machine.run(set_issuer_command("https://other.example.com", Some("b"), ""));
+    let moved = stored_key_ids(&machine);
+    machine.run(set_issuer_command("", None, ""));
+    let late = [
+        machine.run(set_issuer_command(URL, None, "")),
+        machine.run(rotate_command("c", None, "")),
+    ];
 
-    assert_eq!((moved.as_str(), keys(&world).as_str()), ("a*", ""));
+    assert_eq!((moved.as_str(), stored_key_ids(&machine).as_str()), ("a*", ""));
     for response in late {
         assert_eq!(
             response,
@@ -91,60 +97,63 @@ fn a_new_url_keeps_the_keys_and_turning_off_deletes_them() {
 }
 
 #[test]
-fn a_rotation_replaces_a_key_that_has_not_signed_and_the_old_key_is_deleted_later() {
-    let mut world = with_issuer();
-    world.run(rotate("b", Some(Span::DAY), ""));
+fn rotation_replaces_unused_key_and_expires_old() {
+    let mut machine = machine_with_issuer();
+    machine.run(rotate_command("b", Some(Span::DAY), ""));
 
-    world.run(rotate("c", Some(Span::HOUR), ""));
-    let mut stages = vec![keys(&world)];
+    machine.run(rotate_command("c", Some(Span::HOUR), ""));
+    let mut stages = vec![stored_key_ids(&machine)];
     for wait in [Span::HOUR, RETIRED_FOR] {
-        world.time = query::clock(&world.store).unwrap().plus(wait);
-        world.run(rewrap(&[]));
-        stages.push(keys(&world));
+        machine.time = query::clock(&machine.store).unwrap().plus(wait);
+        machine.run(rewrap_command(&[]));
+        stages.push(stored_key_ids(&machine));
     }
 
     assert_eq!(stages, ["a* c", "a c*", "c*"]);
 }
 
 #[test]
-fn a_revocation_works_at_the_limit_of_keys_and_is_not_undone_by_late_commands() {
-    let mut world = with_issuer();
+fn revocation_ignores_key_limit_and_late_commands() {
+    let mut machine = machine_with_issuer();
     for number in 1..KEYS_MAX {
         let id = format!("k{number}");
-        assert_eq!(world.run(rotate(&id, Some(Span::ZERO), &id)), Response::Done);
+        assert_eq!(
+            machine.run(rotate_command(&id, Some(Span::ZERO), &id)),
+            Response::Done
+        );
     }
-    let over = world.run(rotate("over", Some(Span::ZERO), ""));
+    let over = machine.run(rotate_command("over", Some(Span::ZERO), ""));
 
-    world.run(rotate("safe", None, ""));
-    world.run(rewrap(&["a", "safe"]));
+    machine.run(rotate_command("safe", None, ""));
+    machine.run(rewrap_command(&["a", "safe"]));
     let repeated = [
-        world.run(rotate("retried", Some(Span::ZERO), "k1")),
-        world.run(set(URL, Some("retried"), "r1")),
+        machine.run(rotate_command("retried", Some(Span::ZERO), "k1")),
+        machine.run(set_issuer_command(URL, Some("retried"), "r1")),
     ];
 
     assert!(matches!(over, Response::Rejected(Rejection::LimitReached { .. })));
     assert_eq!(repeated, [Response::Done, Response::Done]);
-    assert_eq!(keys(&world), "safe*");
-    assert_eq!(query::issuer(&world.store).unwrap().keys[0].sealed, "rewrapped");
+    assert_eq!(stored_key_ids(&machine), "safe*");
+    assert_eq!(query::issuer(&machine.store).unwrap().keys[0].sealed, "rewrapped");
 }
 
 #[test]
-fn a_subject_never_changes_and_is_not_inherited_by_a_new_tenant_with_the_same_id() {
-    let mut world = World::new();
+fn subject_is_immutable_and_not_inherited() {
+    let mut machine = TestMachine::new();
     let id = "acme".parse().unwrap();
-    let subject = |world: &World| config::tenant(&world.store, &id).unwrap().unwrap().subject;
-    world.run(samples::tenant("acme", ""));
+    let subject = |machine: &TestMachine| config::tenant(&machine.store, &id).unwrap().unwrap().subject;
+    machine.run(samples::tenant("acme", ""));
 
-    world.run(assign("first"));
-    world.run(assign("second"));
-    let kept = subject(&world);
-    world.run(Command::RemoveTenant(RemoveTenant {
+    machine.run(assign_subject_command("first"));
+    machine.run(assign_subject_command("second"));
+    let kept = subject(&machine);
+    machine.run(Command::RemoveTenant(RemoveTenant {
         id: id.clone(),
         version: 0,
         request_id: String::new(),
         actor: None,
     }));
-    world.run(samples::tenant("acme", ""));
+    machine.run(samples::tenant("acme", ""));
 
-    assert_eq!((kept.as_str(), subject(&world).as_str()), ("first", ""));
+    assert_eq!((kept.as_str(), subject(&machine).as_str()), ("first", ""));
 }

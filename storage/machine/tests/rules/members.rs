@@ -11,9 +11,9 @@ use pushrail_model::member::{DesiredMember, DesiredStatus, NodeAddresses};
 use pushrail_model::response::{Rejection, Response};
 use pushrail_model::time::Timestamp;
 
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
-fn at(host: u64) -> NodeAddresses {
+fn host_addresses(host: u64) -> NodeAddresses {
     NodeAddresses {
         peer: format!("10.0.0.{host}:7401"),
         client: format!("10.0.0.{host}:7400"),
@@ -21,71 +21,71 @@ fn at(host: u64) -> NodeAddresses {
     }
 }
 
-fn add(node: u64) -> MemberChange {
+fn add_member(node: u64) -> MemberChange {
     MemberChange::Add {
         node: NodeId(node),
-        addresses: at(node),
+        addresses: host_addresses(node),
     }
 }
 
-fn replace(node: u64, successor: u64) -> MemberChange {
+fn replace_member(node: u64, successor: u64) -> MemberChange {
     MemberChange::Replace {
         node: NodeId(node),
         successor: NodeId(successor),
-        addresses: at(successor),
+        addresses: host_addresses(successor),
     }
 }
 
-fn change(world: &mut World, change: MemberChange, seen: u64) -> Response {
-    world.run(Command::ChangeMembers(ChangeMembers {
+fn change_members(machine: &mut TestMachine, change: MemberChange, seen: u64) -> Response {
+    machine.run(Command::ChangeMembers(ChangeMembers {
         change,
         seen: LogIndex(seen),
         actor: Some(Actor::default()),
     }))
 }
 
-fn wishes(world: &World) -> BTreeMap<NodeId, DesiredMember> {
-    members::wishes(&world.store).unwrap()
+fn desired_members(machine: &TestMachine) -> BTreeMap<NodeId, DesiredMember> {
+    members::desired_members(&machine.store).unwrap()
 }
 
 #[test]
-fn a_node_that_left_never_comes_back() {
-    let mut world = World::new();
-    assert_eq!(change(&mut world, add(4), 0), Response::Done);
+fn removed_node_cannot_rejoin() {
+    let mut machine = TestMachine::new();
+    assert_eq!(change_members(&mut machine, add_member(4), 0), Response::Done);
     assert_eq!(
-        change(&mut world, MemberChange::Remove { node: NodeId(4) }, 9),
+        change_members(&mut machine, MemberChange::Remove { node: NodeId(4) }, 9),
         Response::Done
     );
 
-    let again = change(&mut world, add(4), 9);
-    let in_place = change(&mut world, replace(1, 4), 9);
+    let again = change_members(&mut machine, add_member(4), 9);
+    let in_place = change_members(&mut machine, replace_member(1, 4), 9);
 
     let gone = Response::Rejected(Rejection::RemovedSince {
         kind: "node".to_owned(),
         id: "4".to_owned(),
     });
     assert_eq!((again, in_place), (gone.clone(), gone));
-    assert!(wishes(&world)[&NodeId(4)].is_retired());
-    assert!(!wishes(&world).contains_key(&NodeId(1)));
+    assert!(desired_members(&machine)[&NodeId(4)].is_retired());
+    assert!(!desired_members(&machine).contains_key(&NodeId(1)));
 }
 
 #[test]
-fn a_change_that_was_checked_on_an_older_state_is_refused_and_a_repeat_is_none() {
-    let mut world = World::new();
-    assert_eq!(change(&mut world, replace(2, 4), 0), Response::Done);
-
-    let moved = change(&mut world, MemberChange::Remove { node: NodeId(3) }, 0);
-    let repeated = change(&mut world, replace(2, 4), 0);
-
-    let present = wishes(&world)[&NodeId(4)].changed.0;
+fn rejects_stale_change_but_accepts_repeat() {
+    let mut machine = TestMachine::new();
     assert_eq!(
-        moved,
-        Response::Rejected(Rejection::VersionMoved { current: present })
+        change_members(&mut machine, replace_member(2, 4), 0),
+        Response::Done
     );
+
+    let moved = change_members(&mut machine, MemberChange::Remove { node: NodeId(3) }, 0);
+    let repeated = change_members(&mut machine, replace_member(2, 4), 0);
+
+    let current = desired_members(&machine)[&NodeId(4)].changed.0;
+    assert_eq!(moved, Response::Rejected(Rejection::VersionMoved { current }));
     assert_eq!(repeated, Response::Done);
-    let standing = wishes(&world)[&NodeId(2)].status;
+    let status = desired_members(&machine)[&NodeId(2)].status;
     assert_eq!(
-        standing,
+        status,
         DesiredStatus::Retired {
             successor: Some(NodeId(4))
         }
@@ -93,18 +93,18 @@ fn a_change_that_was_checked_on_an_older_state_is_refused_and_a_repeat_is_none()
 }
 
 #[test]
-fn changes_of_the_members_are_on_record_under_no_tenant() {
-    let mut world = World::new();
-    change(&mut world, replace(2, 4), 0);
-    change(&mut world, replace(2, 4), 0);
+fn member_changes_are_logged_without_tenant() {
+    let mut machine = TestMachine::new();
+    change_members(&mut machine, replace_member(2, 4), 0);
+    change_members(&mut machine, replace_member(2, 4), 0);
 
-    let wanted = changes::Wanted {
+    let query = changes::ChangeQuery {
         tenant: None,
         since: Timestamp::ZERO,
         until: Timestamp::MAX,
         direction: Direction::Ascending,
     };
-    let page = changes::list(&world.store, &wanted, None, |_| true, |_| false).unwrap();
+    let page = changes::list(&machine.store, &query, None, |_| true, |_| false).unwrap();
 
     let found = page.rows.iter().map(|(_, change)| {
         let details = &change.details;

@@ -4,82 +4,86 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use pushrail_machine::query::notices::{Candidates, Happened, find};
-use pushrail_machine::store::{KeyRange, Read, StoreError, Table, Visit};
+use pushrail_machine::query::notices::{NoticeCandidates, NoticeDetails, find};
+use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::format;
 use pushrail_model::hint::Hint;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 
-use crate::health::{attempt, publish, world};
+use crate::health::{machine_in_format, publish, record_attempt};
 use crate::samples;
 
 const MINUTE: Span = Span::from_secs(60);
 
 /// Wraps a store and counts the rows that are read from it.
-pub(crate) struct Counting<'a>(pub(crate) &'a dyn Read, pub(crate) Cell<usize>);
+pub(crate) struct CountingStore<'a>(pub(crate) &'a dyn StoreReader, pub(crate) Cell<usize>);
 
-impl Read for Counting<'_> {
+impl StoreReader for CountingStore<'_> {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.1.set(self.1.get() + 1);
         self.0.get(table, key)
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         self.0.scan(table, range, &mut |key, value| {
             self.1.set(self.1.get() + 1);
-            visit(key, value)
+            visitor(key, value)
         })
     }
 }
 
 #[test]
-fn hints_find_the_same_notices_as_a_scan_and_an_hour_of_counters_is_not_read() {
-    let mut world = world(format::FORMAT_V2);
-    let start = world.time;
+fn hints_find_same_notices_without_full_scan() {
+    let mut machine = machine_in_format(format::FORMAT_V2);
+    let start = machine.time;
     for _ in 0..60 {
-        world.time = world.time.plus(MINUTE);
-        let key = publish(&mut world);
-        attempt(&mut world, key, Outcome::Delivered, Verdict::Settle);
+        machine.time = machine.time.plus(MINUTE);
+        let key = publish(&mut machine);
+        record_attempt(&mut machine, key, Outcome::Delivered, Verdict::Settle);
     }
-    let quiet = Counting(&world.store, Cell::new(0));
-    let notices = find(&quiet, &Candidates::default(), world.time, world.time).unwrap();
+    let quiet = CountingStore(&machine.store, Cell::new(0));
+    let notices = find(&quiet, &NoticeCandidates::default(), machine.time, machine.time).unwrap();
     assert_eq!((notices, quiet.1.get()), (Vec::new(), 0));
 
-    let key = publish(&mut world);
-    let outcome = samples::failed(FailureClass::Permanent, Cause::Auth);
+    let key = publish(&mut machine);
+    let outcome = samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
     let failed = samples::attempt(
-        &world.store,
+        &machine.store,
         key,
-        world.time,
+        machine.time,
         outcome,
         Verdict::DeadLetter(DeathReason::Permanent),
     );
-    let batch = world.batch(vec![samples::record(vec![failed])]);
-    let hints = world.apply(vec![batch]).hints;
-    let (mut hinted, mut scanned) = (Candidates::default(), Candidates::default());
+    let batch = machine.batch(vec![samples::record_attempts(vec![failed])]);
+    let hints = machine.apply(vec![batch]).hints;
+    let (mut hinted, mut scanned) = (NoticeCandidates::default(), NoticeCandidates::default());
     for hint in hints {
-        if let Hint::Health { destination: of, at } = hint {
-            hinted.add(of, at);
+        if let Hint::Health {
+            destination: destination_ref,
+            at,
+        } = hint
+        {
+            hinted.add(destination_ref, at);
         }
     }
-    scanned.add_all(&world.store, start).unwrap();
+    scanned.add_all(&machine.store, start).unwrap();
 
-    let found = |candidates: &Candidates, until: Timestamp| {
-        find(&world.store, candidates, world.time, until).unwrap()
+    let found = |candidates: &NoticeCandidates, until: Timestamp| {
+        find(&machine.store, candidates, machine.time, until).unwrap()
     };
-    let later = world.time.plus(MINUTE);
+    let later = machine.time.plus(MINUTE);
     assert_eq!(found(&hinted, later), found(&scanned, later));
-    let first = found(&hinted, world.time);
+    let first = found(&hinted, machine.time);
     assert!(
-        matches!(&first[..], [one] if matches!(one.happened, Happened::Failing { .. })),
+        matches!(&first[..], [one] if matches!(one.details, NoticeDetails::Failing { .. })),
         "{first:?}"
     );
-    hinted.remove_found(world.time);
+    hinted.remove_checked(machine.time);
     let second = found(&hinted, later);
     assert!(
-        matches!(&second[..], [one] if matches!(one.happened, Happened::DeadLetters { count: 1, .. })),
+        matches!(&second[..], [one] if matches!(one.details, NoticeDetails::DeadLetters { count: 1, .. })),
         "{second:?}"
     );
 }

@@ -13,40 +13,41 @@ use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
-fn world(hold_behind_dead: bool) -> World {
-    let mut world = World::new();
-    world.run(samples::tenant("acme", "r1"));
+fn machine_with_destination(hold_behind_dead: bool) -> TestMachine {
+    let mut machine = TestMachine::new();
+    machine.run(samples::tenant("acme", "r1"));
     let mut destination = samples::destination("acme", "hook", "r2");
     if let Command::PutDestination(PutDestination { spec, .. }) = &mut destination {
         spec.hold_behind_dead = hold_behind_dead;
     }
-    world.run(destination);
-    world.run(samples::route("acme", "all", "**", "hook", "r3"));
-    world
+    machine.run(destination);
+    machine.run(samples::route("acme", "all", "**", "hook", "r3"));
+    machine
 }
 
-fn tenant(world: &World) -> Tenant {
-    let tenant = query::config::tenant(&world.store, &"acme".parse().unwrap());
+fn tenant(machine: &TestMachine) -> Tenant {
+    let tenant = query::config::tenant(&machine.store, &"acme".parse().unwrap());
     tenant.unwrap().unwrap()
 }
 
 /// Publishes one event for each ordering key in `keys`, in a single command.
-fn publish(world: &mut World, keys: &[&str]) -> Vec<DeliveryKey> {
-    let tenant = tenant(world);
-    let known = world.events.len();
+fn publish(machine: &mut TestMachine, keys: &[&str]) -> Vec<DeliveryKey> {
+    let tenant = tenant(machine);
+    let known = machine.events.len();
     let events: Vec<_> = keys
         .iter()
         .map(|key| {
-            let mut event = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
+            let mut event =
+                samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
             event.details.ordering_key = (*key).to_owned();
             event
         })
         .collect();
     let destination = events[0].destinations[0];
-    world.run(samples::accept(&tenant, events));
-    let published = world.events[known..].iter();
+    machine.run(samples::accept_events(&tenant, events));
+    let published = machine.events[known..].iter();
     let published = published.map(|(tenant, id)| DeliveryKey {
         partition: id.partition,
         tenant: *tenant,
@@ -56,157 +57,161 @@ fn publish(world: &mut World, keys: &[&str]) -> Vec<DeliveryKey> {
     published.collect()
 }
 
-fn state(world: &World, key: &DeliveryKey) -> DeliveryState {
-    let delivery = query::delivery::delivery(&world.store, key).unwrap();
+fn delivery_state(machine: &TestMachine, key: &DeliveryKey) -> DeliveryState {
+    let delivery = query::delivery::delivery(&machine.store, key).unwrap();
     delivery.unwrap().state
 }
 
-fn waits(world: &World, key: &DeliveryKey) -> bool {
-    state(world, key) == DeliveryState::Scheduled { due: NEVER }
+fn is_blocked(machine: &TestMachine, key: &DeliveryKey) -> bool {
+    delivery_state(machine, key) == DeliveryState::Scheduled { due: NEVER }
 }
 
-fn deliver(world: &mut World, key: &DeliveryKey) {
+fn deliver(machine: &mut TestMachine, key: &DeliveryKey) {
     let attempt = samples::attempt(
-        &world.store,
+        &machine.store,
         *key,
-        world.time,
+        machine.time,
         Outcome::Delivered,
         Verdict::Settle,
     );
-    world.run(samples::record(vec![attempt]));
+    machine.run(samples::record_attempts(vec![attempt]));
 }
 
-fn die(world: &mut World, key: &DeliveryKey) {
-    let refused = samples::failed(FailureClass::Permanent, Cause::Rejected);
+fn fail_permanently(machine: &mut TestMachine, key: &DeliveryKey) {
+    let rejected = samples::failed_outcome(FailureClass::Permanent, Cause::Rejected);
     let verdict = Verdict::DeadLetter(DeathReason::Permanent);
-    let attempt = samples::attempt(&world.store, *key, world.time, refused, verdict);
-    world.run(samples::record(vec![attempt]));
+    let attempt = samples::attempt(&machine.store, *key, machine.time, rejected, verdict);
+    machine.run(samples::record_attempts(vec![attempt]));
 }
 
 /// Returns a test state in which an event waits behind another with the same ordering key.
-pub(crate) fn ordered_world() -> World {
-    let mut world = world(true);
-    publish(&mut world, &["a", "a"]);
-    world
+pub(crate) fn machine_with_blocked_event() -> TestMachine {
+    let mut machine = machine_with_destination(true);
+    publish(&mut machine, &["a", "a"]);
+    machine
 }
 
 #[test]
-fn events_of_one_key_go_one_at_a_time_and_others_beside_them() {
-    let mut world = world(false);
-    let keys = publish(&mut world, &["a", "b", "a", "", "a", ""]);
-    let waiting: Vec<bool> = keys.iter().map(|key| waits(&world, key)).collect();
+fn ordering_key_serializes_only_its_own_events() {
+    let mut machine = machine_with_destination(false);
+    let keys = publish(&mut machine, &["a", "b", "a", "", "a", ""]);
+    let waiting: Vec<bool> = keys.iter().map(|key| is_blocked(&machine, key)).collect();
     assert_eq!(waiting, [false, false, true, false, true, false]);
-    let explained = query::event::explain(&world.store, keys[4].tenant, world.events[4].1, 10);
+    let explained = query::event::explain(&machine.store, keys[4].tenant, machine.events[4].1, 10);
     assert_eq!(
-        explained.unwrap().unwrap().deliveries[0].behind,
-        Some(world.events[0].1)
+        explained.unwrap().unwrap().deliveries[0].blocked_by,
+        Some(machine.events[0].1)
     );
 
     // A delivery that is waiting for a retry stays first in its ordering group, so the next delivery keeps waiting.
-    let failed = samples::failed(FailureClass::Transient, Cause::Server);
+    let failed = samples::failed_outcome(FailureClass::Transient, Cause::Server);
     let retry = Verdict::Retry {
         after: Span::from_secs(60),
         window: Span::DAY,
         retries_max: 10,
     };
-    let attempt = samples::attempt(&world.store, keys[0], world.time, failed, retry);
-    world.run(samples::record(vec![attempt]));
-    assert!(waits(&world, &keys[2]));
+    let attempt = samples::attempt(&machine.store, keys[0], machine.time, failed, retry);
+    machine.run(samples::record_attempts(vec![attempt]));
+    assert!(is_blocked(&machine, &keys[2]));
 
-    world.time = world.time.plus(Span::from_secs(60));
-    deliver(&mut world, &keys[0]);
+    machine.time = machine.time.plus(Span::from_secs(60));
+    deliver(&mut machine, &keys[0]);
     assert_eq!(
-        state(&world, &keys[2]),
-        DeliveryState::Scheduled { due: world.clock() }
+        delivery_state(&machine, &keys[2]),
+        DeliveryState::Scheduled { due: machine.clock() }
     );
-    assert!(waits(&world, &keys[4]));
-    deliver(&mut world, &keys[2]);
-    deliver(&mut world, &keys[4]);
-    let last = publish(&mut world, &["a"]);
-    assert!(!waits(&world, &last[0]));
+    assert!(is_blocked(&machine, &keys[4]));
+    deliver(&mut machine, &keys[2]);
+    deliver(&mut machine, &keys[4]);
+    let last = publish(&mut machine, &["a"]);
+    assert!(!is_blocked(&machine, &last[0]));
 }
 
 #[test]
-fn a_dead_letter_lets_the_next_go_unless_its_destination_holds_them() {
-    let mut world = world(false);
-    let keys = publish(&mut world, &["a", "a"]);
-    die(&mut world, &keys[0]);
-    assert!(!waits(&world, &keys[1]));
+fn dead_letter_blocks_successor_only_if_configured() {
+    let mut machine = machine_with_destination(false);
+    let keys = publish(&mut machine, &["a", "a"]);
+    fail_permanently(&mut machine, &keys[0]);
+    assert!(!is_blocked(&machine, &keys[1]));
 
-    let mut world = self::world(true);
-    let keys = publish(&mut world, &["a", "a", "a"]);
-    die(&mut world, &keys[0]);
-    assert!(waits(&world, &keys[1]));
-    let tenant = tenant(&world);
-    world.run(Command::StartReplay(StartReplay {
+    let mut machine = self::machine_with_destination(true);
+    let keys = publish(&mut machine, &["a", "a", "a"]);
+    fail_permanently(&mut machine, &keys[0]);
+    assert!(is_blocked(&machine, &keys[1]));
+    let tenant = tenant(&machine);
+    machine.run(Command::StartReplay(StartReplay {
         tenant: tenant.id.clone(),
         request_id: "again".to_owned(),
         deliveries: vec![keys[0]],
         content_hash: 0,
         actor: None,
         by_destination: true,
-        of: ReplayScope::DeadLetters,
+        scope: ReplayScope::DeadLetters,
         retransform: false,
         refilter: false,
         working_key: None,
     }));
-    assert!(!waits(&world, &keys[0]) && waits(&world, &keys[1]));
-    deliver(&mut world, &keys[0]);
-    assert!(!waits(&world, &keys[1]));
+    assert!(!is_blocked(&machine, &keys[0]) && is_blocked(&machine, &keys[1]));
+    deliver(&mut machine, &keys[0]);
+    assert!(!is_blocked(&machine, &keys[1]));
 
-    die(&mut world, &keys[1]);
-    assert!(waits(&world, &keys[2]));
-    world.run(Command::DiscardDeadLetters(DiscardDeadLetters {
+    fail_permanently(&mut machine, &keys[1]);
+    assert!(is_blocked(&machine, &keys[2]));
+    machine.run(Command::DiscardDeadLetters(DiscardDeadLetters {
         tenant: tenant.id,
         deliveries: vec![keys[1]],
-        former_actor: String::new(),
+        legacy_actor: String::new(),
         request_id: String::new(),
         actor: None,
     }));
-    assert!(!waits(&world, &keys[2]));
+    assert!(!is_blocked(&machine, &keys[2]));
 }
 
 #[test]
-fn what_is_replayed_waits_for_its_turn_again() {
-    let mut world = world(false);
-    let keys = publish(&mut world, &["a", "a", "a"]);
+fn replayed_delivery_rejoins_ordering_queue() {
+    let mut machine = machine_with_destination(false);
+    let keys = publish(&mut machine, &["a", "a", "a"]);
     for key in &keys {
-        deliver(&mut world, key);
+        deliver(&mut machine, key);
     }
-    let new = publish(&mut world, &["a"]);
-    let tenant = tenant(&world);
-    world.run(Command::StartReplay(StartReplay {
+    let new = publish(&mut machine, &["a"]);
+    let tenant = tenant(&machine);
+    machine.run(Command::StartReplay(StartReplay {
         tenant: tenant.id,
         request_id: "again".to_owned(),
         deliveries: keys.clone(),
         content_hash: 0,
         actor: None,
         by_destination: true,
-        of: ReplayScope::Ended,
+        scope: ReplayScope::Ended,
         retransform: false,
         refilter: false,
         working_key: None,
     }));
-    let waiting: Vec<bool> = keys.iter().chain(&new).map(|key| waits(&world, key)).collect();
+    let waiting: Vec<bool> = keys
+        .iter()
+        .chain(&new)
+        .map(|key| is_blocked(&machine, key))
+        .collect();
     assert_eq!(waiting, [true, true, true, false]);
 
     for key in new.iter().chain(&keys) {
-        assert!(!waits(&world, key), "{key:?}");
-        deliver(&mut world, key);
+        assert!(!is_blocked(&machine, key), "{key:?}");
+        deliver(&mut machine, key);
     }
 }
 
 #[test]
-fn a_destination_that_holds_no_more_lets_all_go() {
-    let mut world = world(true);
-    let keys = publish(&mut world, &["a", "a", "b", "b"]);
-    die(&mut world, &keys[0]);
-    die(&mut world, &keys[2]);
-    let tenant = tenant(&world);
-    let hook = query::config::destination(&world.store, &tenant, &"hook".parse().unwrap());
+fn disabling_hold_releases_blocked_deliveries() {
+    let mut machine = machine_with_destination(true);
+    let keys = publish(&mut machine, &["a", "a", "b", "b"]);
+    fail_permanently(&mut machine, &keys[0]);
+    fail_permanently(&mut machine, &keys[2]);
+    let tenant = tenant(&machine);
+    let hook = query::config::destination(&machine.store, &tenant, &"hook".parse().unwrap());
     let hook = hook.unwrap().unwrap();
 
-    world.run(Command::UpdateDestination(UpdateDestination {
+    machine.run(Command::UpdateDestination(UpdateDestination {
         tenant: tenant.id,
         id: hook.id,
         spec: DestinationSpec {
@@ -219,5 +224,5 @@ fn a_destination_that_holds_no_more_lets_all_go() {
         actor: None,
     }));
 
-    assert!(!waits(&world, &keys[1]) && !waits(&world, &keys[3]));
+    assert!(!is_blocked(&machine, &keys[1]) && !is_blocked(&machine, &keys[3]));
 }

@@ -4,7 +4,7 @@ use std::ops::ControlFlow;
 
 use pushrail_machine::command::{Command, ExpungeEvent, ExpungeTenant, RewrapKeys, SealedKey, StartReplay};
 use pushrail_machine::query::{self, expunges, working_keys};
-use pushrail_machine::store::{KeyRange, Read, Table};
+use pushrail_machine::store::{KeyRange, StoreReader, Table};
 use pushrail_model::attempt::{Attempt, BatchExchange};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::{Delivery, DeliveryKey};
@@ -17,10 +17,10 @@ use pushrail_model::response::Response;
 use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
-use crate::health::{attempt, publish, tenant, world};
+use crate::health::{machine_in_format, publish, record_attempt, tenant};
 use crate::samples;
+use crate::test_machine::TestMachine;
 use crate::upkeep::run_upkeep;
-use crate::world::World;
 
 fn working_key() -> WorkingKey {
     WorkingKey {
@@ -30,10 +30,10 @@ fn working_key() -> WorkingKey {
 }
 
 /// Publishes a private event, and returns its deliveries.
-fn publish_private(world: &mut World) -> Vec<DeliveryKey> {
-    let tenant = tenant(world);
+fn publish_private(machine: &mut TestMachine) -> Vec<DeliveryKey> {
+    let tenant = tenant(machine);
     let mut event = samples::event(
-        &world.store,
+        &machine.store,
         &tenant,
         &"order.paid".parse().unwrap(),
         "SECRET",
@@ -41,26 +41,28 @@ fn publish_private(world: &mut World) -> Vec<DeliveryKey> {
     );
     event.payload.encoding = Encoding::Age;
     event.working_key = Some(working_key());
-    world.run(samples::accept(&tenant, vec![event]));
-    let (tenant, id) = *world.events.last().unwrap();
-    query::event::owed(&world.store, tenant, id).unwrap().unwrap()
+    machine.run(samples::accept_events(&tenant, vec![event]));
+    let (tenant, id) = *machine.events.last().unwrap();
+    query::event::find_delivery_keys(&machine.store, tenant, id)
+        .unwrap()
+        .unwrap()
 }
 
-/// Returns a permanently failed attempt whose transformed payload, error and response all contain the text `words`.
-fn refused(world: &World, key: DeliveryKey, words: &'static str) -> Attempt {
-    let failed = samples::failed(FailureClass::Permanent, Cause::Rejected);
+/// Returns a permanently failed attempt whose transformed payload, error and response all contain the text `marker`.
+fn rejected_attempt(machine: &TestMachine, key: DeliveryKey, marker: &'static str) -> Attempt {
+    let failed = samples::failed_outcome(FailureClass::Permanent, Cause::Rejected);
     let mut attempt = samples::attempt(
-        &world.store,
+        &machine.store,
         key,
-        world.time,
+        machine.time,
         failed,
         Verdict::DeadLetter(DeathReason::Permanent),
     );
-    (attempt.observed.excerpt, attempt.observed.detail) = (words.into(), words.to_owned());
+    (attempt.observed.excerpt, attempt.observed.detail) = (marker.into(), marker.to_owned());
     attempt.transformed_by = Some(attempt.to_mark());
     attempt.transformed = Some(TransformResult {
         body: Payload {
-            bytes: words.into(),
+            bytes: marker.into(),
             ..Payload::default()
         },
         request: Payload::default(),
@@ -68,137 +70,145 @@ fn refused(world: &World, key: DeliveryKey, words: &'static str) -> Attempt {
     attempt
 }
 
-fn refuse(world: &mut World, key: DeliveryKey, words: &'static str) {
-    world.run(samples::record(vec![refused(world, key, words)]));
+fn record_rejection(machine: &mut TestMachine, key: DeliveryKey, marker: &'static str) {
+    machine.run(samples::record_attempts(vec![rejected_attempt(
+        machine, key, marker,
+    )]));
 }
 
 fn replay(
-    world: &mut World,
+    machine: &mut TestMachine,
     key: DeliveryKey,
     retransform: bool,
     working_key: Option<WorkingKey>,
 ) -> ReplayOutcome {
-    let response = world.run(Command::StartReplay(StartReplay {
-        tenant: tenant(world).id,
+    let response = machine.run(Command::StartReplay(StartReplay {
+        tenant: tenant(machine).id,
         request_id: String::new(),
         deliveries: vec![key],
         content_hash: 0,
         actor: Some(Actor::default()),
         by_destination: true,
-        of: ReplayScope::Ended,
+        scope: ReplayScope::Ended,
         retransform,
         refilter: false,
         working_key,
     }));
-    let Response::Replay(answers) = response else {
+    let Response::Replay(responses) = response else {
         panic!("{response:?}")
     };
-    answers[0]
+    responses[0]
 }
 
-fn expunge(world: &mut World, key: DeliveryKey) {
+fn expunge(machine: &mut TestMachine, key: DeliveryKey) {
     let event = EventId {
         partition: key.partition,
         seq: key.seq,
     };
-    world.run(Command::ExpungeEvent(ExpungeEvent {
-        tenant: tenant(world).id,
+    machine.run(Command::ExpungeEvent(ExpungeEvent {
+        tenant: tenant(machine).id,
         event,
         actor: Actor::default(),
     }));
 }
 
-fn begin_expunge(world: &mut World) {
-    world.run(Command::ExpungeTenant(ExpungeTenant {
-        tenant: tenant(world).id,
+fn begin_expunge(machine: &mut TestMachine) {
+    machine.run(Command::ExpungeTenant(ExpungeTenant {
+        tenant: tenant(machine).id,
         request_id: "erase".to_owned(),
         actor: Actor::default(),
     }));
 }
 
-fn finish_expunge(world: &mut World) {
-    while let Some(step) = expunges::next_step(&world.store).unwrap() {
-        world.run(Command::AdvanceExpunge(step));
+fn finish_expunge(machine: &mut TestMachine) {
+    while let Some(step) = expunges::next_step(&machine.store).unwrap() {
+        machine.run(Command::AdvanceExpunge(step));
     }
 }
 
-fn delivery(world: &World, key: DeliveryKey) -> Delivery {
-    query::delivery::delivery(&world.store, &key).unwrap().unwrap()
+fn delivery(machine: &TestMachine, key: DeliveryKey) -> Delivery {
+    query::delivery::delivery(&machine.store, &key).unwrap().unwrap()
 }
 
-/// Searches the whole state for rows whose value contains `words`, and returns the table of each such row.
-fn rows_with(world: &World, words: &str) -> Vec<Table> {
+/// Searches the whole state for rows whose value contains `marker`, and returns the table of each such row.
+fn tables_containing(machine: &TestMachine, marker: &str) -> Vec<Table> {
     let mut found = Vec::new();
     for table in Table::ALL {
-        let mut look = |_: &[u8], value: &[u8]| {
-            found.extend(String::from_utf8_lossy(value).contains(words).then_some(table));
+        let mut visitor = |_: &[u8], value: &[u8]| {
+            found.extend(String::from_utf8_lossy(value).contains(marker).then_some(table));
             Ok(ControlFlow::Continue(()))
         };
-        world.store.scan(table, KeyRange::prefix(&[]), &mut look).unwrap();
+        machine
+            .store
+            .scan(table, KeyRange::prefix(&[]), &mut visitor)
+            .unwrap();
     }
     found
 }
 
 /// Returns a test state built with every command that this file tests.
-pub(crate) fn private_world() -> World {
-    let mut world = world(FORMAT_V2);
-    let erased = publish(&mut world);
-    expunge(&mut world, erased);
-    begin_expunge(&mut world);
-    finish_expunge(&mut world);
-    let key = publish_private(&mut world)[0];
-    attempt(&mut world, key, Outcome::Delivered, Verdict::Cancel);
-    replay(&mut world, key, true, Some(working_key()));
-    refuse(&mut world, key, "no");
-    let keys = working_keys::list(&world.store, None, 9).unwrap();
-    world.run(Command::RewrapKeys(RewrapKeys { keys }));
-    world
+pub(crate) fn machine_with_private_events() -> TestMachine {
+    let mut machine = machine_in_format(FORMAT_V2);
+    let erased = publish(&mut machine);
+    expunge(&mut machine, erased);
+    begin_expunge(&mut machine);
+    finish_expunge(&mut machine);
+    let key = publish_private(&mut machine)[0];
+    record_attempt(&mut machine, key, Outcome::Delivered, Verdict::Cancel);
+    replay(&mut machine, key, true, Some(working_key()));
+    record_rejection(&mut machine, key, "no");
+    let keys = working_keys::list(&machine.store, None, 9).unwrap();
+    machine.run(Command::RewrapKeys(RewrapKeys { keys }));
+    machine
 }
 
 #[test]
-fn the_key_to_a_private_event_goes_with_its_last_open_delivery() {
-    let mut world = world(FORMAT_V2);
-    world.run(samples::destination("acme", "other", "r4"));
-    world.run(samples::route("acme", "other", "**", "other", "r5"));
-    let keys = publish_private(&mut world);
-    attempt(&mut world, keys[0], Outcome::Delivered, Verdict::Settle);
-    refuse(&mut world, keys[1], "no");
-    assert_eq!(rows_with(&world, "THE-KEY"), [Table::WorkingKeys]);
-    let late: Vec<SealedKey> = working_keys::list(&world.store, None, 9).unwrap();
+fn private_key_is_deleted_with_last_open_delivery() {
+    let mut machine = machine_in_format(FORMAT_V2);
+    machine.run(samples::destination("acme", "other", "r4"));
+    machine.run(samples::route("acme", "other", "**", "other", "r5"));
+    let keys = publish_private(&mut machine);
+    record_attempt(&mut machine, keys[0], Outcome::Delivered, Verdict::Settle);
+    record_rejection(&mut machine, keys[1], "no");
+    assert_eq!(tables_containing(&machine, "THE-KEY"), [Table::WorkingKeys]);
+    let late: Vec<SealedKey> = working_keys::list(&machine.store, None, 9).unwrap();
 
-    world.time = world.time.plus(Span(20 * Span::DAY.0));
-    run_upkeep(&mut world);
-    world.run(Command::RewrapKeys(RewrapKeys { keys: late }));
+    machine.time = machine.time.plus(Span(20 * Span::DAY.0));
+    run_upkeep(&mut machine);
+    machine.run(Command::RewrapKeys(RewrapKeys { keys: late }));
 
-    assert_eq!(rows_with(&world, "THE-KEY"), []);
-    assert_eq!(replay(&mut world, keys[0], false, None), ReplayOutcome::KeyNeeded);
+    assert_eq!(tables_containing(&machine, "THE-KEY"), []);
     assert_eq!(
-        replay(&mut world, keys[0], false, Some(working_key())),
+        replay(&mut machine, keys[0], false, None),
+        ReplayOutcome::KeyNeeded
+    );
+    assert_eq!(
+        replay(&mut machine, keys[0], false, Some(working_key())),
         ReplayOutcome::Started
     );
 }
 
 #[test]
-fn what_a_transform_returned_stays_until_a_replay_asks_for_the_present_one() {
-    let mut world = world(FORMAT_V2);
-    let key = publish(&mut world);
-    refuse(&mut world, key, "first");
-    let first = delivery(&world, key).marks[0];
+fn transform_result_is_kept_until_retransform() {
+    let mut machine = machine_in_format(FORMAT_V2);
+    let key = publish(&mut machine);
+    record_rejection(&mut machine, key, "first");
+    let first = delivery(&machine, key).marks[0];
 
-    replay(&mut world, key, false, None);
-    attempt(&mut world, key, Outcome::Delivered, Verdict::Settle);
-    assert_eq!(delivery(&world, key).transformed_by, Some(first));
-    replay(&mut world, key, true, None);
+    replay(&mut machine, key, false, None);
+    record_attempt(&mut machine, key, Outcome::Delivered, Verdict::Settle);
+    assert_eq!(delivery(&machine, key).transformed_by, Some(first));
+    replay(&mut machine, key, true, None);
 
-    assert_eq!(delivery(&world, key).transformed_by, None);
-    assert!(rows_with(&world, "first").contains(&Table::Transformed));
+    assert_eq!(delivery(&machine, key).transformed_by, None);
+    assert!(tables_containing(&machine, "first").contains(&Table::Transformed));
 }
 
 #[test]
-fn an_erasure_reaches_the_answer_to_its_batch_and_an_attempt_that_was_under_way() {
-    let mut world = world(FORMAT_V2);
-    let (neighbour, key) = (publish(&mut world), publish_private(&mut world)[0]);
-    let mut first = refused(&world, neighbour, "other");
+fn erasure_covers_batch_and_in_flight_responses() {
+    let mut machine = machine_in_format(FORMAT_V2);
+    let (neighbour, key) = (publish(&mut machine), publish_private(&mut machine)[0]);
+    let mut first = rejected_attempt(&machine, neighbour, "other");
     first.observed.excerpt = "SECRET".into();
     let exchange = BatchExchange {
         first: neighbour.seq,
@@ -210,42 +220,42 @@ fn an_erasure_reaches_the_answer_to_its_batch_and_an_attempt_that_was_under_way(
     };
     let own = Attempt {
         exchange: Some(exchange),
-        ..refused(&world, key, "SECRET")
+        ..rejected_attempt(&machine, key, "SECRET")
     };
-    world.run(samples::record(vec![first, own]));
-    replay(&mut world, key, true, None);
-    let under_way = refused(&world, key, "SECRET");
+    machine.run(samples::record_attempts(vec![first, own]));
+    replay(&mut machine, key, true, None);
+    let in_flight = rejected_attempt(&machine, key, "SECRET");
 
-    expunge(&mut world, key);
-    world.run(samples::record(vec![under_way]));
+    expunge(&mut machine, key);
+    machine.run(samples::record_attempts(vec![in_flight]));
 
-    assert_eq!(rows_with(&world, "SECRET"), []);
-    assert_eq!(delivery(&world, key).marks.len(), 2);
-    assert_eq!(replay(&mut world, key, true, None), ReplayOutcome::PayloadGone);
+    assert_eq!(tables_containing(&machine, "SECRET"), []);
+    assert_eq!(delivery(&machine, key).marks.len(), 2);
+    assert_eq!(replay(&mut machine, key, true, None), ReplayOutcome::PayloadGone);
 }
 
 #[test]
-fn a_tenants_erasure_takes_answers_that_outlived_their_events_and_leaves_what_came_later() {
-    let mut world = world(FORMAT_V2);
-    let old = publish(&mut world);
-    refuse(&mut world, old, "SECRET");
-    replay(&mut world, old, false, None);
-    attempt(&mut world, old, Outcome::Delivered, Verdict::Settle);
-    world.time = world.time.plus(Span(40 * Span::DAY.0));
-    run_upkeep(&mut world);
-    assert_eq!(rows_with(&world, "SECRET"), [Table::Attempts]);
-    let dead = publish_private(&mut world)[0];
-    refuse(&mut world, dead, "SECRET");
+fn tenant_erasure_covers_only_earlier_responses() {
+    let mut machine = machine_in_format(FORMAT_V2);
+    let old = publish(&mut machine);
+    record_rejection(&mut machine, old, "SECRET");
+    replay(&mut machine, old, false, None);
+    record_attempt(&mut machine, old, Outcome::Delivered, Verdict::Settle);
+    machine.time = machine.time.plus(Span(40 * Span::DAY.0));
+    run_upkeep(&mut machine);
+    assert_eq!(tables_containing(&machine, "SECRET"), [Table::Attempts]);
+    let dead = publish_private(&mut machine)[0];
+    record_rejection(&mut machine, dead, "SECRET");
 
-    begin_expunge(&mut world);
-    let later = publish(&mut world);
-    refuse(&mut world, later, "LATER");
-    begin_expunge(&mut world);
-    finish_expunge(&mut world);
+    begin_expunge(&mut machine);
+    let later = publish(&mut machine);
+    record_rejection(&mut machine, later, "LATER");
+    begin_expunge(&mut machine);
+    finish_expunge(&mut machine);
 
-    assert_eq!(rows_with(&world, "SECRET"), []);
+    assert_eq!(tables_containing(&machine, "SECRET"), []);
     assert_eq!(
-        rows_with(&world, "LATER"),
+        tables_containing(&machine, "LATER"),
         [Table::DeadLetters, Table::Attempts, Table::Transformed]
     );
 }

@@ -8,10 +8,10 @@ use pushrail_model::change::Actor;
 use pushrail_model::portal::{Logo, PortalSettings, Theme};
 use pushrail_model::response::{Rejection, Response};
 
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
 /// Returns a command that sets every setting.
-pub(crate) fn branding() -> UpdatePortal {
+pub(crate) fn full_portal_update() -> UpdatePortal {
     UpdatePortal {
         name: Some("Acme".to_owned()),
         logo: Some(Logo {
@@ -32,13 +32,13 @@ pub(crate) fn branding() -> UpdatePortal {
 }
 
 #[test]
-fn an_update_of_the_portal_keeps_the_settings_that_it_omits() {
-    let mut world = World::new();
-    world.run(Command::UpdatePortal(branding()));
-    let branded = portal::settings(&world.store).unwrap();
-    assert_eq!(portal::image(&world.store).unwrap().unwrap(), "image");
+fn portal_update_keeps_omitted_settings() {
+    let mut machine = TestMachine::new();
+    machine.run(Command::UpdatePortal(full_portal_update()));
+    let branded = portal::settings(&machine.store).unwrap();
+    assert_eq!(portal::logo_image(&machine.store).unwrap().unwrap(), "image");
 
-    let response = world.run(Command::UpdatePortal(UpdatePortal {
+    let response = machine.run(Command::UpdatePortal(UpdatePortal {
         logo_reset: true,
         kinds_reset: true,
         filters: Some(true),
@@ -54,13 +54,13 @@ fn an_update_of_the_portal_keeps_the_settings_that_it_omits() {
         ..branded
     };
     assert_eq!(response, Response::Done);
-    assert_eq!(portal::settings(&world.store).unwrap(), expected);
-    assert_eq!(portal::image(&world.store).unwrap(), None);
+    assert_eq!(portal::settings(&machine.store).unwrap(), expected);
+    assert_eq!(portal::logo_image(&machine.store).unwrap(), None);
 }
 
 #[test]
-fn a_repeated_or_stale_update_of_the_portal_changes_nothing() {
-    let mut world = World::new();
+fn repeated_or_stale_portal_update_is_noop() {
+    let mut machine = TestMachine::new();
     let rename = |version, request_id: &str| {
         Command::UpdatePortal(UpdatePortal {
             name: Some("Globex".to_owned()),
@@ -69,12 +69,12 @@ fn a_repeated_or_stale_update_of_the_portal_changes_nothing() {
             ..UpdatePortal::default()
         })
     };
-    world.run(Command::UpdatePortal(branding()));
-    world.run(rename(2, "r2"));
+    machine.run(Command::UpdatePortal(full_portal_update()));
+    machine.run(rename(2, "r2"));
 
-    let repeated = world.run(Command::UpdatePortal(branding()));
-    let stale = world.run(rename(2, "r3"));
-    let reused = world.run(rename(0, "r1"));
+    let repeated = machine.run(Command::UpdatePortal(full_portal_update()));
+    let stale = machine.run(rename(2, "r3"));
+    let reused = machine.run(rename(0, "r1"));
 
     assert_eq!(repeated, Response::Done);
     assert_eq!(stale, Response::Rejected(Rejection::VersionMoved { current: 3 }));
@@ -82,6 +82,6 @@ fn a_repeated_or_stale_update_of_the_portal_changes_nothing() {
         reused,
         Response::Rejected(Rejection::AlreadyExists { .. })
     ));
-    let settings = portal::settings(&world.store).unwrap();
+    let settings = portal::settings(&machine.store).unwrap();
     assert_eq!((settings.name.as_str(), settings.version), ("Globex", 3));
 }

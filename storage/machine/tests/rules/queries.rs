@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use pushrail_machine::command::{Command, StartJob};
 use pushrail_machine::query;
-use pushrail_machine::query::page::{Budget, Page};
+use pushrail_machine::query::page::{Page, PageBudget};
 use pushrail_machine::store::Direction;
 use pushrail_model::attempt::AttemptRecord;
 use pushrail_model::delivery::DeliveryKey;
@@ -20,84 +20,84 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
-use crate::world::{BEGINNING, World};
+use crate::test_machine::{START_TIME, TestMachine};
 
 /// A budget for pages of two rows.
-const TWO: Budget = Budget { rows: 2, reads: 100 };
+const TWO_ROW_BUDGET: PageBudget = PageBudget { rows: 2, reads: 100 };
 
 /// Returns a test state with two tenants, each with two destinations and five events a day apart.
-fn world() -> World {
-    let mut world = World::new();
+fn machine_with_two_tenants() -> TestMachine {
+    let mut machine = TestMachine::new();
     for tenant in ["acme", "globex"] {
-        world.run(samples::tenant(tenant, "r1"));
+        machine.run(samples::tenant(tenant, "r1"));
         for destination in ["hook", "bill"] {
-            world.run(samples::destination(tenant, destination, "r1"));
-            world.run(samples::route(tenant, destination, "**", destination, "r1"));
+            machine.run(samples::destination(tenant, destination, "r1"));
+            machine.run(samples::route(tenant, destination, "**", destination, "r1"));
         }
     }
     for _ in 0..5 {
         for id in ["acme", "globex"] {
-            let tenant = tenant(&world, id);
-            let event = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
-            world.run(samples::accept(&tenant, vec![event]));
+            let tenant = tenant(&machine, id);
+            let event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
+            machine.run(samples::accept_events(&tenant, vec![event]));
         }
-        world.time = world.time.plus(Span::DAY);
+        machine.time = machine.time.plus(Span::DAY);
     }
-    world
+    machine
 }
 
-fn tenant(world: &World, id: &str) -> Tenant {
-    query::config::tenant(&world.store, &id.parse().unwrap())
-        .unwrap()
-        .unwrap()
-}
-
-fn hook(world: &World) -> Destination {
-    let acme = tenant(world, "acme");
-    query::config::destination(&world.store, &acme, &"hook".parse().unwrap())
+fn tenant(machine: &TestMachine, id: &str) -> Tenant {
+    query::config::tenant(&machine.store, &id.parse().unwrap())
         .unwrap()
         .unwrap()
 }
 
-fn queue(world: &World) -> QueueKey {
-    let hook = hook(world);
+fn hook_destination(machine: &TestMachine) -> Destination {
+    let acme = tenant(machine, "acme");
+    query::config::destination(&machine.store, &acme, &"hook".parse().unwrap())
+        .unwrap()
+        .unwrap()
+}
+
+fn hook_queue(machine: &TestMachine) -> QueueKey {
+    let hook = hook_destination(machine);
     QueueKey {
         shard: hook.shard,
-        tenant: tenant(world, "acme").number,
+        tenant: tenant(machine, "acme").number,
         destination: hook.number,
     }
 }
 
 /// Returns the deliveries to `acme/hook`, oldest first.
-fn deliveries(world: &World) -> Vec<DeliveryKey> {
-    let due = query::due::after(
-        &world.store,
-        queue(world),
+fn deliveries(machine: &TestMachine) -> Vec<DeliveryKey> {
+    let due = query::due::list_after(
+        &machine.store,
+        hook_queue(machine),
         (Timestamp::ZERO, EventSeq::ZERO),
         Timestamp::MAX,
         100,
     );
     let due = due.unwrap().into_iter();
     due.map(|(_, seq)| DeliveryKey {
-        partition: queue(world).shard.partition(),
-        tenant: queue(world).tenant,
-        destination: queue(world).destination,
+        partition: hook_queue(machine).shard.partition(),
+        tenant: hook_queue(machine).tenant,
+        destination: hook_queue(machine).destination,
         seq,
     })
     .collect()
 }
 
-fn record(world: &mut World, key: DeliveryKey, outcome: Outcome, verdict: Verdict) {
-    let attempt = samples::attempt(&world.store, key, world.time, outcome, verdict);
-    world.run(samples::record(vec![attempt]));
+fn record_attempt(machine: &mut TestMachine, key: DeliveryKey, outcome: Outcome, verdict: Verdict) {
+    let attempt = samples::attempt(&machine.store, key, machine.time, outcome, verdict);
+    machine.run(samples::record_attempts(vec![attempt]));
 }
 
-/// Calls `ask` for one page after another, and collects all rows. Each page holds up to two rows.
-fn all_pages<T>(mut ask: impl FnMut(Option<&[u8]>) -> Page<T>) -> Vec<T> {
+/// Calls `fetch_page` for one page after another, and collects all rows. Each page holds up to two rows.
+fn collect_pages<T>(mut fetch_page: impl FnMut(Option<&[u8]>) -> Page<T>) -> Vec<T> {
     let mut rows = Vec::new();
     let mut next: Option<Vec<u8>> = None;
     loop {
-        let page = ask(next.as_deref());
+        let page = fetch_page(next.as_deref());
         assert!(page.rows.len() <= 2);
         rows.extend(page.rows);
         next = page.next;
@@ -108,14 +108,14 @@ fn all_pages<T>(mut ask: impl FnMut(Option<&[u8]>) -> Page<T>) -> Vec<T> {
 }
 
 #[test]
-fn tenants_and_destinations_come_by_their_ids() {
-    let world = world();
-    let acme = tenant(&world, "acme");
+fn tenants_and_destinations_are_sorted_by_id() {
+    let machine = machine_with_two_tenants();
+    let acme = tenant(&machine, "acme");
 
-    let first = query::config::tenants(&world.store, None, 1).unwrap();
-    let rest = query::config::tenants(&world.store, Some(&first[0].id), 10).unwrap();
-    let bill = query::config::destinations(&world.store, &acme, None, 1).unwrap();
-    let after = query::config::destinations(&world.store, &acme, Some(&bill[0].id), 10).unwrap();
+    let first = query::config::tenants(&machine.store, None, 1).unwrap();
+    let rest = query::config::tenants(&machine.store, Some(&first[0].id), 10).unwrap();
+    let bill = query::config::destinations(&machine.store, &acme, None, 1).unwrap();
+    let after = query::config::destinations(&machine.store, &acme, Some(&bill[0].id), 10).unwrap();
 
     let ids = |tenants: &[Tenant]| {
         tenants
@@ -132,30 +132,33 @@ fn tenants_and_destinations_come_by_their_ids() {
         ("bill", "hook", 1)
     );
     assert_eq!(
-        query::config::destinations(&world.store, &acme, None, 0).unwrap(),
+        query::config::destinations(&machine.store, &acme, None, 0).unwrap(),
         []
     );
 }
 
 #[test]
-fn attempts_of_a_destination_come_in_pages_over_days_both_ways() {
-    let mut world = world();
-    let start = world.time;
-    for (place, key) in deliveries(&world).into_iter().enumerate() {
-        world.time = start.plus(Span(u64::try_from(place).unwrap() * Span::DAY.0 / 2));
-        record(&mut world, key, Outcome::Delivered, Verdict::Settle);
+fn destination_attempts_paginate_across_days() {
+    let mut machine = machine_with_two_tenants();
+    let start = machine.time;
+    for (index, key) in deliveries(&machine).into_iter().enumerate() {
+        machine.time = start.plus(Span(u64::try_from(index).unwrap() * Span::DAY.0 / 2));
+        record_attempt(&mut machine, key, Outcome::Delivered, Verdict::Settle);
     }
-    let (acme, hook) = (tenant(&world, "acme"), hook(&world));
+    let (acme, hook) = (tenant(&machine, "acme"), hook_destination(&machine));
     let starts = |since: Timestamp, until: Timestamp, direction: Direction| {
-        let filter = query::attempts::Filter {
+        let filter = query::attempts::AttemptFilter {
             destination: Some(hook.number),
             since,
             until,
-            ..query::attempts::Filter::default()
+            ..query::attempts::AttemptFilter::default()
         };
-        let of = (Partition::for_tenant(&acme.id), acme.number);
-        let rows = all_pages(|from| {
-            query::attempts::list(&world.store, of, &filter, direction, from, &mut { TWO }).unwrap()
+        let tenant_key = (Partition::for_tenant(&acme.id), acme.number);
+        let rows = collect_pages(|from| {
+            query::attempts::list(&machine.store, tenant_key, &filter, direction, from, &mut {
+                TWO_ROW_BUDGET
+            })
+            .unwrap()
         });
         let half_days = |record: &AttemptRecord| record.attempt.start.since(start).0 / (Span::DAY.0 / 2);
         rows.iter().map(half_days).collect::<Vec<_>>()
@@ -178,42 +181,45 @@ fn attempts_of_a_destination_come_in_pages_over_days_both_ways() {
 
 /// Records two attempts at each of an event's two destinations, a minute apart. At each destination, the first attempt
 /// fails and the second succeeds.
-fn two_attempts_each(world: &mut World) -> Event {
-    let (tenant, id) = world.events[0];
-    let story = query::event::explain(&world.store, tenant, id, usize::MAX).unwrap();
-    let story = story.unwrap();
+fn record_two_attempts_each(machine: &mut TestMachine) -> Event {
+    let (tenant, id) = machine.events[0];
+    let explained = query::event::explain(&machine.store, tenant, id, usize::MAX).unwrap();
+    let explained = explained.unwrap();
     let retry = Verdict::Retry {
         after: Span::from_secs(5),
         window: Span::DAY,
         retries_max: 3,
     };
-    let failed = samples::failed(FailureClass::Transient, Cause::Server);
+    let failed = samples::failed_outcome(FailureClass::Transient, Cause::Server);
     for (outcome, verdict) in [(failed, retry), (Outcome::Delivered, Verdict::Settle)] {
-        for delivery in &story.deliveries {
-            world.time = world.time.plus(Span::from_secs(60));
-            record(world, delivery.key, outcome.clone(), verdict);
+        for delivery in &explained.deliveries {
+            machine.time = machine.time.plus(Span::from_secs(60));
+            record_attempt(machine, delivery.key, outcome.clone(), verdict);
         }
     }
-    story.event
+    explained.event
 }
 
 #[test]
-fn attempts_of_an_event_come_in_pages_both_ways() {
-    let mut world = world();
-    let event = two_attempts_each(&mut world);
-    let list = |filter: &query::attempts::Filter, direction: Direction| {
-        let rows = all_pages(|from| {
-            query::attempts::of_event(&world.store, &event, filter, direction, from, &mut { TWO }).unwrap()
+fn event_attempts_paginate_in_both_directions() {
+    let mut machine = machine_with_two_tenants();
+    let event = record_two_attempts_each(&mut machine);
+    let list = |filter: &query::attempts::AttemptFilter, direction: Direction| {
+        let rows = collect_pages(|from| {
+            query::attempts::list_for_event(&machine.store, &event, filter, direction, from, &mut {
+                TWO_ROW_BUDGET
+            })
+            .unwrap()
         });
-        let minutes = |record: &AttemptRecord| record.attempt.start.since(BEGINNING).0 / 60_000_000 % 60;
+        let minutes = |record: &AttemptRecord| record.attempt.start.since(START_TIME).0 / 60_000_000 % 60;
         rows.iter().map(minutes).collect::<Vec<_>>()
     };
-    let all = query::attempts::Filter::default();
-    let delivered = query::attempts::Filter {
-        outcome: Some(query::attempts::Came::Delivered),
+    let all = query::attempts::AttemptFilter::default();
+    let delivered = query::attempts::AttemptFilter {
+        outcome: Some(query::attempts::OutcomeKind::Delivered),
         ..all.clone()
     };
-    let other_type = query::attempts::Filter {
+    let other_type = query::attempts::AttemptFilter {
         event_type: Some("order.shipped".parse().unwrap()),
         ..all.clone()
     };
@@ -225,15 +231,16 @@ fn attempts_of_an_event_come_in_pages_both_ways() {
 }
 
 #[test]
-fn a_story_reads_the_newest_attempts_up_to_its_limit() {
-    let mut world = world();
-    let event = two_attempts_each(&mut world);
+fn explain_returns_newest_attempts_up_to_limit() {
+    let mut machine = machine_with_two_tenants();
+    let event = record_two_attempts_each(&mut machine);
     let outcomes = |attempts_max: usize| {
-        let story = query::event::explain(&world.store, event.new.tenant, event.id, attempts_max).unwrap();
-        let deliveries = story.unwrap().deliveries.into_iter();
+        let explained =
+            query::event::explain(&machine.store, event.new.tenant, event.id, attempts_max).unwrap();
+        let deliveries = explained.unwrap().deliveries.into_iter();
         let delivered = |record: AttemptRecord| record.attempt.outcome == Outcome::Delivered;
         deliveries
-            .map(|one| one.attempts.into_iter().map(delivered).collect::<Vec<_>>())
+            .map(|item| item.attempts.into_iter().map(delivered).collect::<Vec<_>>())
             .collect::<Vec<_>>()
     };
 
@@ -243,26 +250,26 @@ fn a_story_reads_the_newest_attempts_up_to_its_limit() {
 }
 
 #[test]
-fn a_cursor_of_another_destination_shows_nothing_of_it() {
-    let mut world = world();
-    let outcome = || samples::failed(FailureClass::Permanent, Cause::Auth);
-    for key in deliveries(&world) {
-        record(
-            &mut world,
+fn foreign_cursor_leaks_no_rows() {
+    let mut machine = machine_with_two_tenants();
+    let outcome = || samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
+    for key in deliveries(&machine) {
+        record_attempt(
+            &mut machine,
             key,
             outcome(),
             Verdict::DeadLetter(DeathReason::Permanent),
         );
     }
-    let (acme, globex) = (tenant(&world, "acme"), tenant(&world, "globex"));
+    let (acme, globex) = (tenant(&machine, "acme"), tenant(&machine, "globex"));
     let list = |tenant: &Tenant, from: Option<&[u8]>| {
         query::dead_letters::list(
-            &world.store,
+            &machine.store,
             (Partition::for_tenant(&tenant.id), tenant.number),
-            &query::dead_letters::Filter::default(),
+            &query::dead_letters::DeadLetterFilter::default(),
             Direction::Descending,
             from,
-            &mut { TWO },
+            &mut { TWO_ROW_BUDGET },
         )
         .unwrap()
     };
@@ -274,29 +281,34 @@ fn a_cursor_of_another_destination_shows_nothing_of_it() {
 }
 
 #[test]
-fn dead_letters_come_newest_first() {
-    let mut world = world();
-    for key in deliveries(&world) {
-        world.time = world.time.plus(Span::from_secs(60));
-        let outcome = samples::failed(FailureClass::Permanent, Cause::Auth);
-        record(
-            &mut world,
+fn dead_letters_are_listed_newest_first() {
+    let mut machine = machine_with_two_tenants();
+    for key in deliveries(&machine) {
+        machine.time = machine.time.plus(Span::from_secs(60));
+        let outcome = samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
+        record_attempt(
+            &mut machine,
             key,
             outcome,
             Verdict::DeadLetter(DeathReason::Permanent),
         );
     }
-    let acme = tenant(&world, "acme");
-    let of = (Partition::for_tenant(&acme.id), acme.number);
-    let filter = query::dead_letters::Filter {
-        destination: Some(hook(&world).number),
-        ..query::dead_letters::Filter::default()
+    let acme = tenant(&machine, "acme");
+    let tenant_key = (Partition::for_tenant(&acme.id), acme.number);
+    let filter = query::dead_letters::DeadLetterFilter {
+        destination: Some(hook_destination(&machine).number),
+        ..query::dead_letters::DeadLetterFilter::default()
     };
 
-    let letters = all_pages(|from| {
-        query::dead_letters::list(&world.store, of, &filter, Direction::Descending, from, &mut {
-            TWO
-        })
+    let letters = collect_pages(|from| {
+        query::dead_letters::list(
+            &machine.store,
+            tenant_key,
+            &filter,
+            Direction::Descending,
+            from,
+            &mut { TWO_ROW_BUDGET },
+        )
         .unwrap()
     });
 
@@ -305,17 +317,17 @@ fn dead_letters_come_newest_first() {
 }
 
 #[test]
-fn an_owner_finds_the_head_of_each_queue_and_what_follows() {
-    let mut world = world();
-    let keys = deliveries(&world);
-    record(&mut world, keys[0], Outcome::Delivered, Verdict::Settle);
-    let queue = queue(&world);
+fn finds_queue_heads_and_following_deliveries() {
+    let mut machine = machine_with_two_tenants();
+    let keys = deliveries(&machine);
+    record_attempt(&mut machine, keys[0], Outcome::Delivered, Verdict::Settle);
+    let queue = hook_queue(&machine);
 
-    let heads = query::due::heads(&world.store, queue.shard).unwrap();
+    let heads = query::due::queue_heads(&machine.store, queue.shard).unwrap();
     let own: Vec<_> = heads.iter().filter(|(head, _, _)| *head == queue).collect();
-    let day = |days: u64| BEGINNING.plus(Span(days * Span::DAY.0));
-    let due = query::due::after(&world.store, queue, (day(1), keys[1].seq), day(3), 100).unwrap();
-    let behind = query::due::after(&world.store, queue, (day(1), keys[2].seq), day(3), 1).unwrap();
+    let day = |days: u64| START_TIME.plus(Span(days * Span::DAY.0));
+    let due = query::due::list_after(&machine.store, queue, (day(1), keys[1].seq), day(3), 100).unwrap();
+    let behind = query::due::list_after(&machine.store, queue, (day(1), keys[2].seq), day(3), 1).unwrap();
 
     assert_eq!(own, [&(queue, day(1), keys[1].seq)]);
     assert_eq!(
@@ -327,7 +339,7 @@ fn an_owner_finds_the_head_of_each_queue_and_what_follows() {
         ]
     );
     assert_eq!(behind, [(day(2), keys[2].seq)]);
-    let total: u64 = query::counts::shards(&world.store)
+    let total: u64 = query::counts::scheduled_by_shard(&machine.store)
         .unwrap()
         .iter()
         .map(|(_, count)| count)
@@ -339,35 +351,35 @@ fn an_owner_finds_the_head_of_each_queue_and_what_follows() {
 }
 
 #[test]
-fn what_is_settled_is_not_dispatched() {
-    let mut world = world();
-    let keys = deliveries(&world);
-    record(&mut world, keys[0], Outcome::Delivered, Verdict::Settle);
+fn settled_delivery_is_not_dispatched() {
+    let mut machine = machine_with_two_tenants();
+    let keys = deliveries(&machine);
+    record_attempt(&mut machine, keys[0], Outcome::Delivered, Verdict::Settle);
 
-    let settled = query::due::dispatch(&world.store, queue(&world), keys[0].seq).unwrap();
-    let due = query::due::dispatch(&world.store, queue(&world), keys[1].seq)
+    let settled = query::due::load_for_dispatch(&machine.store, hook_queue(&machine), keys[0].seq).unwrap();
+    let due = query::due::load_for_dispatch(&machine.store, hook_queue(&machine), keys[1].seq)
         .unwrap()
         .unwrap();
 
     assert_eq!(settled, None);
-    assert_eq!(due.destination, hook(&world));
+    assert_eq!(due.destination, hook_destination(&machine));
     assert_eq!(due.event.new.payload.bytes.as_ref(), b"x");
 }
 
 #[test]
-fn a_delivery_is_found_by_its_public_id_within_its_tenant_alone() {
-    let world = world();
-    let (tenant, event) = world.events[0];
-    let explained = query::event::explain(&world.store, tenant, event, usize::MAX)
+fn delivery_id_resolves_only_within_tenant() {
+    let machine = machine_with_two_tenants();
+    let (tenant, event) = machine.events[0];
+    let explained = query::event::explain(&machine.store, tenant, event, usize::MAX)
         .unwrap()
         .unwrap();
-    let found = |place| {
-        query::delivery::key(
-            &world.store,
+    let found = |index| {
+        query::delivery::resolve_key(
+            &machine.store,
             tenant,
             DeliveryId {
                 event,
-                destination_index: place,
+                destination_index: index,
             },
         )
         .unwrap()
@@ -376,21 +388,21 @@ fn a_delivery_is_found_by_its_public_id_within_its_tenant_alone() {
     assert_eq!(found(1), Some(explained.deliveries[1].key));
     assert_eq!(found(2), None);
     let foreign = pushrail_model::ids::TenantNo(tenant.0 + 1);
-    assert_eq!(query::event::event(&world.store, foreign, event).unwrap(), None);
+    assert_eq!(query::event::event(&machine.store, foreign, event).unwrap(), None);
 }
 
 #[test]
-fn jobs_are_told_in_turns_however_many_wait() {
-    let mut world = world();
-    for (tenant, event) in world.events.clone() {
-        let story = query::event::explain(&world.store, tenant, event, usize::MAX)
+fn running_jobs_are_listed_round_robin() {
+    let mut machine = machine_with_two_tenants();
+    for (tenant, event) in machine.events.clone() {
+        let explained = query::event::explain(&machine.store, tenant, event, usize::MAX)
             .unwrap()
             .unwrap();
-        for delivery in story.deliveries {
-            let dead = samples::failed(FailureClass::Permanent, Cause::Auth);
+        for delivery in explained.deliveries {
+            let dead = samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
             let verdict = Verdict::DeadLetter(DeathReason::Permanent);
-            let attempt = samples::attempt(&world.store, delivery.key, world.time, dead, verdict);
-            world.run(samples::record(vec![attempt]));
+            let attempt = samples::attempt(&machine.store, delivery.key, machine.time, dead, verdict);
+            machine.run(samples::record_attempts(vec![attempt]));
         }
     }
     let mut started = 0;
@@ -401,7 +413,7 @@ fn jobs_are_told_in_turns_however_many_wait() {
                 kind: JobKind::Replay,
                 destination: Some(destination.parse().unwrap()),
                 cause: None,
-                former_actor: String::new(),
+                legacy_actor: String::new(),
                 actor: None,
                 window: None,
                 rate: 0,
@@ -411,14 +423,14 @@ fn jobs_are_told_in_turns_however_many_wait() {
                 refilter: false,
                 follow: false,
             };
-            world.run(Command::StartJob(job));
+            machine.run(Command::StartJob(job));
             started += 1;
         }
     }
     let mut turns = Vec::new();
     let mut last = None;
     for _ in 0..started {
-        let next = query::jobs::running(&world.store, last, 3).unwrap();
+        let next = query::jobs::list_running(&machine.store, last, 3).unwrap();
         assert_eq!(next.len(), 3);
         turns.extend(
             next.iter()
@@ -433,6 +445,6 @@ fn jobs_are_told_in_turns_however_many_wait() {
         *times.entry(turn).or_insert(0) += 1;
     }
     assert_eq!(times.into_values().collect::<Vec<_>>(), [3, 3, 3, 3]);
-    let all = query::jobs::running(&world.store, last, 100).unwrap();
+    let all = query::jobs::list_running(&machine.store, last, 100).unwrap();
     assert_eq!(all.len(), 4, "and none is told twice");
 }

@@ -1,8 +1,8 @@
 //! Tests that listing attempts in recording order returns each attempt exactly once.
 
-use pushrail_machine::query::attempts::{Came, Filter};
-use pushrail_machine::query::page::Budget;
-use pushrail_machine::query::recorded::{End, list};
+use pushrail_machine::query::attempts::{AttemptFilter, OutcomeKind};
+use pushrail_machine::query::page::PageBudget;
+use pushrail_machine::query::recorded::{AttemptsEnd, list};
 use pushrail_machine::query::{self, event};
 use pushrail_model::attempt::AttemptRecord;
 use pushrail_model::delivery::DeliveryKey;
@@ -13,169 +13,185 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
-fn world() -> World {
-    let mut world = World::new();
-    world.run(samples::tenant("acme", "r1"));
-    world.run(samples::destination("acme", "hook", "r1"));
-    world.run(samples::route("acme", "all", "**", "hook", "r1"));
-    world
+fn machine_with_route() -> TestMachine {
+    let mut machine = TestMachine::new();
+    machine.run(samples::tenant("acme", "r1"));
+    machine.run(samples::destination("acme", "hook", "r1"));
+    machine.run(samples::route("acme", "all", "**", "hook", "r1"));
+    machine
 }
 
-fn acme(world: &World) -> (Partition, TenantNo) {
+fn acme_key(machine: &TestMachine) -> (Partition, TenantNo) {
     let id = "acme".parse().unwrap();
-    let tenant = query::config::tenant(&world.store, &id).unwrap().unwrap();
+    let tenant = query::config::tenant(&machine.store, &id).unwrap().unwrap();
     (Partition::for_tenant(&id), tenant.number)
 }
 
-fn publish(world: &mut World) -> DeliveryKey {
-    let tenant = query::config::tenant(&world.store, &"acme".parse().unwrap());
+fn publish(machine: &mut TestMachine) -> DeliveryKey {
+    let tenant = query::config::tenant(&machine.store, &"acme".parse().unwrap());
     let tenant = tenant.unwrap().unwrap();
-    let event = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
-    world.run(samples::accept(&tenant, vec![event]));
-    let (number, id) = *world.events.last().unwrap();
-    let explained = event::explain(&world.store, number, id, usize::MAX).unwrap();
+    let event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
+    machine.run(samples::accept_events(&tenant, vec![event]));
+    let (number, id) = *machine.events.last().unwrap();
+    let explained = event::explain(&machine.store, number, id, usize::MAX).unwrap();
     explained.unwrap().deliveries[0].key
 }
 
 /// Records attempts that began at `start`, in one entry.
-fn deliver(world: &mut World, keys: &[DeliveryKey], start: Timestamp) {
+fn deliver(machine: &mut TestMachine, keys: &[DeliveryKey], start: Timestamp) {
     let attempts = keys
         .iter()
-        .map(|key| samples::attempt(&world.store, *key, start, Outcome::Delivered, Verdict::Settle));
-    let command = samples::record(attempts.collect());
-    world.run(command);
+        .map(|key| samples::attempt(&machine.store, *key, start, Outcome::Delivered, Verdict::Settle));
+    let command = samples::record_attempts(attempts.collect());
+    machine.run(command);
 }
 
 /// Reads all attempts after the cursor `from`, in pages of `rows`. Returns the attempts and the cursor to continue
 /// from.
-fn follow(
-    world: &World,
-    filter: &Filter,
+fn read_from_cursor(
+    machine: &TestMachine,
+    filter: &AttemptFilter,
     from: Option<Vec<u8>>,
     rows: usize,
 ) -> (Vec<AttemptRecord>, Vec<u8>) {
     let (mut found, mut from) = (Vec::new(), from);
-    let applied = LogIndex(u64::try_from(world.entries.len()).unwrap());
+    let applied = LogIndex(u64::try_from(machine.entries.len()).unwrap());
     loop {
-        let mut budget = Budget { rows, reads: 1000 };
-        let page = list(&world.store, acme(world), filter, from.as_deref(), &mut budget).unwrap();
+        let mut budget = PageBudget { rows, reads: 1000 };
+        let page = list(
+            &machine.store,
+            acme_key(machine),
+            filter,
+            from.as_deref(),
+            &mut budget,
+        )
+        .unwrap();
         assert!(page.rows.len() <= rows);
         found.extend(page.rows);
         from = page.next;
         if from.is_none() {
-            let end = End::of(&world.store, acme(world)).unwrap();
-            return (found, end.place(applied));
+            let end = AttemptsEnd::from_view(&machine.store, acme_key(machine)).unwrap();
+            return (found, end.cursor(applied));
         }
     }
 }
 
-fn keys(records: &[AttemptRecord]) -> Vec<DeliveryKey> {
+fn delivery_keys(records: &[AttemptRecord]) -> Vec<DeliveryKey> {
     records.iter().map(|record| record.attempt.delivery).collect()
 }
 
 #[test]
-fn a_slow_attempt_is_shown_after_a_quick_one_that_began_later() {
-    let mut world = world();
-    world.run(samples::raise_format());
-    let (slow, quick) = (publish(&mut world), publish(&mut world));
-    let begun = world.time;
-    world.time = begun.plus(Span::from_secs(5));
-    let (_, from) = follow(&world, &Filter::default(), None, 10);
+fn attempts_are_listed_in_recording_order() {
+    let mut machine = machine_with_route();
+    machine.run(samples::raise_format());
+    let (slow, quick) = (publish(&mut machine), publish(&mut machine));
+    let started_at = machine.time;
+    machine.time = started_at.plus(Span::from_secs(5));
+    let (_, from) = read_from_cursor(&machine, &AttemptFilter::default(), None, 10);
 
-    deliver(&mut world, &[quick], begun.plus(Span::from_secs(4)));
-    let (first, from) = follow(&world, &Filter::default(), Some(from), 10);
-    deliver(&mut world, &[slow], begun);
-    let (second, from) = follow(&world, &Filter::default(), Some(from), 10);
-    let (third, _) = follow(&world, &Filter::default(), Some(from), 10);
+    deliver(&mut machine, &[quick], started_at.plus(Span::from_secs(4)));
+    let (first, from) = read_from_cursor(&machine, &AttemptFilter::default(), Some(from), 10);
+    deliver(&mut machine, &[slow], started_at);
+    let (second, from) = read_from_cursor(&machine, &AttemptFilter::default(), Some(from), 10);
+    let (third, _) = read_from_cursor(&machine, &AttemptFilter::default(), Some(from), 10);
 
-    assert_eq!((keys(&first), keys(&second)), (vec![quick], vec![slow]));
+    assert_eq!(
+        (delivery_keys(&first), delivery_keys(&second)),
+        (vec![quick], vec![slow])
+    );
     assert_eq!(third, []);
 }
 
 #[test]
-fn pages_of_any_size_hold_each_attempt_once_over_entries_days_and_formats() {
-    let mut world = world();
-    let mut wanted = Vec::new();
+fn any_page_size_lists_each_attempt_once() {
+    let mut machine = machine_with_route();
+    let mut expected = Vec::new();
     for day in 0..4 {
         if day == 1 {
-            world.run(samples::raise_format());
+            machine.run(samples::raise_format());
         }
         for count in [1, 3, 2] {
-            let keys: Vec<_> = (0..count).map(|_| publish(&mut world)).collect();
-            let start = world.time;
+            let keys: Vec<_> = (0..count).map(|_| publish(&mut machine)).collect();
+            let start = machine.time;
             // Some attempts start before midnight and end after it.
-            world.time = world.time.plus(Span::from_secs(5 * 3600));
-            deliver(&mut world, &keys, start);
-            wanted.extend(keys);
+            machine.time = machine.time.plus(Span::from_secs(5 * 3600));
+            deliver(&mut machine, &keys, start);
+            expected.extend(keys);
         }
-        world.time = world.time.plus(Span::from_secs(9 * 3600));
+        machine.time = machine.time.plus(Span::from_secs(9 * 3600));
     }
 
     for rows in [1, 2, 5, 100] {
-        let (found, _) = follow(&world, &Filter::default(), None, rows);
-        assert_eq!(keys(&found), wanted, "in pages of {rows}");
+        let (found, _) = read_from_cursor(&machine, &AttemptFilter::default(), None, rows);
+        assert_eq!(delivery_keys(&found), expected, "in pages of {rows}");
     }
 }
 
 #[test]
-fn spans_of_time_that_meet_hold_each_attempt_once() {
-    let mut world = world();
-    let (mut wanted, mut moments) = (Vec::new(), Vec::new());
+fn adjacent_time_ranges_list_each_attempt_once() {
+    let mut machine = machine_with_route();
+    let (mut expected, mut timestamps) = (Vec::new(), Vec::new());
     for number in 0..8 {
         if number == 3 {
-            world.run(samples::raise_format());
+            machine.run(samples::raise_format());
         }
-        let key = publish(&mut world);
-        let start = world.time;
-        world.time = world.time.plus(Span::from_secs(7 * 3600));
-        deliver(&mut world, &[key], start);
-        wanted.push(key);
-        moments.push(world.clock());
+        let key = publish(&mut machine);
+        let start = machine.time;
+        machine.time = machine.time.plus(Span::from_secs(7 * 3600));
+        deliver(&mut machine, &[key], start);
+        expected.push(key);
+        timestamps.push(machine.clock());
     }
 
-    for moment in moments {
-        let until = Filter {
-            until: moment,
-            ..Filter::default()
+    for timestamp in timestamps {
+        let until = AttemptFilter {
+            until: timestamp,
+            ..AttemptFilter::default()
         };
-        let since = Filter {
-            since: moment,
-            ..Filter::default()
+        let since = AttemptFilter {
+            since: timestamp,
+            ..AttemptFilter::default()
         };
-        let (mut found, _) = follow(&world, &until, None, 2);
-        found.extend(follow(&world, &since, None, 2).0);
-        assert_eq!(keys(&found), wanted, "cut at {moment:?}");
+        let (mut found, _) = read_from_cursor(&machine, &until, None, 2);
+        found.extend(read_from_cursor(&machine, &since, None, 2).0);
+        assert_eq!(delivery_keys(&found), expected, "cut at {timestamp:?}");
     }
 }
 
 #[test]
-fn a_filter_narrows_what_is_followed() {
-    let mut world = world();
-    world.run(samples::raise_format());
-    let (good, bad) = (publish(&mut world), publish(&mut world));
-    let now = world.time;
-    deliver(&mut world, &[good], now);
-    let outcome = samples::failed(FailureClass::Permanent, Cause::Auth);
+fn filter_narrows_tailed_attempts() {
+    let mut machine = machine_with_route();
+    machine.run(samples::raise_format());
+    let (good, bad) = (publish(&mut machine), publish(&mut machine));
+    let now = machine.time;
+    deliver(&mut machine, &[good], now);
+    let outcome = samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
     let verdict = Verdict::DeadLetter(DeathReason::Permanent);
-    let failed = samples::attempt(&world.store, bad, world.time, outcome, verdict);
-    world.run(samples::record(vec![failed]));
+    let failed = samples::attempt(&machine.store, bad, machine.time, outcome, verdict);
+    machine.run(samples::record_attempts(vec![failed]));
 
-    let failed = Filter {
-        outcome: Some(Came::Failed),
-        ..Filter::default()
+    let failed = AttemptFilter {
+        outcome: Some(OutcomeKind::Failed),
+        ..AttemptFilter::default()
     };
-    let of_event = Filter {
+    let event_filter = AttemptFilter {
         event: Some(good.seq),
-        ..Filter::default()
+        ..AttemptFilter::default()
     };
-    let of_type = Filter {
+    let type_filter = AttemptFilter {
         event_type: Some("order.lost".parse().unwrap()),
-        ..Filter::default()
+        ..AttemptFilter::default()
     };
 
-    assert_eq!(keys(&follow(&world, &failed, None, 10).0), [bad]);
-    assert_eq!(keys(&follow(&world, &of_event, None, 10).0), [good]);
-    assert_eq!(follow(&world, &of_type, None, 10).0, []);
+    assert_eq!(
+        delivery_keys(&read_from_cursor(&machine, &failed, None, 10).0),
+        [bad]
+    );
+    assert_eq!(
+        delivery_keys(&read_from_cursor(&machine, &event_filter, None, 10).0),
+        [good]
+    );
+    assert_eq!(read_from_cursor(&machine, &type_filter, None, 10).0, []);
 }

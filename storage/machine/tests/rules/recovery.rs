@@ -9,10 +9,10 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
-use crate::backfill::{job, start};
-use crate::health::{attempt, publish, tenant, world};
+use crate::backfill::{newest_job, start_job_command};
+use crate::health::{machine_in_format, publish, record_attempt, tenant};
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
 const DEAD: Verdict = Verdict::DeadLetter(DeathReason::Permanent);
 const RETRY: Verdict = Verdict::Retry {
@@ -21,57 +21,57 @@ const RETRY: Verdict = Verdict::Retry {
     retries_max: 10,
 };
 
-fn fail(world: &mut World, key: DeliveryKey, verdict: Verdict) {
-    attempt(
-        world,
+fn record_failure(machine: &mut TestMachine, key: DeliveryKey, verdict: Verdict) {
+    record_attempt(
+        machine,
         key,
-        samples::failed(FailureClass::Transient, Cause::Server),
+        samples::failed_outcome(FailureClass::Transient, Cause::Server),
         verdict,
     );
 }
 
 /// Runs a recovery to its end, one delivery at a time. `waiting` is the number of deliveries that wait for a retry.
-fn recover(world: &mut World, waiting: u64) -> Job {
-    start_recovery(world, waiting);
-    finish(world)
+fn run_recovery(machine: &mut TestMachine, waiting: u64) -> Job {
+    start_recovery(machine, waiting);
+    run_job_to_end(machine)
 }
 
-fn start_recovery(world: &mut World, waiting: u64) {
-    world.time = world.time.plus(Span::from_secs(1));
-    world.run(Command::StartJob(StartJob {
+fn start_recovery(machine: &mut TestMachine, waiting: u64) {
+    machine.time = machine.time.plus(Span::from_secs(1));
+    machine.run(Command::StartJob(StartJob {
         total: Some(waiting),
-        ..start("acme", JobKind::Recover, "hook")
+        ..start_job_command("acme", JobKind::Recover, "hook")
     }));
 }
 
-fn finish(world: &mut World) -> Job {
-    while job(world).state == JobState::Running {
-        let (tenant, job) = (tenant(world), job(world));
-        world.run(Command::AdvanceJob(AdvanceJob {
+fn run_job_to_end(machine: &mut TestMachine) -> Job {
+    while newest_job(machine).state == JobState::Running {
+        let (tenant, job) = (tenant(machine), newest_job(machine));
+        machine.run(Command::AdvanceJob(AdvanceJob {
             partition: Partition::for_tenant(&tenant.id),
             tenant: tenant.number,
             job: job.number,
             from: job.cursor,
             taken_max: 1,
             read_max: 1,
-            passed_by: None,
+            skipped_range: None,
         }));
     }
-    job(world)
+    newest_job(machine)
 }
 
 #[test]
-fn a_recovery_sends_what_is_due_waiting_or_dead_and_counts_the_results() {
-    let mut world = world(FORMAT_V3);
-    let [due, waiting, dead, other] = [(); 4].map(|()| publish(&mut world));
-    fail(&mut world, waiting, RETRY);
-    fail(&mut world, dead, DEAD);
-    fail(&mut world, other, DEAD);
+fn recovery_resends_open_deliveries_and_counts_them() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let [due, waiting, dead, other] = [(); 4].map(|()| publish(&mut machine));
+    record_failure(&mut machine, waiting, RETRY);
+    record_failure(&mut machine, dead, DEAD);
+    record_failure(&mut machine, other, DEAD);
 
-    let done = recover(&mut world, 1);
-    attempt(&mut world, due, Outcome::Delivered, Verdict::Settle);
-    fail(&mut world, waiting, RETRY);
-    fail(&mut world, dead, DEAD);
+    let done = run_recovery(&mut machine, 1);
+    record_attempt(&mut machine, due, Outcome::Delivered, Verdict::Settle);
+    record_failure(&mut machine, waiting, RETRY);
+    record_failure(&mut machine, dead, DEAD);
 
     assert_eq!((done.total, done.taken, done.passed), (Some(4), 4, 0));
     let expected = JobOutcome {
@@ -80,24 +80,27 @@ fn a_recovery_sends_what_is_due_waiting_or_dead_and_counts_the_results() {
         failed: 1,
         ..JobOutcome::default()
     };
-    assert_eq!((job(&world).outcome, expected.pending(4)), (Some(expected), 1));
-    attempt(&mut world, waiting, Outcome::Delivered, Verdict::Settle);
-    let outcome = job(&world).outcome.unwrap();
+    assert_eq!(
+        (newest_job(&machine).outcome, expected.pending(4)),
+        (Some(expected), 1)
+    );
+    record_attempt(&mut machine, waiting, Outcome::Delivered, Verdict::Settle);
+    let outcome = newest_job(&machine).outcome.unwrap();
     assert_eq!((outcome.delivered, outcome.retrying), (2, 0));
 }
 
 #[test]
-fn a_recovery_of_a_long_queue_tracks_what_is_left_at_its_end_and_reports_the_rest() {
-    let mut world = world(FORMAT_V3);
-    let queued: Vec<DeliveryKey> = (0..1030).map(|_| publish(&mut world)).collect();
-    start_recovery(&mut world, 0);
-    let begun = job(&world);
+fn long_queue_recovery_reports_untracked_deliveries() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let queued: Vec<DeliveryKey> = (0..1030).map(|_| publish(&mut machine)).collect();
+    start_recovery(&mut machine, 0);
+    let begun = newest_job(&machine);
     assert_eq!((begun.total, begun.outcome.unwrap().untracked), (Some(1024), 6));
 
     for key in &queued[..1026] {
-        attempt(&mut world, *key, Outcome::Delivered, Verdict::Settle);
+        record_attempt(&mut machine, *key, Outcome::Delivered, Verdict::Settle);
     }
-    let done = finish(&mut world);
+    let done = run_job_to_end(&mut machine);
 
     let outcome = done.outcome.unwrap();
     assert_eq!((done.total, done.taken), (Some(1028), 1028));
@@ -108,41 +111,41 @@ fn a_recovery_of_a_long_queue_tracks_what_is_left_at_its_end_and_reports_the_res
 }
 
 #[test]
-fn a_recovery_sends_a_delivery_that_failed_after_it_was_counted() {
-    let mut world = world(FORMAT_V3);
-    let key = publish(&mut world);
-    fail(&mut world, key, RETRY);
+fn recovery_resends_delivery_failed_after_counting() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let key = publish(&mut machine);
+    record_failure(&mut machine, key, RETRY);
 
-    assert_eq!(recover(&mut world, 0).taken, 1);
+    assert_eq!(run_recovery(&mut machine, 0).taken, 1);
 }
 
 #[test]
-fn a_retry_of_all_deliveries_reports_those_that_were_already_due() {
-    let mut world = world(FORMAT_V3);
-    let due = publish(&mut world);
+fn retry_job_reports_already_due_deliveries() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let due = publish(&mut machine);
 
-    world.run(Command::StartJob(StartJob {
+    machine.run(Command::StartJob(StartJob {
         total: Some(0),
-        ..start("acme", JobKind::Retry, "hook")
+        ..start_job_command("acme", JobKind::Retry, "hook")
     }));
-    fail(&mut world, due, RETRY);
+    record_failure(&mut machine, due, RETRY);
 
-    let job = job(&world);
+    let job = newest_job(&machine);
     assert_eq!((job.state, job.total, job.taken), (JobState::Done, Some(1), 1));
     assert_eq!(job.outcome.unwrap().retrying, 1);
 }
 
 #[test]
-fn a_later_job_takes_over_the_deliveries_of_an_earlier_one() {
-    let mut world = world(FORMAT_V3);
-    let [failing, _] = [(); 2].map(|()| publish(&mut world));
-    let first = recover(&mut world, 0);
-    fail(&mut world, failing, RETRY);
+fn later_job_takes_over_tracked_deliveries() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let [failing, _] = [(); 2].map(|()| publish(&mut machine));
+    let first = run_recovery(&mut machine, 0);
+    record_failure(&mut machine, failing, RETRY);
 
-    let second = recover(&mut world, 1);
+    let second = run_recovery(&mut machine, 1);
 
     let first =
-        pushrail_machine::query::jobs::job(&world.store, failing.partition, failing.tenant, first.number);
+        pushrail_machine::query::jobs::job(&machine.store, failing.partition, failing.tenant, first.number);
     let outcome = first.unwrap().unwrap().outcome.unwrap();
     assert_eq!((outcome.failed, outcome.cancelled, outcome.pending(2)), (1, 1, 0));
     assert_eq!(second.outcome.unwrap().pending(second.taken), 2);

@@ -12,9 +12,9 @@ use pushrail_model::response::Response;
 use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
-use crate::health::{attempt, publish, tenant, world};
+use crate::health::{machine_in_format, publish, record_attempt, tenant};
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
 const DEAD: Verdict = Verdict::DeadLetter(DeathReason::Permanent);
 const RETRY: Verdict = Verdict::Retry {
@@ -23,42 +23,42 @@ const RETRY: Verdict = Verdict::Retry {
     retries_max: 10,
 };
 
-fn fail(world: &mut World, key: DeliveryKey, verdict: Verdict) {
-    let outcome = samples::failed(FailureClass::Permanent, Cause::Script);
-    attempt(world, key, outcome, verdict);
+fn record_failure(machine: &mut TestMachine, key: DeliveryKey, verdict: Verdict) {
+    let outcome = samples::failed_outcome(FailureClass::Permanent, Cause::Script);
+    record_attempt(machine, key, outcome, verdict);
 }
 
-fn replay(world: &mut World, key: DeliveryKey, of: ReplayScope, refilter: bool) -> ReplayOutcome {
+fn replay(machine: &mut TestMachine, key: DeliveryKey, scope: ReplayScope, refilter: bool) -> ReplayOutcome {
     let command = Command::StartReplay(StartReplay {
-        tenant: tenant(world).id,
+        tenant: tenant(machine).id,
         request_id: String::new(),
         deliveries: vec![key],
         content_hash: 0,
         actor: None,
         by_destination: true,
-        of,
+        scope,
         retransform: false,
         refilter,
         working_key: None,
     });
-    assert_eq!(command.format() == FORMAT_V3, refilter);
-    let Response::Replay(answers) = world.run(command) else {
+    assert_eq!(command.required_format() == FORMAT_V3, refilter);
+    let Response::Replay(responses) = machine.run(command) else {
         panic!("the replay was rejected")
     };
-    answers[0]
+    responses[0]
 }
 
-fn filtering(world: &World, key: DeliveryKey) -> FilteringState {
-    let delivery = query::delivery::delivery(&world.store, &key);
+fn filtering_state(machine: &TestMachine, key: DeliveryKey) -> FilteringState {
+    let delivery = query::delivery::delivery(&machine.store, &key);
     delivery.unwrap().unwrap().filtering
 }
 
 /// Changes the settings of the destination `hook`, and returns its new version.
-fn update(world: &mut World, settings: &'static str) -> u64 {
-    let tenant = tenant(world);
-    let hook = query::config::destination(&world.store, &tenant, &"hook".parse().unwrap());
+fn update_settings(machine: &mut TestMachine, settings: &'static str) -> u64 {
+    let tenant = tenant(machine);
+    let hook = query::config::destination(&machine.store, &tenant, &"hook".parse().unwrap());
     let hook = hook.unwrap().unwrap();
-    world.run(Command::UpdateDestination(UpdateDestination {
+    machine.run(Command::UpdateDestination(UpdateDestination {
         tenant: tenant.id,
         id: hook.id,
         spec: DestinationSpec {
@@ -74,76 +74,77 @@ fn update(world: &mut World, settings: &'static str) -> u64 {
 }
 
 #[test]
-fn an_excluded_delivery_is_replayed_only_with_refilter() {
-    let mut world = world(FORMAT_V3);
-    let key = publish(&mut world);
-    fail(&mut world, key, DEAD);
-    replay(&mut world, key, ReplayScope::DeadLetters, true);
+fn excluded_delivery_replays_only_with_refilter() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let key = publish(&mut machine);
+    record_failure(&mut machine, key, DEAD);
+    replay(&mut machine, key, ReplayScope::DeadLetters, true);
 
-    fail(&mut world, key, Verdict::Exclude);
+    record_failure(&mut machine, key, Verdict::Exclude);
 
     assert_eq!(
-        replay(&mut world, key, ReplayScope::Ended, false),
+        replay(&mut machine, key, ReplayScope::Ended, false),
         ReplayOutcome::Excluded
     );
     assert_eq!(
-        replay(&mut world, key, ReplayScope::Ended, true),
+        replay(&mut machine, key, ReplayScope::Ended, true),
         ReplayOutcome::Started
     );
-    assert_eq!(filtering(&world, key), FilteringState::Pending);
+    assert_eq!(filtering_state(&machine, key), FilteringState::Pending);
 }
 
 #[test]
-fn the_filters_stay_pending_until_the_event_is_sent_or_replayed_without_them() {
-    let mut world = world(FORMAT_V3);
-    let key = publish(&mut world);
-    fail(&mut world, key, DEAD);
-    replay(&mut world, key, ReplayScope::DeadLetters, true);
+fn refilter_stays_pending_until_sent_or_reset() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let key = publish(&mut machine);
+    record_failure(&mut machine, key, DEAD);
+    replay(&mut machine, key, ReplayScope::DeadLetters, true);
 
-    fail(&mut world, key, RETRY);
+    record_failure(&mut machine, key, RETRY);
     assert_eq!(
-        replay(&mut world, key, ReplayScope::Waiting, false),
+        replay(&mut machine, key, ReplayScope::Waiting, false),
         ReplayOutcome::Started
     );
-    assert_eq!(filtering(&world, key), FilteringState::Pending);
+    assert_eq!(filtering_state(&machine, key), FilteringState::Pending);
 
-    fail(&mut world, key, DEAD);
-    replay(&mut world, key, ReplayScope::DeadLetters, false);
-    assert_eq!(filtering(&world, key), FilteringState::AsPublished);
+    record_failure(&mut machine, key, DEAD);
+    replay(&mut machine, key, ReplayScope::DeadLetters, false);
+    assert_eq!(filtering_state(&machine, key), FilteringState::AsPublished);
 
-    fail(&mut world, key, DEAD);
-    replay(&mut world, key, ReplayScope::DeadLetters, true);
-    let outcome = samples::failed(FailureClass::Transient, Cause::Server);
-    let mut sent = samples::attempt(&world.store, key, world.time, outcome, RETRY);
+    record_failure(&mut machine, key, DEAD);
+    replay(&mut machine, key, ReplayScope::DeadLetters, true);
+    let outcome = samples::failed_outcome(FailureClass::Transient, Cause::Server);
+    let mut sent = samples::attempt(&machine.store, key, machine.time, outcome, RETRY);
     sent.sent = Some(RequestProvenance::default());
-    world.run(samples::record(vec![sent]));
-    assert_eq!(filtering(&world, key), FilteringState::AsPublished);
+    machine.run(samples::record_attempts(vec![sent]));
+    assert_eq!(filtering_state(&machine, key), FilteringState::AsPublished);
 }
 
 #[test]
-fn the_settings_of_each_version_are_kept_from_format_3_on() {
+fn format_v3_keeps_settings_of_each_version() {
     for (format, expected) in [
         (FORMAT_V2, ["c", "c", "c", "c"]),
         (FORMAT_V3, ["a", "a", "b", "c"]),
     ] {
-        let mut world = world(format);
-        let key = publish(&mut world);
+        let mut machine = machine_in_format(format);
+        let key = publish(&mut machine);
 
-        let versions = ["a", "a", "b", "c"].map(|settings| update(&mut world, settings));
+        let versions = ["a", "a", "b", "c"].map(|settings| update_settings(&mut machine, settings));
 
-        let found = versions.map(|version| query::delivery::settings_at(&world.store, &key, version));
+        let found =
+            versions.map(|version| query::delivery::settings_at_version(&machine.store, &key, version));
         assert_eq!(found.map(|found| found.unwrap().unwrap().1), expected);
     }
 }
 
 #[test]
-fn former_settings_are_deleted_with_their_tenant() {
-    let mut world = world(FORMAT_V3);
+fn previous_settings_are_deleted_with_tenant() {
+    let mut machine = machine_in_format(FORMAT_V3);
     for settings in ["a", "b"] {
-        update(&mut world, settings);
+        update_settings(&mut machine, settings);
     }
-    let id = tenant(&world).id;
-    world.run(Command::RemoveDestination(RemoveDestination {
+    let id = tenant(&machine).id;
+    machine.run(Command::RemoveDestination(RemoveDestination {
         tenant: id.clone(),
         id: "hook".parse().unwrap(),
         version: 0,
@@ -151,38 +152,38 @@ fn former_settings_are_deleted_with_their_tenant() {
         actor: None,
     }));
 
-    world.run(Command::RemoveTenant(RemoveTenant {
+    machine.run(Command::RemoveTenant(RemoveTenant {
         id: id.clone(),
         version: 0,
         request_id: "r5".to_owned(),
         actor: None,
     }));
 
-    assert!(query::config::tenant(&world.store, &id).unwrap().is_none());
-    assert_eq!(invariants::check(&world.store), Ok(()));
+    assert!(query::config::tenant(&machine.store, &id).unwrap().is_none());
+    assert_eq!(invariants::check(&machine.store), Ok(()));
 }
 
 /// Returns a state with replaced settings, an attempt that records its destination's version, an excluded delivery,
 /// and a delivery whose filters are pending.
-pub(crate) fn refiltered_world() -> World {
-    let mut world = world(FORMAT_V3);
-    let [excluded, pending] = [publish(&mut world), publish(&mut world)];
-    let destination_version = update(&mut world, "a");
-    let outcome = samples::failed(FailureClass::Permanent, Cause::Auth);
-    let mut sent = samples::attempt(&world.store, pending, world.time, outcome, DEAD);
+pub(crate) fn machine_with_refiltered_replay() -> TestMachine {
+    let mut machine = machine_in_format(FORMAT_V3);
+    let [excluded, pending] = [publish(&mut machine), publish(&mut machine)];
+    let destination_version = update_settings(&mut machine, "a");
+    let outcome = samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
+    let mut sent = samples::attempt(&machine.store, pending, machine.time, outcome, DEAD);
     sent.sent = Some(RequestProvenance {
         destination_version,
         url_changed: true,
         method_changed: false,
         headers_changed: true,
     });
-    world.run(samples::record(vec![sent]));
-    fail(&mut world, excluded, DEAD);
+    machine.run(samples::record_attempts(vec![sent]));
+    record_failure(&mut machine, excluded, DEAD);
     for key in [excluded, pending] {
-        replay(&mut world, key, ReplayScope::DeadLetters, true);
+        replay(&mut machine, key, ReplayScope::DeadLetters, true);
     }
-    fail(&mut world, excluded, Verdict::Exclude);
-    assert_eq!(filtering(&world, excluded), FilteringState::Excluded);
-    assert_eq!(filtering(&world, pending), FilteringState::Pending);
-    world
+    record_failure(&mut machine, excluded, Verdict::Exclude);
+    assert_eq!(filtering_state(&machine, excluded), FilteringState::Excluded);
+    assert_eq!(filtering_state(&machine, pending), FilteringState::Pending);
+    machine
 }

@@ -5,9 +5,9 @@ use std::ops::ControlFlow;
 
 use pushrail_machine::command::Command;
 use pushrail_machine::query;
-use pushrail_machine::query::page::Budget;
-use pushrail_machine::store::{Direction, KeyRange, Read, Table};
-use pushrail_machine::{Applied, BatchAnswer};
+use pushrail_machine::query::page::PageBudget;
+use pushrail_machine::store::{Direction, KeyRange, StoreReader, Table};
+use pushrail_machine::{ApplyResult, BatchResult};
 use pushrail_model::attempt::AttemptRecord;
 use pushrail_model::change::{ChangeDetails, ObjectState};
 use pushrail_model::delivery::{Delivery, DeliveryState};
@@ -21,16 +21,21 @@ use pushrail_model::shard::{Ownership, Partition};
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::world::{BEGINNING, World};
+use crate::test_machine::{START_TIME, TestMachine};
 
 /// Renders the result of an entry.
-pub(crate) fn applied(world: &World, applied: &Applied) -> Vec<String> {
+pub(crate) fn format_apply_result(machine: &TestMachine, applied: &ApplyResult) -> Vec<String> {
     let mut lines = Vec::new();
-    for answer in &applied.answers {
-        match answer {
-            BatchAnswer::Retired => lines.push("retired".to_owned()),
-            BatchAnswer::Answered(answers) => {
-                lines.extend(answers.responses.iter().map(|answer| response(world, answer)));
+    for response in &applied.results {
+        match response {
+            BatchResult::Retired => lines.push("retired".to_owned()),
+            BatchResult::Applied(responses) => {
+                lines.extend(
+                    responses
+                        .responses
+                        .iter()
+                        .map(|response| format_response(machine, response)),
+                );
             }
         }
     }
@@ -38,19 +43,22 @@ pub(crate) fn applied(world: &World, applied: &Applied) -> Vec<String> {
         applied
             .hints
             .iter()
-            .map(|given| format!("  hint: {}", hint(world, given))),
+            .map(|hint| format!("  hint: {}", format_hint(machine, hint))),
     );
     lines
 }
 
-fn response(world: &World, response: &Response) -> String {
+fn format_response(machine: &TestMachine, response: &Response) -> String {
     match response {
         Response::Done => "done".to_owned(),
-        Response::Events(answers) => {
-            let answers: Vec<_> = answers.iter().map(|answer| event_answer(world, answer)).collect();
-            answers.join("; ")
+        Response::Events(responses) => {
+            let responses: Vec<_> = responses
+                .iter()
+                .map(|response| format_accept_result(machine, response))
+                .collect();
+            responses.join("; ")
         }
-        Response::Attempts(answers) => format!("{answers:?}").to_lowercase(),
+        Response::Attempts(responses) => format!("{responses:?}").to_lowercase(),
         Response::Tenant { number, version } => format!("tenant {number}, version {version}"),
         Response::Destination {
             number,
@@ -58,8 +66,8 @@ fn response(world: &World, response: &Response) -> String {
             shard,
         } => format!("destination {number}, version {version}, shard {shard}"),
         Response::Route { version, .. } => format!("route, version {version}"),
-        Response::Replay(answers) => format!("replay {answers:?}").to_lowercase(),
-        Response::Discards(answers) => format!("discard {answers:?}").to_lowercase(),
+        Response::Replay(responses) => format!("replay {responses:?}").to_lowercase(),
+        Response::Discards(responses) => format!("discard {responses:?}").to_lowercase(),
         Response::Job { number, state } => format!("{}: {state:?}", JobId(*number)).to_lowercase(),
         Response::Shards(count) => format!("{count} shards changed"),
         Response::Swept {
@@ -77,53 +85,58 @@ fn response(world: &World, response: &Response) -> String {
     }
 }
 
-fn event_answer(world: &World, answer: &AcceptResult) -> String {
-    match answer {
+fn format_accept_result(machine: &TestMachine, response: &AcceptResult) -> String {
+    match response {
         AcceptResult::Accepted {
             event,
             deliveries,
             duplicate,
         } => {
-            let how = if *duplicate { "accepted before" } else { "accepted" };
-            format!("{} {how}, {deliveries} deliveries", event_name(world, *event))
+            let label = if *duplicate { "accepted before" } else { "accepted" };
+            format!("{} {label}, {deliveries} deliveries", event_name(machine, *event))
         }
-        AcceptResult::KeyConflict { event } => format!("the key belongs to {}", event_name(world, *event)),
+        AcceptResult::KeyConflict { event } => format!("the key belongs to {}", event_name(machine, *event)),
         AcceptResult::RoutingChanged(index) => format!("routing moved at {index}"),
         AcceptResult::UnknownTenant => "unknown tenant".to_owned(),
     }
 }
 
-fn hint(world: &World, hint: &Hint) -> String {
+fn format_hint(machine: &TestMachine, hint: &Hint) -> String {
     match hint {
-        Hint::Due { queue, due, .. } => format!("due {} at {}", queue_name(world, *queue), time(*due)),
-        Hint::Health { destination: of, .. } => format!("health {}", destination_name(world, *of)),
-        Hint::Destination { queue } => format!("destination {}", queue_name(world, *queue)),
+        Hint::Due { queue, due, .. } => {
+            format!("due {} at {}", queue_name(machine, *queue), format_time(*due))
+        }
+        Hint::Health {
+            destination: destination_ref,
+            ..
+        } => format!("health {}", destination_name(machine, *destination_ref)),
+        Hint::Destination { queue } => format!("destination {}", queue_name(machine, *queue)),
         Hint::Shard(shard) => format!("shard {shard}"),
     }
 }
 
-fn event_name(world: &World, id: EventId) -> String {
-    let place = world.events.iter().position(|(_, other)| *other == id);
-    place.map_or_else(|| id.to_string(), |place| format!("e{}", place + 1))
+fn event_name(machine: &TestMachine, id: EventId) -> String {
+    let index = machine.events.iter().position(|(_, other)| *other == id);
+    index.map_or_else(|| id.to_string(), |index| format!("e{}", index + 1))
 }
 
-fn queue_name(world: &World, queue: QueueKey) -> String {
-    destination_name(world, queue.destination_ref())
+fn queue_name(machine: &TestMachine, queue: QueueKey) -> String {
+    destination_name(machine, queue.destination_ref())
 }
 
-fn destination_name(world: &World, (partition, tenant, destination): DestinationRef) -> String {
+fn destination_name(machine: &TestMachine, (partition, tenant, destination): DestinationRef) -> String {
     let destination =
-        query::config::destination_by_number(&world.store, partition, tenant, destination).unwrap();
-    let tenant = query::config::tenant_by_number(&world.store, partition, tenant).unwrap();
+        query::config::destination_by_number(&machine.store, partition, tenant, destination).unwrap();
+    let tenant = query::config::tenant_by_number(&machine.store, partition, tenant).unwrap();
     let destination = destination.map_or("(deleted)".to_owned(), |destination| destination.id.to_string());
     format!("{}/{destination}", tenant.unwrap().id)
 }
 
-fn time(at: Timestamp) -> String {
-    span(at.since(BEGINNING))
+fn format_time(at: Timestamp) -> String {
+    format_span(at.since(START_TIME))
 }
 
-fn span(span: Span) -> String {
+fn format_span(span: Span) -> String {
     let seconds = span.0 / 1_000_000;
     let parts = [(86_400, "d"), (3600, "h"), (60, "m"), (1, "s")];
     let mut rest = seconds;
@@ -137,47 +150,47 @@ fn span(span: Span) -> String {
     if text.is_empty() { "0s".to_owned() } else { text }
 }
 
-/// Runs a `show` command: `show e1`, `show acme/hook`, `show due acme/hook`, `show dead acme`, `show causes acme`,
+/// Runs a `run_show_command` command: `show e1`, `show acme/hook`, `show due acme/hook`, `show dead acme`, `show causes acme`,
 /// `show jobs acme`, `show shard acme/hook`, `show sessions`, `show changes acme`, `show changes`,
 /// `show credentials acme/hook` or `show clock`.
-pub(crate) fn show(world: &World, words: &[&str]) -> Vec<String> {
-    match *words {
-        ["clock"] => vec![format!("clock {}", time(world.clock()))],
-        ["sessions"] => sessions(world),
-        ["rows"] => vec![rows(world)],
-        ["requests"] => vec![requests(world)],
-        ["due", name] => due(world, name),
-        ["dead", tenant] => dead(world, tenant),
-        ["causes", tenant] => causes(world, tenant),
-        ["jobs", tenant] => jobs(world, tenant),
-        ["shard", name] => vec![shard(world, name)],
-        ["changes", tenant] => changes(world, Some(tenant)),
-        ["changes"] => changes(world, None),
-        ["credentials", name] => credentials(world, name),
-        [name] if name.contains('/') => vec![destination(world, name)],
-        [event] => story(world, event),
-        _ => panic!("show {words:?}"),
+pub(crate) fn run_show_command(machine: &TestMachine, args: &[&str]) -> Vec<String> {
+    match *args {
+        ["clock"] => vec![format!("clock {}", format_time(machine.clock()))],
+        ["sessions"] => format_sessions(machine),
+        ["rows"] => vec![format_data_row_counts(machine)],
+        ["requests"] => vec![format_request_row_counts(machine)],
+        ["due", name] => format_due_queue(machine, name),
+        ["dead", tenant] => format_dead_letters(machine, tenant),
+        ["causes", tenant] => format_cause_counts(machine, tenant),
+        ["jobs", tenant] => format_jobs(machine, tenant),
+        ["shard", name] => vec![format_shard(machine, name)],
+        ["changes", tenant] => format_changes(machine, Some(tenant)),
+        ["changes"] => format_changes(machine, None),
+        ["credentials", name] => format_credentials(machine, name),
+        [name] if name.contains('/') => vec![format_destination(machine, name)],
+        [event] => format_event_timeline(machine, event),
+        _ => panic!("show {args:?}"),
     }
 }
 
-fn named(world: &World, name: &str) -> (Tenant, Destination) {
+fn resolve_destination(machine: &TestMachine, name: &str) -> (Tenant, Destination) {
     let (tenant, destination) = name.split_once('/').unwrap();
-    let tenant = query::config::tenant(&world.store, &tenant.parse().unwrap())
+    let tenant = query::config::tenant(&machine.store, &tenant.parse().unwrap())
         .unwrap()
         .unwrap();
-    let destination = query::config::destination(&world.store, &tenant, &destination.parse().unwrap());
+    let destination = query::config::destination(&machine.store, &tenant, &destination.parse().unwrap());
     (tenant, destination.unwrap().unwrap())
 }
 
-fn destination(world: &World, name: &str) -> String {
-    let (tenant, destination) = named(world, name);
+fn format_destination(machine: &TestMachine, name: &str) -> String {
+    let (tenant, destination) = resolve_destination(machine, name);
     let partition = Partition::for_tenant(&tenant.id);
     let counts =
-        query::counts::destination(&world.store, partition, tenant.number, destination.number).unwrap();
+        query::counts::for_destination(&machine.store, partition, tenant.number, destination.number).unwrap();
     format!(
         "{:?}, held {}, version {}: {} scheduled, {} dead, {} delivered{}",
         destination.state,
-        span(destination.total_held_time(world.clock())),
+        format_span(destination.total_held_time(machine.clock())),
         destination.version,
         counts.scheduled,
         counts.dead,
@@ -192,38 +205,38 @@ fn destination(world: &World, name: &str) -> String {
     }
 }
 
-fn due(world: &World, name: &str) -> Vec<String> {
-    let (tenant, destination) = named(world, name);
+fn format_due_queue(machine: &TestMachine, name: &str) -> Vec<String> {
+    let (tenant, destination) = resolve_destination(machine, name);
     let queue = QueueKey {
         shard: destination.shard,
         tenant: tenant.number,
         destination: destination.number,
     };
     let from = (Timestamp::ZERO, pushrail_model::ids::EventSeq::ZERO);
-    let rows = query::due::after(&world.store, queue, from, Timestamp::MAX, usize::MAX).unwrap();
+    let rows = query::due::list_after(&machine.store, queue, from, Timestamp::MAX, usize::MAX).unwrap();
     let partition = destination.shard.partition();
     rows.into_iter()
         .map(|(due, seq)| {
             format!(
                 "{} at {}",
-                event_name(world, EventId { partition, seq }),
-                time(due)
+                event_name(machine, EventId { partition, seq }),
+                format_time(due)
             )
         })
         .collect()
 }
 
-fn dead(world: &World, tenant: &str) -> Vec<String> {
+fn format_dead_letters(machine: &TestMachine, tenant: &str) -> Vec<String> {
     let id: TenantId = tenant.parse().unwrap();
-    let tenant = query::config::tenant(&world.store, &id).unwrap().unwrap();
+    let tenant = query::config::tenant(&machine.store, &id).unwrap().unwrap();
     let partition = Partition::for_tenant(&tenant.id);
     let page = query::dead_letters::list(
-        &world.store,
+        &machine.store,
         (partition, tenant.number),
-        &query::dead_letters::Filter::default(),
+        &query::dead_letters::DeadLetterFilter::default(),
         Direction::Descending,
         None,
-        &mut Budget {
+        &mut PageBudget {
             rows: 100,
             reads: 100,
         },
@@ -236,8 +249,8 @@ fn dead(world: &World, tenant: &str) -> Vec<String> {
         };
         format!(
             "{} died at {} in run {} after {} attempts: {:?}, {:?} {}",
-            event_name(world, event),
-            time(letter.died),
+            event_name(machine, event),
+            format_time(letter.died),
             letter.run,
             letter.attempts_made,
             letter.reason,
@@ -248,29 +261,31 @@ fn dead(world: &World, tenant: &str) -> Vec<String> {
     lines.collect()
 }
 
-fn causes(world: &World, tenant: &str) -> Vec<String> {
-    let tenant = tenant_of(world, tenant);
-    let of = (Partition::for_tenant(&tenant.id), tenant.number);
-    let page = query::dead_letters::causes(&world.store, of, None, None, 100).unwrap();
+fn format_cause_counts(machine: &TestMachine, tenant: &str) -> Vec<String> {
+    let tenant = find_tenant(machine, tenant);
+    let tenant_key = (Partition::for_tenant(&tenant.id), tenant.number);
+    let page = query::dead_letters::count_by_cause(&machine.store, tenant_key, None, None, 100).unwrap();
     let lines = page.rows.into_iter().map(|group| {
         format!(
             "destination {}: {} dead of {:?}",
             group.destination, group.dead, group.cause
         )
     });
-    let counted = query::dead_letters::counted_to(&world.store).unwrap().is_none();
+    let counted = query::dead_letters::counting_cursor(&machine.store)
+        .unwrap()
+        .is_none();
     lines
         .chain((!counted).then(|| "not all are counted".to_owned()))
         .collect()
 }
 
-fn jobs(world: &World, tenant: &str) -> Vec<String> {
-    let tenant = tenant_of(world, tenant);
-    let jobs = query::jobs::list(&world.store, Partition::for_tenant(&tenant.id), tenant.number).unwrap();
-    jobs.iter().map(job).collect()
+fn format_jobs(machine: &TestMachine, tenant: &str) -> Vec<String> {
+    let tenant = find_tenant(machine, tenant);
+    let jobs = query::jobs::list(&machine.store, Partition::for_tenant(&tenant.id), tenant.number).unwrap();
+    jobs.iter().map(format_job).collect()
 }
 
-fn job(job: &Job) -> String {
+fn format_job(job: &Job) -> String {
     let cause = job
         .cause
         .map_or_else(String::new, |cause| format!(" of {cause:?}"));
@@ -279,7 +294,7 @@ fn job(job: &Job) -> String {
         .map_or_else(|| "?".to_owned(), |total| total.to_string());
     let ended = job
         .ended
-        .map_or_else(String::new, |at| format!(" at {}", time(at)));
+        .map_or_else(String::new, |at| format!(" at {}", format_time(at)));
     let by = |name: &str| match name {
         "" => String::new(),
         name => format!(" by {name}"),
@@ -297,14 +312,14 @@ fn job(job: &Job) -> String {
     )
 }
 
-fn tenant_of(world: &World, tenant: &str) -> Tenant {
+fn find_tenant(machine: &TestMachine, tenant: &str) -> Tenant {
     let id: TenantId = tenant.parse().unwrap();
-    query::config::tenant(&world.store, &id).unwrap().unwrap()
+    query::config::tenant(&machine.store, &id).unwrap().unwrap()
 }
 
-fn shard(world: &World, name: &str) -> String {
-    let (_, destination) = named(world, name);
-    match query::assignment::of(&world.store, destination.shard).unwrap() {
+fn format_shard(machine: &TestMachine, name: &str) -> String {
+    let (_, destination) = resolve_destination(machine, name);
+    match query::assignment::for_shard(&machine.store, destination.shard).unwrap() {
         None => format!("shard {} has no owner", destination.shard),
         Some(Ownership {
             owner,
@@ -318,7 +333,7 @@ fn shard(world: &World, name: &str) -> String {
 }
 
 /// Renders the row counts of the tables that retention deletes from.
-fn rows(world: &World) -> String {
+fn format_data_row_counts(machine: &TestMachine) -> String {
     let tables = [
         (Table::Events, "events"),
         (Table::RetainedEvents, "carried"),
@@ -327,23 +342,23 @@ fn rows(world: &World) -> String {
         (Table::DeadLetters, "dead letters"),
         (Table::Idempotency, "keys"),
     ];
-    counts(world, &tables)
+    format_row_counts(machine, &tables)
 }
 
 /// Renders the row counts of replay results, jobs and stored request results.
-fn requests(world: &World) -> String {
+fn format_request_row_counts(machine: &TestMachine) -> String {
     let tables = [
         (Table::Replays, "replays"),
         (Table::Jobs, "jobs"),
         (Table::Requests, "known"),
     ];
-    counts(world, &tables)
+    format_row_counts(machine, &tables)
 }
 
-fn counts(world: &World, tables: &[(Table, &str)]) -> String {
+fn format_row_counts(machine: &TestMachine, tables: &[(Table, &str)]) -> String {
     let counts = tables.iter().map(|(table, name)| {
         let mut rows = 0;
-        world
+        machine
             .store
             .scan(*table, KeyRange::prefix(&[]), &mut |_, _| {
                 rows += 1;
@@ -356,7 +371,7 @@ fn counts(world: &World, tables: &[(Table, &str)]) -> String {
 }
 
 /// Renders a maintenance command and its response.
-pub(crate) fn upkeep(world: &World, (command, answer): &(Command, Response)) -> String {
+pub(crate) fn format_upkeep(machine: &TestMachine, (command, response): &(Command, Response)) -> String {
     let name = if let Command::DropBuckets(drop) = command {
         format!("{:?}", drop.rows).to_lowercase()
     } else if matches!(command, Command::ExpireDeadLetters(_)) {
@@ -368,17 +383,17 @@ pub(crate) fn upkeep(world: &World, (command, answer): &(Command, Response)) -> 
     } else {
         "carried".to_owned()
     };
-    format!("{name}: {}", response(world, answer))
+    format!("{name}: {}", format_response(machine, response))
 }
 
-fn changes(world: &World, tenant: Option<&str>) -> Vec<String> {
-    let wanted = query::changes::Wanted {
+fn format_changes(machine: &TestMachine, tenant: Option<&str>) -> Vec<String> {
+    let query = query::changes::ChangeQuery {
         tenant: tenant.map(|tenant| tenant.parse().unwrap()),
         since: Timestamp::ZERO,
         until: Timestamp::MAX,
         direction: Direction::Ascending,
     };
-    let page = query::changes::list(&world.store, &wanted, None, |_| true, |_| false).unwrap();
+    let page = query::changes::list(&machine.store, &query, None, |_| true, |_| false).unwrap();
     let lines = page.rows.into_iter().map(|(_, change)| {
         let ChangeDetails {
             tenant,
@@ -396,13 +411,13 @@ fn changes(world: &World, tenant: Option<&str>) -> Vec<String> {
         } = change.details;
         let mut line = format!(
             "{} {}: {action:?} {tenant} {object} version {version}, request {}",
-            time(change.at),
+            format_time(change.at),
             change.actor.name,
             change.request_id,
         );
-        for (word, object) in [("before", before), ("after", after)] {
+        for (label, object) in [("before", before), ("after", after)] {
             if let Some(object) = object {
-                line.push_str(&format!(", {word} {}", picture(&object)));
+                line.push_str(&format!(", {label} {}", format_snapshot(&object)));
             }
         }
         if count > 0 {
@@ -415,33 +430,33 @@ fn changes(world: &World, tenant: Option<&str>) -> Vec<String> {
             line.push_str(", refilter");
         }
         if let Some(until) = overlap_until {
-            line.push_str(&format!(", overlap until {}", time(until)));
+            line.push_str(&format!(", overlap until {}", format_time(until)));
         }
         if let Some(until) = overlap_before {
-            line.push_str(&format!(", after one until {}", time(until)));
+            line.push_str(&format!(", after one until {}", format_time(until)));
         }
         line
     });
     lines.collect()
 }
 
-fn picture(object: &ObjectState) -> String {
+fn format_snapshot(object: &ObjectState) -> String {
     match object {
         ObjectState::Tenant {
             description,
             retention,
             ..
         } => {
-            let said = [
+            let periods = [
                 ("attempts", retention.attempts),
                 ("events", retention.events),
                 ("dead", retention.dead_letters),
                 ("keys", retention.idempotency_keys),
             ];
-            let said = said
+            let periods = periods
                 .into_iter()
-                .filter_map(|(word, kept)| Some(format!(" {word}={}", span(kept?))));
-            format!("({description}{})", said.collect::<String>())
+                .filter_map(|(label, kept)| Some(format!(" {label}={}", format_span(kept?))));
+            format!("({description}{})", periods.collect::<String>())
         }
         ObjectState::Destination { spec, state } => {
             assert!(spec.credential.is_empty(), "no credential is in the change log");
@@ -470,34 +485,35 @@ fn picture(object: &ObjectState) -> String {
             let cause = cause.map_or_else(|| "any".to_owned(), |cause| format!("{cause:?}"));
             let total = total.map_or_else(|| "?".to_owned(), |total| total.to_string());
             let window = window.map_or_else(String::new, |window| {
-                format!(", {} to {}", time(window.since), time(window.until))
+                format!(", {} to {}", format_time(window.since), format_time(window.until))
             });
             format!("({kind:?} of {cause}, {taken} of {total} taken, {passed} passed, {state:?}{window})")
         }
     }
 }
 
-fn credentials(world: &World, name: &str) -> Vec<String> {
-    let (_, destination) = named(world, name);
+fn format_credentials(machine: &TestMachine, name: &str) -> Vec<String> {
+    let (_, destination) = resolve_destination(machine, name);
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
     let mut lines = vec![format!(
         "{}, revision {}",
         text(&destination.spec.credential),
         destination.credential_revision
     )];
-    lines.extend(
-        destination
-            .previous
-            .iter()
-            .map(|previous| format!("  {} until {}", text(&previous.credential), time(previous.until))),
-    );
+    lines.extend(destination.previous.iter().map(|previous| {
+        format!(
+            "  {} until {}",
+            text(&previous.credential),
+            format_time(previous.until)
+        )
+    }));
     lines
 }
 
-fn sessions(world: &World) -> Vec<String> {
+fn format_sessions(machine: &TestMachine) -> Vec<String> {
     let mut lines = Vec::new();
     let all = KeyRange::prefix(&[]);
-    world
+    machine
         .store
         .scan(Table::SessionBatches, all, &mut |key, _| {
             let numbers: Vec<u64> = key
@@ -514,21 +530,21 @@ fn sessions(world: &World) -> Vec<String> {
     lines
 }
 
-fn story(world: &World, event: &str) -> Vec<String> {
-    let place: usize = event.strip_prefix('e').unwrap().parse().unwrap();
-    let (tenant, id) = world.events[place - 1];
-    let Some(explained) = query::event::explain(&world.store, tenant, id, usize::MAX).unwrap() else {
+fn format_event_timeline(machine: &TestMachine, event: &str) -> Vec<String> {
+    let index: usize = event.strip_prefix('e').unwrap().parse().unwrap();
+    let (tenant, id) = machine.events[index - 1];
+    let Some(explained) = query::event::explain(&machine.store, tenant, id, usize::MAX).unwrap() else {
         return vec![format!("{event} is gone")];
     };
     let new = &explained.event.new;
     let mut lines = vec![format!(
         "{event}: {} accepted at {} through node {}",
         new.event_type,
-        time(explained.event.accepted),
+        format_time(explained.event.accepted),
         new.received_by
     )];
     if let Some(at) = explained.event.stripped {
-        lines.push(format!("  its payload went at {}", time(at)));
+        lines.push(format!("  its payload went at {}", format_time(at)));
     }
     for decision in &new.decisions {
         lines.push(format!(
@@ -540,25 +556,29 @@ fn story(world: &World, event: &str) -> Vec<String> {
         lines.push(format!(
             "  {}: {}",
             delivery.destination.id,
-            life(&delivery.delivery)
+            format_delivery_state(&delivery.delivery)
         ));
-        lines.extend(delivery.attempts.iter().map(attempt));
+        lines.extend(delivery.attempts.iter().map(format_attempt));
     }
     lines
 }
 
-fn life(delivery: &Delivery) -> String {
+fn format_delivery_state(delivery: &Delivery) -> String {
     let state = match delivery.state {
-        DeliveryState::Scheduled { due } => format!("scheduled for {}", time(due)),
-        DeliveryState::Delivered { at } => format!("delivered at {}", time(at)),
-        DeliveryState::Dead { at, reason } => format!("dead since {} ({reason:?})", time(at)),
+        DeliveryState::Scheduled { due } => format!("scheduled for {}", format_time(due)),
+        DeliveryState::Delivered { at } => format!("delivered at {}", format_time(at)),
+        DeliveryState::Dead { at, reason } => format!("dead since {} ({reason:?})", format_time(at)),
         DeliveryState::Expired { at, died, reason } => {
-            format!("expired at {}, dead since {} ({reason:?})", time(at), time(died))
+            format!(
+                "expired at {}, dead since {} ({reason:?})",
+                format_time(at),
+                format_time(died)
+            )
         }
         DeliveryState::Discarded { at } => {
-            format!("discarded at {} by {:?}", time(at), delivery.discarded_by)
+            format!("discarded at {} by {:?}", format_time(at), delivery.discarded_by)
         }
-        DeliveryState::Cancelled { at } => format!("cancelled at {}", time(at)),
+        DeliveryState::Cancelled { at } => format!("cancelled at {}", format_time(at)),
     };
     format!(
         "{state}, run {}, {} attempts made",
@@ -566,7 +586,7 @@ fn life(delivery: &Delivery) -> String {
     )
 }
 
-fn attempt(record: &AttemptRecord) -> String {
+fn format_attempt(record: &AttemptRecord) -> String {
     let attempt = &record.attempt;
     let outcome = match &attempt.outcome {
         Outcome::Delivered => "delivered".to_owned(),
@@ -575,13 +595,13 @@ fn attempt(record: &AttemptRecord) -> String {
     let effect = if record.effective { "" } else { ", late" };
     let next = record
         .next_due
-        .map_or_else(String::new, |due| format!(", next at {}", time(due)));
+        .map_or_else(String::new, |due| format!(", next at {}", format_time(due)));
     format!(
         "    run {} attempt {} epoch {} at {}: {outcome} {}{effect}{next}",
         attempt.run,
         attempt.number,
         attempt.epoch,
-        time(attempt.start),
+        format_time(attempt.start),
         attempt.observed.status.unwrap_or_default(),
     )
 }

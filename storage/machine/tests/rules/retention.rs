@@ -3,9 +3,11 @@
 
 use std::ops::ControlFlow;
 
-use pushrail_machine::command::{Bucketed, Command, DropBuckets, DropEvents, ExpireDeadLetters, LetterRef};
+use pushrail_machine::command::{
+    BucketKind, Command, DeadLetterRef, DropBuckets, DropEvents, ExpireDeadLetters,
+};
 use pushrail_machine::query;
-use pushrail_machine::store::{KeyRange, Read, Table};
+use pushrail_machine::store::{KeyRange, StoreReader, Table};
 use pushrail_model::delivery::{DeliveryKey, DeliveryState};
 use pushrail_model::ids::{DestinationNo, EventId, TenantNo};
 use pushrail_model::limits;
@@ -18,10 +20,10 @@ use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
-use crate::upkeep::{proposals, run_upkeep};
-use crate::world::World;
+use crate::test_machine::TestMachine;
+use crate::upkeep::{proposed_commands, run_upkeep};
 
-const NOTHING: Response = Response::Swept {
+const NOTHING_DELETED: Response = Response::Swept {
     dropped: 0,
     retained: 0,
     more: false,
@@ -32,73 +34,78 @@ fn days(number: u64) -> Span {
 }
 
 /// Returns a test state whose tenant keeps its data for a day, and has a destination and a route to it.
-fn world() -> World {
-    let mut world = World::new();
-    add(&mut world, "acme", 1);
-    world
+fn machine_with_one_day_retention() -> TestMachine {
+    let mut machine = TestMachine::new();
+    add_tenant(&mut machine, "acme", 1);
+    machine
 }
 
-fn add(world: &mut World, id: &str, kept: u64) {
+fn add_tenant(machine: &mut TestMachine, id: &str, kept: u64) {
     let retention = Retention {
         attempts: Some(days(kept)),
         events: Some(days(kept)),
         dead_letters: Some(days(kept)),
         idempotency_keys: Some(Span::HOUR),
     };
-    world.run(samples::tenant_keeping(id, "r1", retention));
-    world.run(samples::destination(id, "hook", "r1"));
-    world.run(samples::route(id, "all", "**", "hook", "r1"));
+    machine.run(samples::tenant_with_retention(id, "r1", retention));
+    machine.run(samples::destination(id, "hook", "r1"));
+    machine.run(samples::route(id, "all", "**", "hook", "r1"));
 }
 
-fn tenant(world: &World, id: &str) -> Tenant {
-    query::config::tenant(&world.store, &id.parse().unwrap())
+fn tenant(machine: &TestMachine, id: &str) -> Tenant {
+    query::config::tenant(&machine.store, &id.parse().unwrap())
         .unwrap()
         .unwrap()
 }
 
 /// Publishes `count` events with distinct idempotency keys in one command.
-fn publish(world: &mut World, id: &str, count: usize) -> Vec<DeliveryKey> {
-    let tenant = tenant(world, id);
-    let known = world.events.len();
+fn publish(machine: &mut TestMachine, id: &str, count: usize) -> Vec<DeliveryKey> {
+    let tenant = tenant(machine, id);
+    let known = machine.events.len();
     let event_type = "order.paid".parse().unwrap();
     let events = (0..count)
-        .map(|place| {
-            let key = format!("{known}-{place}");
-            samples::event(&world.store, &tenant, &event_type, "x", Some(&key))
+        .map(|index| {
+            let key = format!("{known}-{index}");
+            samples::event(&machine.store, &tenant, &event_type, "x", Some(&key))
         })
         .collect();
-    world.run(samples::accept(&tenant, events));
-    let of = |(tenant, id): &(TenantNo, EventId)| DeliveryKey {
+    machine.run(samples::accept_events(&tenant, events));
+    let delivery_key = |(tenant, id): &(TenantNo, EventId)| DeliveryKey {
         partition: id.partition,
         tenant: *tenant,
         destination: DestinationNo(1),
         seq: id.seq,
     };
-    world.events[known..].iter().map(of).collect()
+    machine.events[known..].iter().map(delivery_key).collect()
 }
 
-fn end(world: &mut World, keys: &[DeliveryKey], outcome: &Outcome, verdict: Verdict) {
+fn record_attempts(machine: &mut TestMachine, keys: &[DeliveryKey], outcome: &Outcome, verdict: Verdict) {
     for keys in keys.chunks(limits::COMMAND_ATTEMPTS_MAX) {
         let attempts = keys
             .iter()
-            .map(|key| samples::attempt(&world.store, *key, world.time, outcome.clone(), verdict))
+            .map(|key| samples::attempt(&machine.store, *key, machine.time, outcome.clone(), verdict))
             .collect();
-        world.run(samples::record(attempts));
+        machine.run(samples::record_attempts(attempts));
     }
 }
 
-fn deliver(world: &mut World, keys: &[DeliveryKey]) {
-    end(world, keys, &Outcome::Delivered, Verdict::Settle);
+fn deliver(machine: &mut TestMachine, keys: &[DeliveryKey]) {
+    record_attempts(machine, keys, &Outcome::Delivered, Verdict::Settle);
 }
 
-fn dead_letter(world: &mut World, keys: &[DeliveryKey]) {
-    let outcome = samples::failed(FailureClass::Permanent, Cause::Auth);
-    end(world, keys, &outcome, Verdict::DeadLetter(DeathReason::Permanent));
+fn dead_letter(machine: &mut TestMachine, keys: &[DeliveryKey]) {
+    let outcome = samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
+    record_attempts(
+        machine,
+        keys,
+        &outcome,
+        Verdict::DeadLetter(DeathReason::Permanent),
+    );
 }
 
-fn rows(world: &World, table: Table) -> usize {
+fn count_rows(machine: &TestMachine, table: Table) -> usize {
     let mut rows = 0;
-    world
+    machine
         .store
         .scan(table, KeyRange::prefix(&[]), &mut |_, _| {
             rows += 1;
@@ -109,15 +116,15 @@ fn rows(world: &World, table: Table) -> usize {
 }
 
 #[test]
-fn nothing_of_what_is_over_stays_and_a_second_look_finds_nothing() {
-    let mut world = world();
-    let keys = publish(&mut world, "acme", 300);
-    deliver(&mut world, &keys);
-    world.time = world.time.plus(days(3));
+fn one_pass_deletes_all_expired_rows() {
+    let mut machine = machine_with_one_day_retention();
+    let keys = publish(&mut machine, "acme", 300);
+    deliver(&mut machine, &keys);
+    machine.time = machine.time.plus(days(3));
 
-    let done = run_upkeep(&mut world);
+    let done = run_upkeep(&mut machine);
 
-    assert!(done.iter().all(|(_, response)| *response != NOTHING));
+    assert!(done.iter().all(|(_, response)| *response != NOTHING_DELETED));
     for table in [
         Table::Events,
         Table::Deliveries,
@@ -127,12 +134,12 @@ fn nothing_of_what_is_over_stays_and_a_second_look_finds_nothing() {
         Table::IdempotencyExpiry,
         Table::RetainedEvents,
     ] {
-        assert_eq!(rows(&world, table), 0, "{table:?}");
+        assert_eq!(count_rows(&machine, table), 0, "{table:?}");
     }
-    assert_eq!(proposals(&world), []);
-    let acme = tenant(&world, "acme");
-    let counts = query::counts::destination(
-        &world.store,
+    assert_eq!(proposed_commands(&machine), []);
+    let acme = tenant(&machine, "acme");
+    let counts = query::counts::for_destination(
+        &machine.store,
         Partition::for_tenant(&acme.id),
         acme.number,
         DestinationNo(1),
@@ -141,25 +148,25 @@ fn nothing_of_what_is_over_stays_and_a_second_look_finds_nothing() {
 }
 
 #[test]
-fn every_command_of_upkeep_may_come_twice() {
-    let mut world = world();
-    let keys = publish(&mut world, "acme", 40);
-    deliver(&mut world, &keys[..20]);
-    dead_letter(&mut world, &keys[20..]);
-    world.time = world.time.plus(days(3));
+fn retention_commands_are_idempotent() {
+    let mut machine = machine_with_one_day_retention();
+    let keys = publish(&mut machine, "acme", 40);
+    deliver(&mut machine, &keys[..20]);
+    dead_letter(&mut machine, &keys[20..]);
+    machine.time = machine.time.plus(days(3));
 
-    for (command, _) in run_upkeep(&mut world) {
-        assert_eq!(world.run(command), NOTHING);
+    for (command, _) in run_upkeep(&mut machine) {
+        assert_eq!(machine.run(command), NOTHING_DELETED);
     }
 }
 
 #[test]
-fn what_is_not_over_is_not_dropped_whoever_asks() {
-    let mut world = world();
-    let keys = publish(&mut world, "acme", 2);
-    dead_letter(&mut world, &keys[..1]);
-    deliver(&mut world, &keys[1..]);
-    let (partition, tenant, died) = (keys[0].partition, keys[0].tenant, world.time);
+fn unexpired_rows_are_never_deleted() {
+    let mut machine = machine_with_one_day_retention();
+    let keys = publish(&mut machine, "acme", 2);
+    dead_letter(&mut machine, &keys[..1]);
+    deliver(&mut machine, &keys[1..]);
+    let (partition, tenant, died) = (keys[0].partition, keys[0].tenant, machine.time);
     let bucket = |rows, bucket| {
         Command::DropBuckets(DropBuckets {
             partition,
@@ -170,11 +177,11 @@ fn what_is_not_over_is_not_dropped_whoever_asks() {
     };
     let key_hour = died.plus(limits::IDEMPOTENCY_WINDOW).hour();
     let commands = [
-        bucket(Bucketed::Attempts, died.day()),
-        bucket(Bucketed::IdempotencyKeys, key_hour),
+        bucket(BucketKind::Attempts, died.day()),
+        bucket(BucketKind::IdempotencyKeys, key_hour),
         Command::ExpireDeadLetters(ExpireDeadLetters {
             partition,
-            letters: vec![LetterRef {
+            letters: vec![DeadLetterRef {
                 delivery: keys[0],
                 died,
             }],
@@ -189,11 +196,11 @@ fn what_is_not_over_is_not_dropped_whoever_asks() {
             index: Vec::new(),
         }),
     ];
-    world.time = died.plus(Span(Span::HOUR.0 - 1));
-    let before = world.store.clone();
+    machine.time = died.plus(Span(Span::HOUR.0 - 1));
+    let before = machine.store.clone();
 
     for command in commands {
-        assert_eq!(world.run(command), NOTHING);
+        assert_eq!(machine.run(command), NOTHING_DELETED);
     }
 
     for table in [
@@ -202,7 +209,7 @@ fn what_is_not_over_is_not_dropped_whoever_asks() {
         Table::Attempts,
         Table::Idempotency,
     ] {
-        let of = |store: &dyn Read| {
+        let snapshot = |store: &dyn StoreReader| {
             let mut found = Vec::new();
             store
                 .scan(table, KeyRange::prefix(&[]), &mut |key, value| {
@@ -212,95 +219,95 @@ fn what_is_not_over_is_not_dropped_whoever_asks() {
                 .unwrap();
             found
         };
-        assert_eq!(of(&before), of(&world.store), "{table:?}");
+        assert_eq!(snapshot(&before), snapshot(&machine.store), "{table:?}");
     }
 }
 
 #[test]
-fn a_letter_that_died_anew_is_another_one() {
-    let mut world = world();
-    let keys = publish(&mut world, "acme", 1);
-    dead_letter(&mut world, &keys);
-    let first = LetterRef {
+fn stale_expiry_spares_new_dead_letter() {
+    let mut machine = machine_with_one_day_retention();
+    let keys = publish(&mut machine, "acme", 1);
+    dead_letter(&mut machine, &keys);
+    let first = DeadLetterRef {
         delivery: keys[0],
-        died: world.time,
+        died: machine.time,
     };
-    world.time = world.time.plus(days(2));
-    world.run(Command::StartReplay(pushrail_machine::command::StartReplay {
+    machine.time = machine.time.plus(days(2));
+    machine.run(Command::StartReplay(pushrail_machine::command::StartReplay {
         tenant: "acme".parse().unwrap(),
         request_id: String::new(),
         deliveries: keys.clone(),
         content_hash: 0,
         actor: None,
         by_destination: false,
-        of: Default::default(),
+        scope: Default::default(),
         retransform: false,
         refilter: false,
         working_key: None,
     }));
-    dead_letter(&mut world, &keys);
+    dead_letter(&mut machine, &keys);
 
-    let answer = world.run(Command::ExpireDeadLetters(ExpireDeadLetters {
+    let response = machine.run(Command::ExpireDeadLetters(ExpireDeadLetters {
         partition: keys[0].partition,
         letters: vec![first],
         actor: None,
     }));
 
-    assert_eq!(answer, NOTHING);
+    assert_eq!(response, NOTHING_DELETED);
 }
 
 #[test]
-fn steps_are_bounded_and_go_on() {
-    let mut world = world();
+fn deletion_steps_are_bounded_and_resume() {
+    let mut machine = machine_with_one_day_retention();
     let count = limits::UPKEEP_ROWS_MAX + 100;
     for _ in 0..count / 100 {
-        let keys = publish(&mut world, "acme", 100);
-        deliver(&mut world, &keys);
+        let keys = publish(&mut machine, "acme", 100);
+        deliver(&mut machine, &keys);
     }
-    world.time = world.time.plus(days(3));
+    machine.time = machine.time.plus(days(3));
 
-    let done = run_upkeep(&mut world);
+    let done = run_upkeep(&mut machine);
 
-    let answers = |wanted: fn(&Command) -> bool| {
-        let of: Vec<_> = done
+    let responses = |predicate: fn(&Command) -> bool| {
+        let matching: Vec<_> = done
             .iter()
-            .filter(|(command, _)| wanted(command))
+            .filter(|(command, _)| predicate(command))
             .map(|(_, response)| response.clone())
             .collect();
-        of
+        matching
     };
-    let keys = answers(
-        |command| matches!(command, Command::DropBuckets(drop) if drop.rows == Bucketed::IdempotencyKeys),
+    let keys = responses(
+        |command| matches!(command, Command::DropBuckets(drop) if drop.rows == BucketKind::IdempotencyKeys),
     );
     assert!(matches!(keys[0], Response::Swept { more: true, .. }), "{keys:?}");
-    let events = answers(|command| matches!(command, Command::DropEvents(_)));
+    let events = responses(|command| matches!(command, Command::DropEvents(_)));
     assert!(events.len() > 1, "{events:?}");
 }
 
 #[test]
-fn a_command_beyond_its_bounds_is_refused_whole() {
-    let mut world = world();
-    let keys = publish(&mut world, "acme", 1);
-    let letter = LetterRef {
+fn rejects_oversized_command_entirely() {
+    let mut machine = machine_with_one_day_retention();
+    let keys = publish(&mut machine, "acme", 1);
+    let letter = DeadLetterRef {
         delivery: keys[0],
-        died: world.time,
+        died: machine.time,
     };
 
-    let answer = world.run(Command::ExpireDeadLetters(ExpireDeadLetters {
+    let response = machine.run(Command::ExpireDeadLetters(ExpireDeadLetters {
         partition: keys[0].partition,
         letters: vec![letter; limits::UPKEEP_DEAD_LETTERS_MAX + 1],
         actor: None,
     }));
 
     assert!(matches!(
-        answer,
+        response,
         Response::Rejected(Rejection::LimitReached { .. })
     ));
 }
 
 #[test]
-fn neighbours_days_go_in_one_range_and_leave_whom_they_do_not_concern() {
-    let mut world = World::new();
+fn range_delete_spares_other_tenants() {
+    let mut machine = TestMachine::new();
     // Create twelve tenants in one partition, so that their rows are adjacent. Every fourth tenant has a long
     // retention.
     let names: Vec<String> = (0..2000)
@@ -310,26 +317,26 @@ fn neighbours_days_go_in_one_range_and_leave_whom_they_do_not_concern() {
         })
         .take(12)
         .collect();
-    for (place, name) in names.iter().enumerate() {
-        add(&mut world, name, if place % 4 == 3 { 30 } else { 1 });
-        let keys = publish(&mut world, name, 2);
-        deliver(&mut world, &keys);
+    for (index, name) in names.iter().enumerate() {
+        add_tenant(&mut machine, name, if index % 4 == 3 { 30 } else { 1 });
+        let keys = publish(&mut machine, name, 2);
+        deliver(&mut machine, &keys);
     }
-    world.time = world.time.plus(days(3));
+    machine.time = machine.time.plus(days(3));
 
-    run_upkeep(&mut world);
+    run_upkeep(&mut machine);
 
-    assert_eq!(rows(&world, Table::Attempts), 6);
-    assert_eq!(rows(&world, Table::AttemptsByTenant), 6);
-    assert_eq!(rows(&world, Table::Events), 6);
+    assert_eq!(count_rows(&machine, Table::Attempts), 6);
+    assert_eq!(count_rows(&machine, Table::AttemptsByTenant), 6);
+    assert_eq!(count_rows(&machine, Table::Events), 6);
 }
 
 #[test]
-fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
-    let mut world = world();
+fn events_are_retained_until_deliveries_end() {
+    let mut machine = machine_with_one_day_retention();
     // This tenant keeps events for a day, but dead letters for the maximum of 90 days. A third of its deliveries
     // succeed, a third become dead letters, and a third stay scheduled.
-    world.run(samples::tenant_keeping(
+    machine.run(samples::tenant_with_retention(
         "globex",
         "r1",
         Retention {
@@ -339,50 +346,54 @@ fn owed_events_are_carried_through_many_runs_and_gone_when_they_are_not() {
             idempotency_keys: None,
         },
     ));
-    world.run(samples::destination("globex", "hook", "r1"));
-    world.run(samples::route("globex", "all", "**", "hook", "r1"));
-    let keys = publish(&mut world, "globex", 150);
+    machine.run(samples::destination("globex", "hook", "r1"));
+    machine.run(samples::route("globex", "all", "**", "hook", "r1"));
+    let keys = publish(&mut machine, "globex", 150);
     let every = |rest: usize| -> Vec<DeliveryKey> {
-        let chosen = keys.iter().enumerate().filter(|(place, _)| place % 3 == rest);
+        let chosen = keys.iter().enumerate().filter(|(index, _)| index % 3 == rest);
         chosen.map(|(_, key)| *key).collect()
     };
-    deliver(&mut world, &every(0));
-    dead_letter(&mut world, &every(1));
-    world.time = world.time.plus(days(10));
+    deliver(&mut machine, &every(0));
+    dead_letter(&mut machine, &every(1));
+    machine.time = machine.time.plus(days(10));
 
-    run_upkeep(&mut world);
+    run_upkeep(&mut machine);
 
-    assert_eq!(rows(&world, Table::Events), 100);
-    assert_eq!(rows(&world, Table::RetainedEvents), 100);
-    assert_eq!(proposals(&world), [], "what is still owed is not proposed again");
+    assert_eq!(count_rows(&machine, Table::Events), 100);
+    assert_eq!(count_rows(&machine, Table::RetainedEvents), 100);
+    assert_eq!(
+        proposed_commands(&machine),
+        [],
+        "what is still owed is not proposed again"
+    );
 
     // The scheduled deliveries now succeed, so the next maintenance round deletes their events. When the dead letters
     // expire, their events lose their payloads but keep their metadata.
-    deliver(&mut world, &every(2));
-    run_upkeep(&mut world);
-    assert_eq!(rows(&world, Table::Events), 50);
-    world.time = world.time.plus(days(81));
-    run_upkeep(&mut world);
-    let event = query::event::event(&world.store, keys[1].tenant, id_of(&keys[1]));
+    deliver(&mut machine, &every(2));
+    run_upkeep(&mut machine);
+    assert_eq!(count_rows(&machine, Table::Events), 50);
+    machine.time = machine.time.plus(days(81));
+    run_upkeep(&mut machine);
+    let event = query::event::event(&machine.store, keys[1].tenant, event_id(&keys[1]));
     let event = event.unwrap().unwrap();
     assert_eq!(
         (event.stripped, event.new.payload.bytes.len()),
-        (Some(world.time), 0)
+        (Some(machine.time), 0)
     );
-    let delivery = query::delivery::delivery(&world.store, &keys[1])
+    let delivery = query::delivery::delivery(&machine.store, &keys[1])
         .unwrap()
         .unwrap();
-    assert!(matches!(delivery.state, DeliveryState::Expired { at, .. } if at == world.time));
+    assert!(matches!(delivery.state, DeliveryState::Expired { at, .. } if at == machine.time));
 
     // After a dead letter expires, its event's metadata is kept for as long as the tenant keeps attempts. Advance the
     // clock by one more day, so that this period ends.
-    world.time = world.time.plus(days(1));
-    run_upkeep(&mut world);
-    assert_eq!(rows(&world, Table::Events), 0);
-    assert_eq!(rows(&world, Table::Deliveries), 0);
+    machine.time = machine.time.plus(days(1));
+    run_upkeep(&mut machine);
+    assert_eq!(count_rows(&machine, Table::Events), 0);
+    assert_eq!(count_rows(&machine, Table::Deliveries), 0);
 }
 
-fn id_of(key: &DeliveryKey) -> EventId {
+fn event_id(key: &DeliveryKey) -> EventId {
     EventId {
         partition: key.partition,
         seq: key.seq,
@@ -390,22 +401,22 @@ fn id_of(key: &DeliveryKey) -> EventId {
 }
 
 #[test]
-fn a_delivery_tells_its_story_when_its_first_attempts_are_gone() {
-    let mut world = world();
-    let keys = publish(&mut world, "acme", 1);
+fn explain_works_after_early_attempts_expire() {
+    let mut machine = machine_with_one_day_retention();
+    let keys = publish(&mut machine, "acme", 1);
     let retry = Verdict::Retry {
         after: days(2),
         window: days(7),
         retries_max: 3,
     };
-    let outcome = samples::failed(FailureClass::Transient, Cause::Server);
-    end(&mut world, &keys, &outcome, retry);
-    world.time = world.time.plus(days(2));
-    end(&mut world, &keys, &outcome, retry);
+    let outcome = samples::failed_outcome(FailureClass::Transient, Cause::Server);
+    record_attempts(&mut machine, &keys, &outcome, retry);
+    machine.time = machine.time.plus(days(2));
+    record_attempts(&mut machine, &keys, &outcome, retry);
 
-    run_upkeep(&mut world);
+    run_upkeep(&mut machine);
 
-    let explained = query::event::explain(&world.store, keys[0].tenant, id_of(&keys[0]), usize::MAX);
+    let explained = query::event::explain(&machine.store, keys[0].tenant, event_id(&keys[0]), usize::MAX);
     let explained = explained.unwrap().unwrap();
     let numbers: Vec<u32> = explained.deliveries[0]
         .attempts

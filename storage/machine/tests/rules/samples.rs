@@ -3,11 +3,11 @@
 use bytes::Bytes;
 
 use pushrail_machine::command::{
-    AcceptEvents, AssignShards, Command, MoveKind, PutDestination, PutRoute, PutTenant, RaiseFormat,
-    RecordAttempts, ShardMove, WantedState,
+    AcceptEvents, AssignShards, Command, DesiredState, MoveKind, PutDestination, PutRoute, PutTenant,
+    RaiseFormat, RecordAttempts, ShardMove,
 };
 use pushrail_machine::query;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::attempt::Attempt;
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::DeliveryKey;
@@ -27,7 +27,7 @@ use pushrail_model::verdict::Verdict;
 use xxhash_rust::xxh3::xxh3_128;
 
 /// Returns the command with an actor named `name`.
-pub(crate) fn by(mut command: Command, name: &str) -> Command {
+pub(crate) fn with_actor(mut command: Command, name: &str) -> Command {
     let actor = match &mut command {
         Command::PutTenant(command) => &mut command.actor,
         Command::PutDestination(command) => &mut command.actor,
@@ -93,19 +93,19 @@ pub(crate) fn by(mut command: Command, name: &str) -> Command {
 }
 
 /// Returns a string that identifies a request to change settings. It combines the request's action, object and id.
-pub(crate) fn request(command: &Command) -> Option<String> {
+pub(crate) fn request_identity(command: &Command) -> Option<String> {
     let none = String::new;
-    let (act, tenant, object, id) = match command {
+    let (operation, tenant, object, id) = match command {
         Command::PutTenant(put) => ("create", &put.id, none(), &put.request_id),
         Command::PutDestination(put) => ("create", &put.tenant, format!("/{}", put.id), &put.request_id),
         Command::PutRoute(put) => ("create", &put.tenant, format!(" {}", put.id), &put.request_id),
         Command::SetDestinationState(set) => {
-            let act = match set.wanted {
-                WantedState::Active => "resume",
-                WantedState::Paused => "pause",
+            let operation = match set.desired {
+                DesiredState::Active => "resume",
+                DesiredState::Paused => "pause",
             };
             let object = format!("/{}", set.destination);
-            (act, &set.tenant, object, &set.request_id)
+            (operation, &set.tenant, object, &set.request_id)
         }
         Command::UpdateTenant(update) => ("update", &update.id, none(), &update.request_id),
         Command::UpdateDestination(update) => {
@@ -176,11 +176,11 @@ pub(crate) fn request(command: &Command) -> Option<String> {
         | Command::AssignSubject(_)
         | Command::RewrapKeys(_) => return None,
     };
-    (!id.is_empty()).then(|| format!("{act} {tenant}{object} {id}"))
+    (!id.is_empty()).then(|| format!("{operation} {tenant}{object} {id}"))
 }
 
 /// Hashes a request's content, as a node does to recognise a repeat.
-pub(crate) fn said(parts: &[&str]) -> u128 {
+pub(crate) fn content_hash(parts: &[&str]) -> u128 {
     xxh3_128(parts.join("\0").as_bytes())
 }
 
@@ -191,10 +191,10 @@ pub(crate) fn raise_format() -> Command {
 }
 
 pub(crate) fn tenant(id: &str, request_id: &str) -> Command {
-    tenant_keeping(id, request_id, Retention::default())
+    tenant_with_retention(id, request_id, Retention::default())
 }
 
-pub(crate) fn tenant_keeping(id: &str, request_id: &str, retention: Retention) -> Command {
+pub(crate) fn tenant_with_retention(id: &str, request_id: &str, retention: Retention) -> Command {
     Command::PutTenant(PutTenant {
         id: id.parse().unwrap(),
         description: format!("all of {id}"),
@@ -226,7 +226,13 @@ pub(crate) fn destination(tenant: &str, id: &str, request_id: &str) -> Command {
 }
 
 /// Creates a destination together with its route.
-pub(crate) fn subscribed(tenant: &str, id: &str, route: &str, patterns: &str, request_id: &str) -> Command {
+pub(crate) fn destination_with_route(
+    tenant: &str,
+    id: &str,
+    route: &str,
+    patterns: &str,
+    request_id: &str,
+) -> Command {
     let mut command = destination(tenant, id, request_id);
     if let Command::PutDestination(put) = &mut command {
         put.subscription = Some(pushrail_machine::command::Subscription {
@@ -253,7 +259,7 @@ pub(crate) fn route(tenant: &str, id: &str, pattern: &str, destination: &str, re
 
 /// Builds an event as a node would, and routes it with the tenant's routes in `read`.
 pub(crate) fn event(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     tenant: &Tenant,
     event_type: &EventType,
     body: &str,
@@ -303,7 +309,7 @@ pub(crate) fn event(
     }
 }
 
-pub(crate) fn accept(tenant: &Tenant, events: Vec<NewEvent>) -> Command {
+pub(crate) fn accept_events(tenant: &Tenant, events: Vec<NewEvent>) -> Command {
     Command::AcceptEvents(AcceptEvents {
         partition: Partition::for_tenant(&tenant.id),
         events,
@@ -312,7 +318,7 @@ pub(crate) fn accept(tenant: &Tenant, events: Vec<NewEvent>) -> Command {
 
 /// Builds the next attempt that the current owner would make for a delivery, with the given outcome and verdict.
 pub(crate) fn attempt(
-    read: &dyn Read,
+    read: &dyn StoreReader,
     key: DeliveryKey,
     now: Timestamp,
     outcome: Outcome,
@@ -321,7 +327,7 @@ pub(crate) fn attempt(
     let destination =
         query::config::destination_by_number(read, key.partition, key.tenant, key.destination).unwrap();
     let ownership =
-        destination.and_then(|destination| query::assignment::of(read, destination.shard).unwrap());
+        destination.and_then(|destination| query::assignment::for_shard(read, destination.shard).unwrap());
     let delivery = query::delivery::delivery(read, &key).unwrap();
     Attempt {
         exchange: None,
@@ -344,14 +350,14 @@ pub(crate) fn attempt(
     }
 }
 
-pub(crate) fn record(attempts: Vec<Attempt>) -> Command {
+pub(crate) fn record_attempts(attempts: Vec<Attempt>) -> Command {
     Command::RecordAttempts(RecordAttempts {
         partition: attempts[0].delivery.partition,
         attempts,
     })
 }
 
-pub(crate) fn failed(class: FailureClass, cause: Cause) -> Outcome {
+pub(crate) fn failed_outcome(class: FailureClass, cause: Cause) -> Outcome {
     Outcome::Failed(Failure {
         class,
         cause,
@@ -361,13 +367,13 @@ pub(crate) fn failed(class: FailureClass, cause: Cause) -> Outcome {
     })
 }
 
-pub(crate) fn shard_move(shard: ShardId, from_epoch: u64, to: u64, how: MoveKind) -> Command {
+pub(crate) fn shard_move(shard: ShardId, from_epoch: u64, to: u64, kind: MoveKind) -> Command {
     Command::AssignShards(AssignShards {
         moves: vec![ShardMove {
             shard,
             from_epoch: Epoch(from_epoch),
             to: NodeId(to),
-            how,
+            kind,
         }],
     })
 }

@@ -5,12 +5,12 @@
 use std::fs;
 use std::path::PathBuf;
 
-use crate::script::Script;
+use crate::script::ScenarioRunner;
 
 const DASHES: &str = "----";
 
 #[test]
-fn every_scenario_comes_out_as_written() {
+fn scenarios_match_expected_output() {
     let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("scenarios");
     let mut paths: Vec<_> = fs::read_dir(&folder)
         .unwrap()
@@ -22,13 +22,13 @@ fn every_scenario_comes_out_as_written() {
 
     let mut differing = Vec::new();
     for path in paths {
-        let written = fs::read_to_string(&path).unwrap();
-        let comes = play(&written);
-        if comes != written {
+        let expected = fs::read_to_string(&path).unwrap();
+        let actual = run_scenario(&expected);
+        if actual != expected {
             if update {
-                fs::write(&path, &comes).unwrap();
+                fs::write(&path, &actual).unwrap();
             } else {
-                differing.push(difference(&path, &written, &comes));
+                differing.push(describe_difference(&path, &expected, &actual));
             }
         }
     }
@@ -41,47 +41,47 @@ fn every_scenario_comes_out_as_written() {
 }
 
 /// Runs a scenario, and returns the scenario's text with the actual output in place of the expected output.
-fn play(written: &str) -> String {
-    let mut script = Script::new();
-    let mut comes = String::new();
-    for block in written
+fn run_scenario(expected: &str) -> String {
+    let mut script = ScenarioRunner::new();
+    let mut actual = String::new();
+    for block in expected
         .split("\n\n")
         .map(str::trim_end)
         .filter(|block| !block.is_empty())
     {
         let commands: Vec<&str> = block.lines().take_while(|line| *line != DASHES).collect();
-        comes.push_str(&commands.join("\n"));
-        comes.push('\n');
-        let mut said = Vec::new();
+        actual.push_str(&commands.join("\n"));
+        actual.push('\n');
+        let mut output = Vec::new();
         for line in commands.iter().filter(|line| !line.starts_with('#')) {
-            said.extend(script.line(line));
+            output.extend(script.run_line(line));
         }
         if commands.iter().any(|line| !line.starts_with('#')) {
-            comes.push_str(DASHES);
-            comes.push('\n');
-            for line in said {
-                comes.push_str(&line);
-                comes.push('\n');
+            actual.push_str(DASHES);
+            actual.push('\n');
+            for line in output {
+                actual.push_str(&line);
+                actual.push('\n');
             }
         }
-        comes.push('\n');
+        actual.push('\n');
     }
-    comes.truncate(comes.trim_end().len());
-    comes.push('\n');
-    comes
+    actual.truncate(actual.trim_end().len());
+    actual.push('\n');
+    actual
 }
 
-fn difference(path: &std::path::Path, written: &str, comes: &str) -> String {
-    let line = written
+fn describe_difference(path: &std::path::Path, expected: &str, actual: &str) -> String {
+    let line = expected
         .lines()
-        .zip(comes.lines())
-        .position(|(written, comes)| written != comes)
-        .unwrap_or_else(|| written.lines().count().min(comes.lines().count()));
+        .zip(actual.lines())
+        .position(|(expected, actual)| expected != actual)
+        .unwrap_or_else(|| expected.lines().count().min(actual.lines().count()));
     format!(
         "{}:{}: written {:?}, comes {:?}",
         path.display(),
         line + 1,
-        written.lines().nth(line).unwrap_or_default(),
-        comes.lines().nth(line).unwrap_or_default(),
+        expected.lines().nth(line).unwrap_or_default(),
+        actual.lines().nth(line).unwrap_or_default(),
     )
 }

@@ -1,4 +1,4 @@
-//! The scenario language. Each line runs one action and returns its output. `Script::line` defines the actions, such as
+//! The scenario language. Each line runs one action and returns its output. `ScenarioRunner::run_line` defines the actions, such as
 //! `wait 5s`, `tenant acme request=r1 keys=1h dead=2d`, `destination acme/hook`, `route acme all pattern=** to=hook`,
 //! `publish acme order.paid body=x key=k revision=3`, `attempt e1/hook delivered`,
 //! `attempt e1/hook failed 500 retry=5s`, `pause acme/hook`, `resume acme/hook`, `replay acme e1/hook`,
@@ -12,11 +12,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use pushrail_machine::command::{
-    AdvanceJob, Batch, CancelJob, Command, CountCauses, DiscardDeadLetters, InitCluster, MoveKind,
-    ReleaseShards, SetDestinationState, SetJobState, StartJob, StartReplay, WantedState,
+    AdvanceJob, Batch, CancelJob, Command, CountCauses, DesiredState, DiscardDeadLetters, InitCluster,
+    MoveKind, ReleaseShards, SetDestinationState, SetJobState, StartJob, StartReplay,
 };
 use pushrail_machine::query;
-use pushrail_machine::query::replays::Wanted;
+use pushrail_machine::query::replays::ReplaySelection;
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::Destination;
@@ -34,27 +34,27 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::render;
 use crate::samples;
-use crate::upkeep::run_upkeep_by;
-use crate::world::World;
+use crate::test_machine::TestMachine;
+use crate::upkeep::run_upkeep_as;
 
 /// A running scenario.
-pub(crate) struct Script {
-    world: World,
+pub(crate) struct ScenarioRunner {
+    machine: TestMachine,
     last: Option<Batch>,
 }
 
 /// The arguments of a line: positional words, and `name=value` pairs.
-struct Words<'a> {
-    plain: Vec<&'a str>,
+struct LineArgs<'a> {
+    positional: Vec<&'a str>,
     named: BTreeMap<&'a str, &'a str>,
 }
 
-impl<'a> Words<'a> {
-    fn of(line: &'a str) -> Self {
-        let (named, plain): (Vec<&str>, Vec<&str>) =
+impl<'a> LineArgs<'a> {
+    fn parse(line: &'a str) -> Self {
+        let (named, positional): (Vec<&str>, Vec<&str>) =
             line.split_whitespace().partition(|word| word.contains('='));
         Self {
-            plain,
+            positional,
             named: named
                 .into_iter()
                 .map(|word| word.split_once('=').unwrap())
@@ -62,13 +62,13 @@ impl<'a> Words<'a> {
         }
     }
 
-    fn plain(&self, place: usize) -> &'a str {
-        self.plain
-            .get(place)
-            .unwrap_or_else(|| panic!("word {place} of {:?}", self.plain))
+    fn positional(&self, index: usize) -> &'a str {
+        self.positional
+            .get(index)
+            .unwrap_or_else(|| panic!("word {index} of {:?}", self.positional))
     }
 
-    fn request(&self) -> &'a str {
+    fn request_id(&self) -> &'a str {
         self.named.get("request").copied().unwrap_or_default()
     }
 
@@ -76,21 +76,21 @@ impl<'a> Words<'a> {
         self.named.get(name).copied().unwrap_or_default().to_owned()
     }
 
-    fn fits(&self, name: &str) -> u32 {
-        u32::try_from(self.needed(name)).unwrap()
+    fn required_u32(&self, name: &str) -> u32 {
+        u32::try_from(self.required_u64(name)).unwrap()
     }
 
     fn number(&self, name: &str) -> Option<u64> {
         self.named.get(name).map(|value| value.parse().unwrap())
     }
 
-    fn needed(&self, name: &str) -> u64 {
+    fn required_u64(&self, name: &str) -> u64 {
         self.number(name)
-            .unwrap_or_else(|| panic!("{name}= in {:?}", self.plain))
+            .unwrap_or_else(|| panic!("{name}= in {:?}", self.positional))
     }
 
     fn span(&self, name: &str) -> Option<Span> {
-        self.named.get(name).map(|value| span(value))
+        self.named.get(name).map(|value| parse_span(value))
     }
 
     fn retention(&self) -> Retention {
@@ -104,7 +104,7 @@ impl<'a> Words<'a> {
 }
 
 /// Parses a duration such as `5s`, `90m`, `24h` or `2d`.
-fn span(text: &str) -> Span {
+fn parse_span(text: &str) -> Span {
     let (number, unit) = text.split_at(text.len() - 1);
     let number: u64 = number.parse().unwrap();
     match unit {
@@ -116,33 +116,33 @@ fn span(text: &str) -> Span {
     }
 }
 
-impl Script {
+impl ScenarioRunner {
     pub(crate) fn new() -> Self {
         Self {
-            world: World::new(),
+            machine: TestMachine::new(),
             last: None,
         }
     }
 
     /// Runs one line, and returns its output.
-    pub(crate) fn line(&mut self, line: &str) -> Vec<String> {
+    pub(crate) fn run_line(&mut self, line: &str) -> Vec<String> {
         let (head, rest) = line.split_once('|').unwrap_or((line, ""));
-        let words = Words::of(head);
-        match words.plain(0) {
+        let args = LineArgs::parse(head);
+        match args.positional(0) {
             "wait" => {
-                self.world.time = self.world.time.plus(span(words.plain(1)));
+                self.machine.time = self.machine.time.plus(parse_span(args.positional(1)));
                 Vec::new()
             }
             "back" => {
-                self.world.time = self.world.time.minus(span(words.plain(1)));
+                self.machine.time = self.machine.time.minus(parse_span(args.positional(1)));
                 Vec::new()
             }
-            "show" => render::show(&self.world, &words.plain[1..]),
+            "show" => render::run_show_command(&self.machine, &args.positional[1..]),
             "upkeep" => {
-                let by = words.named.get("by").copied();
-                let done = run_upkeep_by(&mut self.world, by);
+                let by = args.named.get("by").copied();
+                let done = run_upkeep_as(&mut self.machine, by);
                 done.iter()
-                    .map(|done| render::upkeep(&self.world, done))
+                    .map(|done| render::format_upkeep(&self.machine, done))
                     .collect()
             }
             "again" => {
@@ -150,24 +150,24 @@ impl Script {
                 self.apply(batch)
             }
             "together" => {
-                let commands = rest.split('|').map(|line| self.command(line)).collect();
-                let batch = self.world.batch(commands);
+                let commands = rest.split('|').map(|line| self.parse_command(line)).collect();
+                let batch = self.machine.batch(commands);
                 self.apply(batch)
             }
             "batch" => {
-                let commands = rest.split('|').map(|line| self.command(line)).collect();
+                let commands = rest.split('|').map(|line| self.parse_command(line)).collect();
                 let batch = Batch {
-                    node: NodeId(words.needed("node")),
-                    boot: BootId(words.needed("boot")),
-                    number: BatchNumber(words.needed("number")),
-                    lowest_open: BatchNumber(words.needed("lowest")),
+                    node: NodeId(args.required_u64("node")),
+                    boot: BootId(args.required_u64("boot")),
+                    number: BatchNumber(args.required_u64("number")),
+                    lowest_open: BatchNumber(args.required_u64("lowest")),
                     commands,
                 };
                 self.apply(batch)
             }
             _ => {
-                let command = self.command(head);
-                let batch = self.world.batch(vec![command]);
+                let command = self.parse_command(head);
+                let batch = self.machine.batch(vec![command]);
                 self.apply(batch)
             }
         }
@@ -175,52 +175,54 @@ impl Script {
 
     fn apply(&mut self, batch: Batch) -> Vec<String> {
         self.last = Some(batch.clone());
-        let applied = self.world.apply(vec![batch]);
-        render::applied(&self.world, &applied)
+        let applied = self.machine.apply(vec![batch]);
+        render::format_apply_result(&self.machine, &applied)
     }
 
-    fn command(&self, line: &str) -> Command {
-        let words = Words::of(line);
-        let command = self.unsigned(&words);
-        match words.named.get("by") {
-            Some(name) => samples::by(command, name),
+    fn parse_command(&self, line: &str) -> Command {
+        let args = LineArgs::parse(line);
+        let command = self.parse_command_without_actor(&args);
+        match args.named.get("by") {
+            Some(name) => samples::with_actor(command, name),
             None => command,
         }
     }
 
-    fn unsigned(&self, words: &Words<'_>) -> Command {
-        match words.plain(0) {
+    fn parse_command_without_actor(&self, args: &LineArgs<'_>) -> Command {
+        match args.positional(0) {
             "init" => Command::InitCluster(InitCluster {
-                cluster: words.needed("cluster").into(),
-                hash_key: words.needed("key"),
+                cluster: args.required_u64("cluster").into(),
+                hash_key: args.required_u64("key"),
                 format: 1,
             }),
-            "tenant" => samples::tenant_keeping(words.plain(1), words.request(), words.retention()),
+            "tenant" => {
+                samples::tenant_with_retention(args.positional(1), args.request_id(), args.retention())
+            }
             "destination" => {
-                let (tenant, destination) = words.plain(1).split_once('/').unwrap();
-                samples::destination(tenant, destination, words.request())
+                let (tenant, destination) = args.positional(1).split_once('/').unwrap();
+                samples::destination(tenant, destination, args.request_id())
             }
             "route" => samples::route(
-                words.plain(1),
-                words.plain(2),
-                words.named["pattern"],
-                words.named["to"],
-                words.request(),
+                args.positional(1),
+                args.positional(2),
+                args.named["pattern"],
+                args.named["to"],
+                args.request_id(),
             ),
-            "publish" => self.publish(words),
-            "attempt" => samples::record(vec![self.attempt(words)]),
-            "pause" => set_state(words, WantedState::Paused),
-            "hold" => set_job(words, WantedState::Paused),
-            "resume" if words.named.contains_key("job") => set_job(words, WantedState::Active),
-            "resume" => set_state(words, WantedState::Active),
+            "publish" => self.publish_command(args),
+            "attempt" => samples::record_attempts(vec![self.parse_attempt(args)]),
+            "pause" => set_destination_state_command(args, DesiredState::Paused),
+            "hold" => set_job_state_command(args, DesiredState::Paused),
+            "resume" if args.named.contains_key("job") => set_job_state_command(args, DesiredState::Active),
+            "resume" => set_destination_state_command(args, DesiredState::Active),
             "replay" | "run-again" | "retry" => Command::StartReplay(StartReplay {
-                tenant: words.plain(1).parse().unwrap(),
-                request_id: words.request().to_owned(),
-                deliveries: self.deliveries(&words.plain[2..]),
-                content_hash: samples::said(&words.plain[2..]),
+                tenant: args.positional(1).parse().unwrap(),
+                request_id: args.request_id().to_owned(),
+                deliveries: self.resolve_deliveries(&args.positional[2..]),
+                content_hash: samples::content_hash(&args.positional[2..]),
                 actor: None,
-                by_destination: words.plain.contains(&"apart"),
-                of: match words.plain(0) {
+                by_destination: args.positional.contains(&"apart"),
+                scope: match args.positional(0) {
                     "run-again" => ReplayScope::Ended,
                     "retry" => ReplayScope::Waiting,
                     _ => ReplayScope::DeadLetters,
@@ -230,43 +232,46 @@ impl Script {
                 working_key: None,
             }),
             "discard" => Command::DiscardDeadLetters(DiscardDeadLetters {
-                tenant: words.plain(1).parse().unwrap(),
-                former_actor: words.text("actor"),
-                deliveries: self.deliveries(&words.plain[2..]),
-                request_id: words.request().to_owned(),
+                tenant: args.positional(1).parse().unwrap(),
+                legacy_actor: args.text("actor"),
+                deliveries: self.resolve_deliveries(&args.positional[2..]),
+                request_id: args.request_id().to_owned(),
                 actor: None,
             }),
-            "job" => self.job(words),
-            "advance" => self.advance(words),
-            "cancel" if words.named.contains_key("job") => Command::CancelJob(CancelJob {
-                tenant: words.plain(1).parse().unwrap(),
-                job: JobNo(words.needed("job")),
-                former_actor: words.text("actor"),
-                request_id: words.request().to_owned(),
+            "job" => self.start_job_command(args),
+            "advance" => self.advance_job_command(args),
+            "cancel" if args.named.contains_key("job") => Command::CancelJob(CancelJob {
+                tenant: args.positional(1).parse().unwrap(),
+                job: JobNo(args.required_u64("job")),
+                legacy_actor: args.text("actor"),
+                request_id: args.request_id().to_owned(),
                 actor: None,
             }),
             "count" => Command::CountCauses(CountCauses {
-                from: match words.plain.contains(&"stale") {
+                from: match args.positional.contains(&"stale") {
                     true => Bytes::from_static(b"elsewhere"),
-                    false => query::dead_letters::counted_to(&self.world.store)
+                    false => query::dead_letters::counting_cursor(&self.machine.store)
                         .unwrap()
                         .unwrap_or_default(),
                 },
-                read_max: words.fits("read"),
+                read_max: args.required_u32("read"),
             }),
-            "give" => self.shard_move(words, MoveKind::Give),
-            "ask" => self.shard_move(words, MoveKind::Ask),
+            "give" => self.shard_move(args, MoveKind::Give),
+            "ask" => self.shard_move(args, MoveKind::Ask),
             "release" => Command::ReleaseShards(ReleaseShards {
-                node: NodeId(words.needed("node")),
-                shards: vec![(shard(words.plain(1)), Epoch(words.needed("epoch")))],
+                node: NodeId(args.required_u64("node")),
+                shards: vec![(
+                    resolve_shard(args.positional(1)),
+                    Epoch(args.required_u64("epoch")),
+                )],
             }),
-            _ => settings::command(&self.world, words),
+            _ => settings::parse_command(&self.machine, args),
         }
     }
 
-    fn publish(&self, words: &Words<'_>) -> Command {
-        let id = words.plain(1).parse().unwrap();
-        let tenant = query::config::tenant(&self.world.store, &id).unwrap();
+    fn publish_command(&self, args: &LineArgs<'_>) -> Command {
+        let id = args.positional(1).parse().unwrap();
+        let tenant = query::config::tenant(&self.machine.store, &id).unwrap();
         // If the tenant does not exist, use a made-up tenant row. This simulates a lagging node that publishes for a
         // tenant that has been removed.
         let tenant = tenant.unwrap_or_else(|| Tenant {
@@ -275,7 +280,7 @@ impl Script {
             description: String::new(),
             routing_revision: LogIndex(0),
             version: 1,
-            created: self.world.time,
+            created: self.machine.time,
             destinations: 0,
             routes: 0,
             next_destination: 1,
@@ -289,21 +294,21 @@ impl Script {
             deleting: false,
             subject: String::new(),
         });
-        let body = words.named.get("body").copied().unwrap_or("{}");
-        let key = words.named.get("key").copied();
-        let event_type = words.plain(2).parse().unwrap();
-        let mut event = samples::event(&self.world.store, &tenant, &event_type, body, key);
-        if let Some(revision) = words.number("revision") {
+        let body = args.named.get("body").copied().unwrap_or("{}");
+        let key = args.named.get("key").copied();
+        let event_type = args.positional(2).parse().unwrap();
+        let mut event = samples::event(&self.machine.store, &tenant, &event_type, body, key);
+        if let Some(revision) = args.number("revision") {
             event.routing_revision = LogIndex(revision);
         }
-        samples::accept(&tenant, vec![event])
+        samples::accept_events(&tenant, vec![event])
     }
 
-    fn attempt(&self, words: &Words<'_>) -> Attempt {
-        let failed = words.plain(2) == "failed";
-        let status = failed.then(|| words.plain(3).parse::<u16>().unwrap());
-        let window = words.span("window").unwrap_or(Span::DAY);
-        let verdict = match (words.span("retry"), words.named.get("dead")) {
+    fn parse_attempt(&self, args: &LineArgs<'_>) -> Attempt {
+        let failed = args.positional(2) == "failed";
+        let status = failed.then(|| args.positional(3).parse::<u16>().unwrap());
+        let window = args.span("window").unwrap_or(Span::DAY);
+        let verdict = match (args.span("retry"), args.named.get("dead")) {
             (Some(after), _) => Verdict::Retry {
                 after,
                 window,
@@ -313,43 +318,43 @@ impl Script {
             (None, _) if failed => Verdict::DeadLetter(DeathReason::Permanent),
             (None, _) => Verdict::Settle,
         };
-        let outcome = match (failed, words.span("retry")) {
+        let outcome = match (failed, args.span("retry")) {
             (false, _) => Outcome::Delivered,
-            (true, Some(_)) => samples::failed(FailureClass::Transient, Cause::Server),
-            (true, None) => samples::failed(FailureClass::Permanent, Cause::Rejected),
+            (true, Some(_)) => samples::failed_outcome(FailureClass::Transient, Cause::Server),
+            (true, None) => samples::failed_outcome(FailureClass::Permanent, Cause::Rejected),
         };
-        let key = self.delivery(words.plain(1));
-        let mut attempt = samples::attempt(&self.world.store, key, self.world.time, outcome, verdict);
+        let key = self.resolve_delivery(args.positional(1));
+        let mut attempt = samples::attempt(&self.machine.store, key, self.machine.time, outcome, verdict);
         attempt.observed.status = status.or(Some(200));
         if let Outcome::Failed(failure) = &mut attempt.outcome {
-            failure.disables = words.plain.contains(&"disables");
+            failure.disables = args.positional.contains(&"disables");
         }
-        let fits = |number: u64| u32::try_from(number).unwrap();
-        if let Some(run) = words.number("run") {
-            attempt.run = Run(fits(run));
+        let to_u32 = |number: u64| u32::try_from(number).unwrap();
+        if let Some(run) = args.number("run") {
+            attempt.run = Run(to_u32(run));
         }
-        if let Some(number) = words.number("number") {
-            attempt.number = AttemptNumber(fits(number));
+        if let Some(number) = args.number("number") {
+            attempt.number = AttemptNumber(to_u32(number));
         }
-        if let Some(epoch) = words.number("epoch") {
+        if let Some(epoch) = args.number("epoch") {
             attempt.epoch = Epoch(epoch);
         }
-        if let Some(ago) = words.span("ago") {
+        if let Some(ago) = args.span("ago") {
             attempt.start = attempt.start.minus(ago);
         }
         attempt
     }
 
-    fn deliveries(&self, names: &[&str]) -> Vec<DeliveryKey> {
+    fn resolve_deliveries(&self, names: &[&str]) -> Vec<DeliveryKey> {
         let named = names.iter().filter(|name| name.contains('/'));
-        named.map(|name| self.delivery(name)).collect()
+        named.map(|name| self.resolve_delivery(name)).collect()
     }
 
     /// Resolves a name such as `e1/hook`. If there is no such event, it returns the key of a nonexistent delivery.
-    fn delivery(&self, name: &str) -> DeliveryKey {
+    fn resolve_delivery(&self, name: &str) -> DeliveryKey {
         let (event, destination) = name.split_once('/').unwrap();
-        let place: usize = event.strip_prefix('e').unwrap().parse().unwrap();
-        let (tenant, id) = self.world.events.get(place - 1).copied().unwrap_or((
+        let index: usize = event.strip_prefix('e').unwrap().parse().unwrap();
+        let (tenant, id) = self.machine.events.get(index - 1).copied().unwrap_or((
             pushrail_model::ids::TenantNo(1),
             EventId {
                 partition: Partition::for_tenant(&"acme".parse().unwrap()),
@@ -359,17 +364,17 @@ impl Script {
                 },
             },
         ));
-        let explained = query::event::explain(&self.world.store, tenant, id, usize::MAX).unwrap();
-        let owed = explained.and_then(|explained| {
-            let mut owed = explained.deliveries.into_iter();
-            owed.find(|delivery| delivery.destination.id.as_str() == destination)
+        let explained = query::event::explain(&self.machine.store, tenant, id, usize::MAX).unwrap();
+        let matching = explained.and_then(|explained| {
+            let mut matching = explained.deliveries.into_iter();
+            matching.find(|delivery| delivery.destination.id.as_str() == destination)
         });
         // Prefer the key from the event's own deliveries, because a removed destination can no longer be looked up by
         // its id.
-        if let Some(owed) = owed {
-            return owed.key;
+        if let Some(matching) = matching {
+            return matching.key;
         }
-        let destination = destination_of(&self.world, id.partition, tenant, destination);
+        let destination = find_destination(&self.machine, id.partition, tenant, destination);
         DeliveryKey {
             partition: id.partition,
             tenant,
@@ -380,53 +385,57 @@ impl Script {
 
     /// Builds an `AdvanceJob` command that starts at the job's cursor. If the line says `stale`, the command starts at
     /// the job's beginning instead.
-    fn advance(&self, words: &Words<'_>) -> Command {
-        let tenant: TenantId = words.plain(1).parse().unwrap();
+    fn advance_job_command(&self, args: &LineArgs<'_>) -> Command {
+        let tenant: TenantId = args.positional(1).parse().unwrap();
         let partition = Partition::for_tenant(&tenant);
-        let tenant = query::config::tenant(&self.world.store, &tenant)
+        let tenant = query::config::tenant(&self.machine.store, &tenant)
             .unwrap()
             .unwrap();
-        let number = JobNo(words.needed("job"));
-        let job = query::jobs::job(&self.world.store, partition, tenant.number, number).unwrap();
-        let fresh = job.filter(|_| !words.plain.contains(&"stale"));
+        let number = JobNo(args.required_u64("job"));
+        let job = query::jobs::job(&self.machine.store, partition, tenant.number, number).unwrap();
+        let fresh = job.filter(|_| !args.positional.contains(&"stale"));
         Command::AdvanceJob(AdvanceJob {
             partition,
             tenant: tenant.number,
             job: number,
             from: fresh.map_or_else(JobCursor::default, |job| job.cursor),
-            taken_max: words.fits("take"),
-            read_max: words.fits("read"),
-            passed_by: None,
+            taken_max: args.required_u32("take"),
+            read_max: args.required_u32("read"),
+            skipped_range: None,
         })
     }
 
     /// Builds the command that starts a job for a destination or a tenant, from a line such as `job retry acme/hook` or
     /// `job window acme since=2h until=1h failed`.
-    fn job(&self, words: &Words<'_>) -> Command {
-        let (tenant, destination) = words.plain(2).split_once('/').unwrap_or((words.plain(2), ""));
+    fn start_job_command(&self, args: &LineArgs<'_>) -> Command {
+        let (tenant, destination) = args
+            .positional(2)
+            .split_once('/')
+            .unwrap_or((args.positional(2), ""));
         let tenant: TenantId = tenant.parse().unwrap();
         let destination: Option<DestinationId> =
             (!destination.is_empty()).then(|| destination.parse().unwrap());
-        let ago = |name| words.span(name).map(|ago| self.world.time.minus(ago));
+        let ago = |name| args.span(name).map(|ago| self.machine.time.minus(ago));
         let mut window = None;
-        let kind = match words.plain(1) {
+        let kind = match args.positional(1) {
             "replay" => JobKind::Replay,
             "discard" => JobKind::Discard,
             "retry" => JobKind::Retry,
             "window" => {
-                let number = query::config::tenant(&self.world.store, &tenant)
+                let number = query::config::tenant(&self.machine.store, &tenant)
                     .unwrap()
                     .unwrap()
                     .number;
-                let wanted = Wanted {
+                let selection = ReplaySelection {
                     since: ago("since").unwrap_or(Timestamp::ZERO),
                     until: ago("until").unwrap_or(Timestamp::MAX),
-                    failed_only: words.plain.contains(&"failed"),
-                    cancelled_too: false,
-                    excluded_too: false,
+                    failed_only: args.positional.contains(&"failed"),
+                    include_cancelled: false,
+                    include_excluded: false,
                 };
-                let of = (Partition::for_tenant(&tenant), number);
-                window = Some(query::replays::window(&self.world.store, of, wanted).unwrap());
+                let tenant_key = (Partition::for_tenant(&tenant), number);
+                window =
+                    Some(query::replays::resolve_window(&self.machine.store, tenant_key, selection).unwrap());
                 JobKind::Replay
             }
             other => panic!("no such job: {other}"),
@@ -435,42 +444,40 @@ impl Script {
             tenant,
             kind,
             destination,
-            cause: words.named.get("cause").map(|name| cause(name)),
-            former_actor: words.text("actor"),
-            request_id: words.request().to_owned(),
+            cause: args.named.get("cause").map(|name| parse_cause(name)),
+            legacy_actor: args.text("actor"),
+            request_id: args.request_id().to_owned(),
             actor: None,
             window,
-            rate: words
-                .number("rate")
-                .map_or(0, |rate| u32::try_from(rate).unwrap()),
-            total: words.number("total"),
+            rate: args.number("rate").map_or(0, |rate| u32::try_from(rate).unwrap()),
+            total: args.number("total"),
             retransform: false,
             refilter: false,
             follow: false,
         })
     }
 
-    fn shard_move(&self, words: &Words<'_>, how: MoveKind) -> Command {
+    fn shard_move(&self, args: &LineArgs<'_>, kind: MoveKind) -> Command {
         samples::shard_move(
-            shard(words.plain(1)),
-            words.needed("from"),
-            words.needed("to"),
-            how,
+            resolve_shard(args.positional(1)),
+            args.required_u64("from"),
+            args.required_u64("to"),
+            kind,
         )
     }
 }
 
-fn set_job(words: &Words<'_>, wanted: WantedState) -> Command {
+fn set_job_state_command(args: &LineArgs<'_>, desired: DesiredState) -> Command {
     Command::SetJobState(SetJobState {
-        tenant: words.plain(1).parse().unwrap(),
-        job: JobNo(words.needed("job")),
-        wanted,
-        request_id: words.request().to_owned(),
+        tenant: args.positional(1).parse().unwrap(),
+        job: JobNo(args.required_u64("job")),
+        desired,
+        request_id: args.request_id().to_owned(),
         actor: None,
     })
 }
 
-fn cause(name: &str) -> Cause {
+fn parse_cause(name: &str) -> Cause {
     match name {
         "server" => Cause::Server,
         "rejected" => Cause::Rejected,
@@ -478,19 +485,19 @@ fn cause(name: &str) -> Cause {
     }
 }
 
-fn set_state(words: &Words<'_>, wanted: WantedState) -> Command {
-    let (tenant, destination) = words.plain(1).split_once('/').unwrap();
+fn set_destination_state_command(args: &LineArgs<'_>, desired: DesiredState) -> Command {
+    let (tenant, destination) = args.positional(1).split_once('/').unwrap();
     Command::SetDestinationState(SetDestinationState {
         tenant: tenant.parse().unwrap(),
         destination: destination.parse().unwrap(),
-        wanted,
-        request_id: words.request().to_owned(),
+        desired,
+        request_id: args.request_id().to_owned(),
         actor: None,
     })
 }
 
 /// Returns the shard for a name such as `acme/hook`, whether or not the destination exists.
-fn shard(name: &str) -> ShardId {
+fn resolve_shard(name: &str) -> ShardId {
     let (tenant, destination) = name.split_once('/').unwrap();
     ShardId::for_destination(
         Partition::for_tenant(&tenant.parse().unwrap()),
@@ -499,16 +506,17 @@ fn shard(name: &str) -> ShardId {
 }
 
 /// Returns the destination `name` of the tenant with this number.
-fn destination_of(
-    world: &World,
+fn find_destination(
+    machine: &TestMachine,
     partition: Partition,
     tenant: pushrail_model::ids::TenantNo,
     name: &str,
 ) -> Destination {
-    let tenants = query::config::tenants(&world.store, None, usize::MAX).unwrap();
-    let of_number = |other: &&Tenant| other.number == tenant && Partition::for_tenant(&other.id) == partition;
-    let tenant = tenants.iter().find(of_number).unwrap();
-    query::config::destination(&world.store, tenant, &name.parse().unwrap())
+    let tenants = query::config::tenants(&machine.store, None, usize::MAX).unwrap();
+    let has_number =
+        |other: &&Tenant| other.number == tenant && Partition::for_tenant(&other.id) == partition;
+    let tenant = tenants.iter().find(has_number).unwrap();
+    query::config::destination(&machine.store, tenant, &name.parse().unwrap())
         .unwrap()
         .unwrap_or_else(|| panic!("destination {name}"))
 }

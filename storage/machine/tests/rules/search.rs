@@ -2,8 +2,8 @@
 //! was stored before the index existed.
 
 use pushrail_machine::command::{Command, IndexAttempts, RaiseFormat};
-use pushrail_machine::query::page::Budget;
-use pushrail_machine::query::upkeep::index::{self, Indexing};
+use pushrail_machine::query::page::PageBudget;
+use pushrail_machine::query::upkeep::index::{self, IndexingState};
 use pushrail_machine::query::{attempts, config, events};
 use pushrail_machine::store::Direction;
 use pushrail_model::event::Event;
@@ -12,95 +12,95 @@ use pushrail_model::ids::DestinationNo;
 use pushrail_model::outcome::Cause;
 use pushrail_model::time::Span;
 
-use crate::lists::{self, acme, in_any_pages};
+use crate::lists::{self, acme_key, list_with_all_page_sizes};
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
-fn raise(world: &mut World) {
-    world.run(Command::RaiseFormat(RaiseFormat { format: FORMAT_V2 }));
+fn raise_to_v2(machine: &mut TestMachine) {
+    machine.run(Command::RaiseFormat(RaiseFormat { format: FORMAT_V2 }));
 }
 
 /// Runs one `IndexAttempts` step, which examines up to `read_max` attempts. Returns whether there was a step to run.
-fn index(world: &mut World, read_max: u32) -> bool {
-    match index::next_step(&world.store).unwrap() {
-        Indexing::Step(step) => {
-            world.run(Command::IndexAttempts(IndexAttempts { read_max, ..step }));
+fn run_index_step(machine: &mut TestMachine, read_max: u32) -> bool {
+    match index::next_step(&machine.store).unwrap() {
+        IndexingState::Step(step) => {
+            machine.run(Command::IndexAttempts(IndexAttempts { read_max, ..step }));
             true
         }
-        Indexing::NotYet | Indexing::Done => false,
+        IndexingState::NotYet | IndexingState::Done => false,
     }
 }
 
 #[test]
-fn failed_attempts_are_found_before_and_while_and_after_they_are_indexed() {
-    let mut world = lists::world();
-    let of = acme(&world);
-    let any = attempts::Filter::default;
+fn finds_failed_attempts_at_every_indexing_stage() {
+    let mut machine = lists::machine_with_two_tenants();
+    let tenant_key = acme_key(&machine);
+    let any = attempts::AttemptFilter::default;
     let filters = [
-        attempts::Filter {
-            outcome: Some(attempts::Came::Failed),
+        attempts::AttemptFilter {
+            outcome: Some(attempts::OutcomeKind::Failed),
             ..any()
         },
-        attempts::Filter {
+        attempts::AttemptFilter {
             cause: Some(Cause::Missing),
             ..any()
         },
-        attempts::Filter {
+        attempts::AttemptFilter {
             status: Some(401),
             destination: Some(DestinationNo(2)),
             ..any()
         },
-        attempts::Filter {
-            outcome: Some(attempts::Came::Failed),
+        attempts::AttemptFilter {
+            outcome: Some(attempts::OutcomeKind::Failed),
             event_type: Some("order.lost".parse().unwrap()),
             ..any()
         },
-        attempts::Filter {
+        attempts::AttemptFilter {
             status: Some(200),
             ..any()
         },
     ];
-    let found = |world: &World| {
+    let found = |machine: &TestMachine| {
         filters.clone().map(|filter| {
-            in_any_pages(|direction, from, budget| {
-                attempts::list(&world.store, of, &filter, direction, from, budget).unwrap()
+            list_with_all_page_sizes(|direction, from, budget| {
+                attempts::list(&machine.store, tenant_key, &filter, direction, from, budget).unwrap()
             })
         })
     };
-    let before = found(&world);
+    let before = found(&machine);
     assert_eq!(before.each_ref().map(Vec::len), [12, 6, 3, 4, 6]);
 
-    raise(&mut world);
+    raise_to_v2(&mut machine);
     let mut steps = 0;
-    while index(&mut world, 7) {
-        assert_eq!(found(&world), before, "after step {steps}");
+    while run_index_step(&mut machine, 7) {
+        assert_eq!(found(&machine), before, "after step {steps}");
         steps += 1;
     }
 
     assert!(steps > 3, "{steps} steps");
-    assert_eq!(found(&world), before);
-    lists::publish(&mut world, "acme", 1);
-    assert_eq!(found(&world)[0].len(), 14, "new ones are there at once");
+    assert_eq!(found(&machine), before);
+    lists::publish(&mut machine, "acme", 1);
+    assert_eq!(found(&machine)[0].len(), 14, "new ones are there at once");
 }
 
 #[test]
-fn a_failure_that_is_rare_costs_no_more_than_one_that_is_frequent() {
-    let mut world = lists::world();
-    raise(&mut world);
-    while index(&mut world, 100) {}
-    let of = acme(&world);
+fn rare_failure_search_needs_no_extra_reads() {
+    let mut machine = lists::machine_with_two_tenants();
+    raise_to_v2(&mut machine);
+    while run_index_step(&mut machine, 100) {}
+    let tenant_key = acme_key(&machine);
     let spent = |cause| {
-        let filter = attempts::Filter {
+        let filter = attempts::AttemptFilter {
             cause: Some(cause),
-            ..attempts::Filter::default()
+            ..attempts::AttemptFilter::default()
         };
-        let mut budget = Budget {
+        let mut budget = PageBudget {
             rows: 100,
             reads: 1000,
         };
         let page = attempts::list(
-            &world.store,
-            of,
+            &machine.store,
+            tenant_key,
             &filter,
             Direction::Descending,
             None,
@@ -117,10 +117,10 @@ fn a_failure_that_is_rare_costs_no_more_than_one_that_is_frequent() {
 
 /// Publishes three events: a plain event, one with an idempotency key, and one that no route matches. If `attributes`
 /// is true, each event also gets two attributes.
-fn publish(world: &mut World, round: usize, attributes: bool) {
-    let tenant = config::tenant(&world.store, &"acme".parse().unwrap());
+fn publish(machine: &mut TestMachine, round: usize, attributes: bool) {
+    let tenant = config::tenant(&machine.store, &"acme".parse().unwrap());
     let tenant = tenant.unwrap().unwrap();
-    world.time = world.time.plus(Span::from_secs(1));
+    machine.time = machine.time.plus(Span::from_secs(1));
     let key = format!("k{round}");
     for (number, event_type, key) in [
         (0, "order.paid", None),
@@ -128,40 +128,40 @@ fn publish(world: &mut World, round: usize, attributes: bool) {
         (2, "user.made", None),
     ] {
         let event_type = event_type.parse().unwrap();
-        let mut event = samples::event(&world.store, &tenant, &event_type, "x", key);
+        let mut event = samples::event(&machine.store, &tenant, &event_type, "x", key);
         if attributes {
-            let of_event = [("order", round % 3), ("place", number % 2)];
-            let of_event = of_event.map(|(name, value)| (name.to_owned(), value.to_string()));
-            event.details.attributes.extend(of_event);
+            let pairs = [("order", round % 3), ("place", number % 2)];
+            let pairs = pairs.map(|(name, value)| (name.to_owned(), value.to_string()));
+            event.details.attributes.extend(pairs);
         }
-        world.run(samples::accept(&tenant, vec![event]));
+        machine.run(samples::accept_events(&tenant, vec![event]));
     }
 }
 
-fn found(world: &World, filter: &events::Filter) -> Vec<Event> {
-    let of = acme(world);
-    in_any_pages(|direction, from, budget| {
-        events::list(&world.store, of, filter, direction, from, budget, Some).unwrap()
+fn search_events(machine: &TestMachine, filter: &events::EventFilter) -> Vec<Event> {
+    let tenant_key = acme_key(machine);
+    list_with_all_page_sizes(|direction, from, budget| {
+        events::list(&machine.store, tenant_key, filter, direction, from, budget, Some).unwrap()
     })
 }
 
 #[test]
-fn events_are_found_by_what_is_known_of_them_whenever_they_were_accepted() {
-    let mut world = World::new();
-    world.run(samples::tenant("acme", "r1"));
-    world.run(samples::destination("acme", "hook", "r1"));
-    world.run(samples::route("acme", "all", "order.*", "hook", "r1"));
+fn search_finds_indexed_and_unindexed_events() {
+    let mut machine = TestMachine::new();
+    machine.run(samples::tenant("acme", "r1"));
+    machine.run(samples::destination("acme", "hook", "r1"));
+    machine.run(samples::route("acme", "all", "order.*", "hook", "r1"));
     for round in 0..4 {
-        publish(&mut world, round, false);
+        publish(&mut machine, round, false);
     }
-    raise(&mut world);
-    publish(&mut world, 4, true);
-    index(&mut world, 100);
+    raise_to_v2(&mut machine);
+    publish(&mut machine, 4, true);
+    run_index_step(&mut machine, 100);
     for round in 5..12 {
-        publish(&mut world, round, true);
+        publish(&mut machine, round, true);
     }
-    let all = found(&world, &events::Filter::default());
-    let any = events::Filter::default;
+    let all = search_events(&machine, &events::EventFilter::default());
+    let any = events::EventFilter::default;
     let attributes = |pairs: &[(&str, &str)]| {
         let pairs = pairs.iter();
         pairs
@@ -170,43 +170,43 @@ fn events_are_found_by_what_is_known_of_them_whenever_they_were_accepted() {
     };
 
     let counts = [
-        events::Filter {
+        events::EventFilter {
             unrouted: true,
             ..any()
         },
-        events::Filter {
+        events::EventFilter {
             idempotency_key: Some("k2".to_owned()),
             ..any()
         },
-        events::Filter {
+        events::EventFilter {
             idempotency_key: Some("k7".to_owned()),
             ..any()
         },
-        events::Filter {
+        events::EventFilter {
             attributes: attributes(&[("order", "1")]),
             ..any()
         },
-        events::Filter {
+        events::EventFilter {
             attributes: attributes(&[("order", "1"), ("place", "1")]),
             ..any()
         },
-        events::Filter {
+        events::EventFilter {
             attributes: attributes(&[("order", "1")]),
             unrouted: true,
             since: all[20].accepted,
             ..any()
         },
-        events::Filter {
+        events::EventFilter {
             attributes: attributes(&[("order", "2")]),
             patterns: vec!["*.lost".parse().unwrap()],
             ..any()
         },
-        events::Filter {
+        events::EventFilter {
             attributes: attributes(&[("order", "3")]),
             ..any()
         },
     ]
-    .map(|filter| found(&world, &filter).len());
+    .map(|filter| search_events(&machine, &filter).len());
 
     // The attribute `order` is 1 in rounds 4, 7 and 10, and 2 in rounds 5, 8 and 11.
     assert_eq!(all.len(), 36);

@@ -152,7 +152,7 @@ fn stored_literals(path: &Path) -> Vec<String> {
 // This test reads the source code instead of running commands, so that it also covers rejections that would take
 // thousands of rows to provoke.
 #[test]
-fn the_strings_in_rejections_and_actor_names_never_change() {
+fn rejection_and_actor_strings_are_stable() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let mut files = source_files(&root.join("command"));
     files.push(root.join("requests.rs"));
@@ -172,7 +172,7 @@ fn the_strings_in_rejections_and_actor_names_never_change() {
     assert!(found.is_empty(), "add these strings to STORED: {found:?}");
 }
 
-pub(crate) fn delivery() -> DeliveryId {
+pub(crate) fn sample_delivery_id() -> DeliveryId {
     let event = EventId {
         partition: Partition::new(5).unwrap(),
         seq: EventSeq {
@@ -187,7 +187,7 @@ pub(crate) fn delivery() -> DeliveryId {
 }
 
 #[test]
-fn the_format_of_ids_never_changes() {
+fn id_format_is_stable() {
     let change = |index, position| ChangeId(EventSeq { index, position }).to_string();
 
     // Together, these two ids contain every character of the base32 alphabet.
@@ -199,15 +199,18 @@ fn the_format_of_ids_never_changes() {
         change(0x8465_3a56_d7c6_75be, 0x77df_0000),
         "chg_ghjkmnpqrstvwxyz0000"
     );
-    assert_eq!(delivery().event.to_string(), "evt_002g0000000000070000008");
-    assert_eq!(delivery().to_string(), "dlv_002g0000000000070000008008");
+    assert_eq!(
+        sample_delivery_id().event.to_string(),
+        "evt_002g0000000000070000008"
+    );
+    assert_eq!(sample_delivery_id().to_string(), "dlv_002g0000000000070000008008");
     assert_eq!(JobId(JobNo(17)).to_string(), "job_17");
     assert_eq!(NodeId(17).to_string(), "17");
     assert_eq!(TenantId::none().as_str(), "");
 }
 
 #[test]
-fn the_format_of_durations_never_changes() {
+fn duration_format_is_stable() {
     for (duration, expected) in [
         (Duration::ZERO, "0s"),
         (Duration::from_micros(1500), "1500us"),

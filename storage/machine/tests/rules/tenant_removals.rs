@@ -11,9 +11,9 @@ use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
 
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
-fn key(id: &str, tenant: &str) -> Command {
+fn api_key_command(id: &str, tenant: &str) -> Command {
     Command::PutApiKey(PutApiKey {
         key: ApiKey {
             id: id.parse().unwrap(),
@@ -28,7 +28,7 @@ fn key(id: &str, tenant: &str) -> Command {
     })
 }
 
-fn start(request_id: &str, erase_payloads: bool) -> Command {
+fn start_removal_command(request_id: &str, erase_payloads: bool) -> Command {
     Command::StartTenantRemoval(StartTenantRemoval {
         id: "acme".parse().unwrap(),
         version: 0,
@@ -38,52 +38,52 @@ fn start(request_id: &str, erase_payloads: bool) -> Command {
     })
 }
 
-fn find(world: &World, id: &str) -> Option<Tenant> {
-    config::tenant(&world.store, &id.parse().unwrap()).unwrap()
+fn find_tenant(machine: &TestMachine, id: &str) -> Option<Tenant> {
+    config::tenant(&machine.store, &id.parse().unwrap()).unwrap()
 }
 
-fn publish(world: &mut World, id: &str) -> Response {
-    let tenant = find(world, id).unwrap();
-    let event = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
-    world.run(samples::accept(&tenant, vec![event]))
+fn publish(machine: &mut TestMachine, id: &str) -> Response {
+    let tenant = find_tenant(machine, id).unwrap();
+    let event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
+    machine.run(samples::accept_events(&tenant, vec![event]))
 }
 
 /// Returns a state in which `acme` and `globex` each have an API key, a destination and a route.
-fn two_tenants() -> World {
-    let mut world = World::new();
+fn machine_with_two_tenants() -> TestMachine {
+    let mut machine = TestMachine::new();
     for id in ["acme", "globex"] {
-        world.run(samples::tenant(id, "r1"));
-        world.run(samples::destination(id, "hook", "r1"));
-        world.run(samples::route(id, "all", "**", "hook", "r1"));
-        world.run(key(id, id));
+        machine.run(samples::tenant(id, "r1"));
+        machine.run(samples::destination(id, "hook", "r1"));
+        machine.run(samples::route(id, "all", "**", "hook", "r1"));
+        machine.run(api_key_command(id, id));
     }
-    world
+    machine
 }
 
 /// Runs the steps that the leader would propose, each of them twice, until none is left.
-fn finish(world: &mut World) {
+fn finish_removal(machine: &mut TestMachine) {
     loop {
-        let cancel = removals::steps(&world.store, 1).unwrap().pop();
-        let step = (removals::tenant_step(&world.store).unwrap())
+        let cancel = removals::next_destination_steps(&machine.store, 1).unwrap().pop();
+        let step = (removals::next_tenant_step(&machine.store).unwrap())
             .map(Command::AdvanceTenantRemoval)
             .or(cancel.map(Command::CancelDeliveries))
-            .or(expunges::next_step(&world.store)
+            .or(expunges::next_step(&machine.store)
                 .unwrap()
                 .map(Command::AdvanceExpunge));
         let Some(step) = step else { return };
-        world.run(step.clone());
-        world.run(step);
+        machine.run(step.clone());
+        machine.run(step);
     }
 }
 
-fn actions(world: &World) -> Vec<Action> {
-    let wanted = changes::Wanted {
+fn logged_actions(machine: &TestMachine) -> Vec<Action> {
+    let query = changes::ChangeQuery {
         tenant: Some("acme".parse().unwrap()),
         since: Timestamp::ZERO,
         until: Timestamp::MAX,
         direction: Direction::Ascending,
     };
-    let page = changes::list(&world.store, &wanted, None, |_| true, |_| false).unwrap();
+    let page = changes::list(&machine.store, &query, None, |_| true, |_| false).unwrap();
     page.rows
         .iter()
         .map(|(_, change)| change.details.action)
@@ -91,24 +91,24 @@ fn actions(world: &World) -> Vec<Action> {
 }
 
 #[test]
-fn a_small_tenant_is_removed_at_once_and_a_repeat_spares_its_successor() {
-    let mut world = two_tenants();
-    let globex = find(&world, "globex");
+fn small_tenant_removal_is_immediate_and_idempotent() {
+    let mut machine = machine_with_two_tenants();
+    let globex = find_tenant(&machine, "globex");
 
-    let first = world.run(start("r2", false));
-    assert_eq!(find(&world, "acme"), None);
-    world.run(samples::tenant("acme", "r3"));
-    let repeat = world.run(start("r2", false));
-    let with_erasure = world.run(start("r2", true));
+    let first = machine.run(start_removal_command("r2", false));
+    assert_eq!(find_tenant(&machine, "acme"), None);
+    machine.run(samples::tenant("acme", "r3"));
+    let repeat = machine.run(start_removal_command("r2", false));
+    let with_erasure = machine.run(start_removal_command("r2", true));
 
     assert_eq!(repeat, first);
     assert!(matches!(
         with_erasure,
         Response::Rejected(Rejection::AlreadyExists { .. })
     ));
-    assert!(!find(&world, "acme").unwrap().deleting);
-    assert_eq!(find(&world, "globex"), globex);
-    let keys = api_keys::all(&world.store).unwrap();
+    assert!(!find_tenant(&machine, "acme").unwrap().deleting);
+    assert_eq!(find_tenant(&machine, "globex"), globex);
+    let keys = api_keys::list_all(&machine.store).unwrap();
     assert_eq!(
         keys.iter().map(|key| key.id.as_str()).collect::<Vec<_>>(),
         ["globex"]
@@ -116,60 +116,61 @@ fn a_small_tenant_is_removed_at_once_and_a_repeat_spares_its_successor() {
 }
 
 #[test]
-fn a_large_tenant_is_removed_in_steps_and_accepts_nothing_meanwhile() {
-    let mut world = two_tenants();
+fn large_tenant_rejects_writes_during_removal() {
+    let mut machine = machine_with_two_tenants();
     let destinations = (0..2 * limits::REMOVAL_STEP_DESTINATIONS_MAX)
         .map(|number| samples::destination("acme", &format!("hook-{number}"), ""));
-    let keys = (0..limits::REMOVAL_STEP_KEYS_MAX).map(|number| key(&format!("key-{number}"), "acme"));
-    let batch = world.batch(destinations.chain(keys).collect());
-    world.apply(vec![batch]);
+    let keys =
+        (0..limits::REMOVAL_STEP_KEYS_MAX).map(|number| api_key_command(&format!("key-{number}"), "acme"));
+    let batch = machine.batch(destinations.chain(keys).collect());
+    machine.apply(vec![batch]);
 
-    world.run(start("r2", false));
+    machine.run(start_removal_command("r2", false));
 
-    let acme = find(&world, "acme").unwrap();
+    let acme = find_tenant(&machine, "acme").unwrap();
     assert_eq!(
         (acme.deleting, acme.routes, acme.destinations),
         (true, 0, limits::REMOVAL_STEP_DESTINATIONS_MAX + 1)
     );
-    assert_eq!(api_keys::all(&world.store).unwrap().len(), 2);
+    assert_eq!(api_keys::list_all(&machine.store).unwrap().len(), 2);
     assert_eq!(
-        publish(&mut world, "acme"),
+        publish(&mut machine, "acme"),
         Response::Events(vec![AcceptResult::UnknownTenant])
     );
     for command in [
         samples::tenant("acme", "r3"),
         samples::destination("acme", "late", "r3"),
-        key("late", "acme"),
+        api_key_command("late", "acme"),
     ] {
         let id = "acme".to_owned();
         assert_eq!(
-            world.run(command),
+            machine.run(command),
             Response::Rejected(Rejection::TenantDeleting { id })
         );
     }
-    finish(&mut world);
-    assert_eq!(find(&world, "acme"), None);
-    assert_eq!(api_keys::all(&world.store).unwrap().len(), 1);
+    finish_removal(&mut machine);
+    assert_eq!(find_tenant(&machine, "acme"), None);
+    assert_eq!(api_keys::list_all(&machine.store).unwrap().len(), 1);
 }
 
 #[test]
-fn payloads_are_erased_only_on_request_and_before_the_id_is_freed() {
+fn requested_erasure_ends_before_id_is_freed() {
     for erases in [false, true] {
-        let mut world = two_tenants();
-        publish(&mut world, "acme");
-        publish(&mut world, "globex");
+        let mut machine = machine_with_two_tenants();
+        publish(&mut machine, "acme");
+        publish(&mut machine, "globex");
 
-        world.run(start("r2", false));
+        machine.run(start_removal_command("r2", false));
         // A second request joins the first.
-        world.run(start("r3", erases));
-        finish(&mut world);
+        machine.run(start_removal_command("r3", erases));
+        finish_removal(&mut machine);
 
         let is_erased = |(tenant, id): &(_, _)| {
-            let event = query::event::event(&world.store, *tenant, *id).unwrap();
+            let event = query::event::event(&machine.store, *tenant, *id).unwrap();
             event.unwrap().stripped.is_some()
         };
         assert_eq!(
-            world.events.iter().map(is_erased).collect::<Vec<_>>(),
+            machine.events.iter().map(is_erased).collect::<Vec<_>>(),
             [erases, false]
         );
         let mut expected = vec![
@@ -183,6 +184,6 @@ fn payloads_are_erased_only_on_request_and_before_the_id_is_freed() {
             expected.extend([Action::ExpungeStarted, Action::ExpungeDone]);
         }
         expected.push(Action::TenantRemoved);
-        assert_eq!(actions(&world), expected);
+        assert_eq!(logged_actions(&machine), expected);
     }
 }

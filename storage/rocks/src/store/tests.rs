@@ -27,15 +27,15 @@ fn fresh() -> (tempfile::TempDir, RocksStore) {
     (dir, store)
 }
 
-fn put(table: Table, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> Change {
-    Change::Put {
+fn put(table: Table, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> WriteOp {
+    WriteOp::Put {
         table,
         key: key.as_ref().to_vec(),
         value: value.into(),
     }
 }
 
-fn rows(read: &dyn Read, table: Table, range: KeyRange) -> Vec<Row> {
+fn rows(read: &dyn StoreReader, table: Table, range: KeyRange) -> Vec<Row> {
     let mut found = Vec::new();
     read.scan(table, range, &mut |key, value| {
         found.push((key.to_vec(), value.to_vec()));
@@ -45,7 +45,7 @@ fn rows(read: &dyn Read, table: Table, range: KeyRange) -> Vec<Row> {
     found
 }
 
-fn rows_of_ranges(read: &dyn Read, table: Table, ranges: &[KeyRange], limit: usize) -> Vec<Row> {
+fn rows_of_ranges(read: &dyn StoreReader, table: Table, ranges: &[KeyRange], limit: usize) -> Vec<Row> {
     let mut found = Vec::new();
     read.scan_ranges(table, ranges, &mut |key, value| {
         found.push((key.to_vec(), value.to_vec()));
@@ -58,7 +58,7 @@ fn rows_of_ranges(read: &dyn Read, table: Table, ranges: &[KeyRange], limit: usi
     found
 }
 
-fn all(read: &dyn Read, table: Table) -> Vec<Row> {
+fn all(read: &dyn StoreReader, table: Table) -> Vec<Row> {
     rows(read, table, KeyRange::prefix(&[]))
 }
 
@@ -84,12 +84,12 @@ impl Dice {
         Table::ALL[self.below(Table::ALL.len())]
     }
 
-    fn change(&mut self) -> Change {
+    fn change(&mut self) -> WriteOp {
         let (table, key) = (self.table(), self.key());
         match self.below(10) {
             0..=5 => put(table, key, self.below(1000).to_string()),
-            6..=8 => Change::Delete { table, key },
-            _ => Change::DeleteRange {
+            6..=8 => WriteOp::Delete { table, key },
+            _ => WriteOp::DeleteRange {
                 table,
                 start: key,
                 end: self.key(),
@@ -156,7 +156,7 @@ fn every_table_keeps_its_own_rows() {
     let (_dir, store) = fresh();
     let changes = Table::ALL.map(|table| put(table, b"same key", format!("{table:?}")));
 
-    store.commit(&Changes(changes.to_vec()), &[]).unwrap();
+    store.commit(&WriteSet(changes.to_vec()), &[]).unwrap();
 
     for table in Table::ALL {
         let expected = format!("{table:?}").into_bytes();
@@ -175,7 +175,7 @@ fn it_shows_what_a_map_shows_whatever_is_done_to_both() {
     let mut dice = Dice(0x5eed);
 
     for round in 0..400 {
-        let changes = Changes((0..=dice.below(20)).map(|_| dice.change()).collect());
+        let changes = WriteSet((0..=dice.below(20)).map(|_| dice.change()).collect());
         store.commit(&changes, &[]).unwrap();
         map.commit(&changes);
         match round % 40 {
@@ -218,7 +218,7 @@ fn a_queue_that_is_consumed_and_refilled_shows_what_a_map_shows() {
     for round in 0..300 {
         // Delete a range of rows one by one, as deliveries do, and then insert a few rows again.
         let from = dice.below(3000);
-        let deleted = (from..from + dice.below(400)).map(|n| Change::Delete {
+        let deleted = (from..from + dice.below(400)).map(|n| WriteOp::Delete {
             table: Table::Due,
             key: key(n).to_vec(),
         });
@@ -228,7 +228,7 @@ fn a_queue_that_is_consumed_and_refilled_shows_what_a_map_shows() {
         }
         let before = store.view();
         let earlier = map.clone();
-        let changes = Changes(changes);
+        let changes = WriteSet(changes);
         store.commit(&changes, &[]).unwrap();
         map.commit(&changes);
         if dice.below(10) == 0 {
@@ -259,7 +259,7 @@ fn a_queue_that_is_consumed_and_refilled_shows_what_a_map_shows() {
 fn a_scan_ends_where_its_visitor_says() {
     let (_dir, store) = fresh();
     let changes = (0..10u8).map(|n| put(Table::Due, [n], "")).collect();
-    store.commit(&Changes(changes), &[]).unwrap();
+    store.commit(&WriteSet(changes), &[]).unwrap();
 
     let mut seen = Vec::new();
     store
@@ -279,11 +279,11 @@ fn a_scan_ends_where_its_visitor_says() {
 #[test]
 fn a_view_does_not_move_and_outlives_the_handle() {
     let (_dir, store) = fresh();
-    let first = Changes(vec![put(Table::Events, "k", "old")]);
+    let first = WriteSet(vec![put(Table::Events, "k", "old")]);
     store.commit(&first, &[(b"applied", vec![1])]).unwrap();
     let view = store.view();
 
-    let second = Changes(vec![
+    let second = WriteSet(vec![
         put(Table::Events, "k", "new"),
         put(Table::Events, "l", "new"),
     ]);
@@ -308,7 +308,7 @@ fn a_killed_process_leaves_whole_commits_in_order_and_all_that_was_flushed() {
         let changes = tables.map(|table| put(table, n.to_be_bytes(), vec![7; 2000]));
         store
             .commit(
-                &Changes(changes.to_vec()),
+                &WriteSet(changes.to_vec()),
                 &[(b"applied", n.to_be_bytes().to_vec())],
             )
             .unwrap();
@@ -338,7 +338,7 @@ fn a_killed_process_leaves_whole_commits_in_order_and_all_that_was_flushed() {
 fn a_checkpoint_says_of_itself_how_far_it_goes() {
     let (dir, store) = fresh();
     let commit = |n: u8| {
-        let changes = Changes(vec![put(Table::Deliveries, [n], "row")]);
+        let changes = WriteSet(vec![put(Table::Deliveries, [n], "row")]);
         store.commit(&changes, &[(b"applied", vec![n])]).unwrap();
     };
     commit(1);
@@ -350,7 +350,7 @@ fn a_checkpoint_says_of_itself_how_far_it_goes() {
     let copy = checkpoint.open().unwrap();
     assert_eq!(all(&copy, Table::Deliveries).len(), 1);
     assert!(
-        copy.commit(&Changes(vec![put(Table::Due, "x", "")]), &[])
+        copy.commit(&WriteSet(vec![put(Table::Due, "x", "")]), &[])
             .is_err()
     );
     assert!(store.checkpoint(checkpoint.path()).is_err());
@@ -360,13 +360,16 @@ fn a_checkpoint_says_of_itself_how_far_it_goes() {
 fn large_events_lie_in_blob_files_and_small_ones_do_not() {
     let (_dir, store) = fresh();
     store
-        .commit(&Changes(vec![put(Table::Events, "small", vec![1; 100])]), &[])
+        .commit(&WriteSet(vec![put(Table::Events, "small", vec![1; 100])]), &[])
         .unwrap();
     store.flush().unwrap();
     let before = store.properties().unwrap();
 
     store
-        .commit(&Changes(vec![put(Table::Events, "large", vec![1; 100_000])]), &[])
+        .commit(
+            &WriteSet(vec![put(Table::Events, "large", vec![1; 100_000])]),
+            &[],
+        )
         .unwrap();
     store.flush().unwrap();
 
@@ -387,7 +390,7 @@ fn a_flipped_bit_in_a_file_is_an_error_and_not_a_row() {
         .map(|_| u8::try_from(dice.below(256)).unwrap())
         .collect();
     store
-        .commit(&Changes(vec![put(Table::Attempts, "k", value)]), &[])
+        .commit(&WriteSet(vec![put(Table::Attempts, "k", value)]), &[])
         .unwrap();
     store.flush().unwrap();
     let path = store.path();
@@ -412,13 +415,13 @@ fn a_second_scan_does_not_walk_what_was_consumed_again() {
     let (_dir, store) = fresh();
     let key = |n: u32| n.to_be_bytes();
     let puts = (0..20_000).map(|n| put(Table::Due, key(n), "")).collect();
-    store.commit(&Changes(puts), &[]).unwrap();
+    store.commit(&WriteSet(puts), &[]).unwrap();
     store.flush().unwrap();
-    let deletes = (0..19_900).map(|n| Change::Delete {
+    let deletes = (0..19_900).map(|n| WriteOp::Delete {
         table: Table::Due,
         key: key(n).to_vec(),
     });
-    store.commit(&Changes(deletes.collect()), &[]).unwrap();
+    store.commit(&WriteSet(deletes.collect()), &[]).unwrap();
     let skipped = || {
         set_perf_stats(PerfStatsLevel::EnableCount);
         let mut counts = PerfContext::default();
@@ -443,24 +446,24 @@ fn a_row_put_back_among_consumed_ones_is_seen() {
         if there {
             put(Table::Due, key, "")
         } else {
-            Change::Delete {
+            WriteOp::Delete {
                 table: Table::Due,
                 key,
             }
         }
     };
     store
-        .commit(&Changes((0..1000).map(|n| change(n, true)).collect()), &[])
+        .commit(&WriteSet((0..1000).map(|n| change(n, true)).collect()), &[])
         .unwrap();
     store.flush().unwrap();
     store
-        .commit(&Changes((0..900).map(|n| change(n, false)).collect()), &[])
+        .commit(&WriteSet((0..900).map(|n| change(n, false)).collect()), &[])
         .unwrap();
     let before = store.view();
     assert_eq!(all(&before, Table::Due).len(), 100);
 
     store
-        .commit(&Changes(vec![change(450, true), change(950, false)]), &[])
+        .commit(&WriteSet(vec![change(450, true), change(950, false)]), &[])
         .unwrap();
 
     assert_eq!(all(&store.view(), Table::Due).len(), 100);
@@ -478,7 +481,7 @@ fn damage_that_a_compaction_meets_is_no_failing_disk() {
     for round in ["a", "b"] {
         let row = |key: u32| put(table, key.to_be_bytes(), format!("{round}-{key}"));
         store
-            .commit(&Changes((0..5_000).map(row).collect()), &[])
+            .commit(&WriteSet((0..5_000).map(row).collect()), &[])
             .unwrap();
         store.flush().unwrap();
     }
@@ -530,7 +533,11 @@ fn a_manifest_that_ends_too_early_is_damage_and_is_named() {
             .err()
             .unwrap();
 
-        let StoreError::Io { what, source } = &error else {
+        let StoreError::Io {
+            operation: what,
+            source,
+        } = &error
+        else {
             panic!("{error:?}");
         };
         assert_eq!(source.kind(), std::io::ErrorKind::InvalidData, "{error:?}");

@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use pushrail_machine::apply::apply;
 use pushrail_machine::command::{
-    AcceptEvents, AssignShards, Batch, Command, Entry, MoveKind, PutDestination, PutTenant, RecordAttempts,
-    SetDestinationState, ShardMove, WantedState,
+    AcceptEvents, AssignShards, Batch, Command, DesiredState, Entry, MoveKind, PutDestination, PutTenant,
+    RecordAttempts, SetDestinationState, ShardMove,
 };
 use pushrail_machine::memory::MemoryStore;
 use pushrail_machine::txn::Txn;
@@ -107,7 +107,7 @@ impl World {
                 working_key: None,
             }],
         }));
-        let rows = query::due::after(
+        let rows = query::due::list_after(
             &world.store,
             world.queue,
             (Timestamp::ZERO, EventSeq::ZERO),
@@ -145,7 +145,7 @@ impl World {
                 shard: self.queue.shard,
                 from_epoch: Epoch(from_epoch),
                 to,
-                how,
+                kind: how,
             }],
         }));
     }
@@ -154,11 +154,11 @@ impl World {
         self.assign(from_epoch, to, MoveKind::Give);
     }
 
-    fn set(&mut self, wanted: WantedState) {
+    fn set(&mut self, wanted: DesiredState) {
         self.apply(Command::SetDestinationState(SetDestinationState {
             tenant: tenant(),
             destination: destination(),
-            wanted,
+            desired: wanted,
             request_id: format!("s{}", self.index),
             actor: None,
         }));
@@ -239,10 +239,10 @@ fn a_shard_of_another_is_not_ours_and_one_that_is_asked_for_is_until_it_is_relea
 fn a_paused_destination_is_held_until_it_is_resumed() {
     let mut world = World::with_one_due();
 
-    world.set(WantedState::Paused);
+    world.set(DesiredState::Paused);
     assert_eq!(world.inspect(), Inspection::Held);
 
-    world.set(WantedState::Active);
+    world.set(DesiredState::Active);
     assert!(epoch(&world.inspect()).is_some());
 }
 

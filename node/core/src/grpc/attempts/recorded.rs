@@ -6,9 +6,9 @@
 use std::time::Duration;
 
 use pushrail_api::v1::{ListAttemptsRequest, ListAttemptsResponse, Order};
-use pushrail_machine::query::recorded::{self, End};
+use pushrail_machine::query::recorded::{self, AttemptsEnd};
 use pushrail_machine::query::{self, config, event};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::format::FORMAT_V2;
 use pushrail_model::ids::{LogIndex, TenantId};
 use pushrail_model::limits;
@@ -63,10 +63,10 @@ pub(super) async fn list(
         let looked = Instant::now();
         let query = {
             let (filter, after) = (filter.clone(), after.clone());
-            move |view: &dyn Read, tenant: &Tenant| {
-                let end = End::of(view, (Partition::for_tenant(&tenant.id), tenant.number))?;
+            move |view: &dyn StoreReader, tenant: &Tenant| {
+                let end = AttemptsEnd::from_view(view, (Partition::for_tenant(&tenant.id), tenant.number))?;
                 let after = match from_now {
-                    true => Some(end.place(LogIndex(u64::MAX))),
+                    true => Some(end.cursor(LogIndex(u64::MAX))),
                     false => after.clone(),
                 };
                 let found = find(&filter, view, tenant, rows, after.as_deref())?;
@@ -85,7 +85,7 @@ pub(super) async fn list(
         let is_at_end = next.is_none();
         // Computes the position after all attempts in this view of the state. Attempts that are recorded later sort
         // after this position on every node.
-        let end = || follower.is_some().then(|| end.place(answered.token.index));
+        let end = || follower.is_some().then(|| end.cursor(answered.token.index));
         let next = next.or_else(end);
         if !attempts.is_empty() || follower.is_none() || Instant::now() >= until {
             return Ok(ListAttemptsResponse {
@@ -109,7 +109,7 @@ pub(super) async fn list(
 
 fn find(
     asked: &Filter,
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     rows: usize,
     after: Option<&[u8]>,
@@ -125,7 +125,7 @@ fn find(
         let is_own = id.partition == Partition::for_tenant(&tenant.id);
         let is_known = is_own
             && (event::event(view, tenant.number, id)?.is_some()
-                || event::may_have_gone(view, tenant.number, id)?);
+                || event::may_have_expired(view, tenant.number, id)?);
         if !is_known {
             return Ok(Found::NoEvent);
         }

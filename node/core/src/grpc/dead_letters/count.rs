@@ -3,7 +3,7 @@
 
 use pushrail_api::v1::{CountDeadLettersRequest, CountDeadLettersResponse, DeadLetterPart};
 use pushrail_machine::query::{config, dead_letters};
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::limits;
 use pushrail_model::shard::Partition;
@@ -42,21 +42,21 @@ pub(super) async fn count(
     let place = page_request.after.as_deref().map(Place::read).transpose()?;
     // The time range excludes its end, so add one microsecond to include a dead letter that is created right now.
     let now = operations.replica().lease().state_now().plus(Span(1));
-    let query = move |view: &dyn Read, tenant: &Tenant| {
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let of = (Partition::for_tenant(&tenant.id), tenant.number);
         let Some(destination) = config::destination(view, tenant, &destination)? else {
             return Ok(None);
         };
         let (since, until, after) = match &place {
             Some(place) => (place.since, place.until, Some(place.after.as_slice())),
-            None => match dead_letters::oldest(view, of, destination.number)? {
+            None => match dead_letters::oldest_time(view, of, destination.number)? {
                 Some(oldest) => (oldest, now.max(oldest.plus(Span(1))), None),
                 None => return Ok(Some((now, now, None))),
             },
         };
         let of = (of.0, of.1, destination.number);
         let span = (since, until, parts);
-        let deaths = dead_letters::deaths(view, of, cause, span, after, limits::COUNT_READS_MAX)?;
+        let deaths = dead_letters::histogram(view, of, cause, span, after, limits::COUNT_READS_MAX)?;
         Ok(Some((since, until, Some(deaths))))
     };
     let answered = operations.query_tenant(freshness, &tenant, query).await?;

@@ -8,7 +8,7 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::query::event::ExplainedDelivery;
 use pushrail_machine::query::{attempts, config, dead_letters, delivery, event};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::dead_letter;
 use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, TenantId, TenantNo};
 use pushrail_model::limits;
@@ -35,7 +35,7 @@ pub(in crate::grpc) async fn get(
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let id: DeliveryId = parse::id("delivery", &request.delivery)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
-    let query = move |view: &dyn Read, tenant: &Tenant| details(view, tenant, id);
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| details(view, tenant, id);
     let answered = operations.query_tenant(freshness, &tenant, query).await?;
     let mut details = answered.value.ok_or(ApiError::NotFound {
         object_type: ObjectType::DeadLetter,
@@ -57,7 +57,7 @@ pub(in crate::grpc) async fn causes(
     let parts = ["causes", &request.tenant, &request.destination];
     let page_request = PageRequest::read(request.page_size, &request.page_token, &parts)?;
     let (rows, after) = (page_request.rows, page_request.after.clone());
-    let query = move |view: &dyn Read, tenant: &Tenant| {
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let number = match &destination {
             Some(id) => match config::destination(view, tenant, id)? {
                 Some(destination) => Some(destination.number),
@@ -66,8 +66,8 @@ pub(in crate::grpc) async fn causes(
             None => None,
         };
         let of = (Partition::for_tenant(&tenant.id), tenant.number);
-        let page = dead_letters::causes(view, of, number, after.as_deref(), rows)?;
-        let counting = dead_letters::counted_to(view)?.is_some();
+        let page = dead_letters::count_by_cause(view, of, number, after.as_deref(), rows)?;
+        let counting = dead_letters::counting_cursor(view)?.is_some();
         Ok(Some((with_names(view, of, &page.rows)?, page.next, counting)))
     };
     let answered = operations.query_tenant(freshness, &tenant, query).await?;
@@ -85,18 +85,18 @@ pub(in crate::grpc) async fn causes(
 }
 
 fn details(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     id: DeliveryId,
 ) -> Result<Option<GetDeadLetterResponse>, StoreError> {
     if id.event.partition != Partition::for_tenant(&tenant.id) {
         return Ok(None);
     }
-    let Some(key) = delivery::key(view, tenant.number, id)? else {
+    let Some(key) = delivery::resolve_key(view, tenant.number, id)? else {
         return Ok(None);
     };
     let parts = (
-        dead_letters::letter(view, &key)?,
+        dead_letters::for_delivery(view, &key)?,
         delivery::delivery(view, &key)?,
         event::event(view, tenant.number, id.event)?,
         config::destination_by_number(view, key.partition, key.tenant, key.destination)?,
@@ -104,13 +104,13 @@ fn details(
     let (Some(letter), Some(delivery), Some(event), Some(destination)) = parts else {
         return Ok(None);
     };
-    let attempts = attempts::of_delivery(view, &key, &delivery, ATTEMPTS_MAX)?;
+    let attempts = attempts::list_for_delivery(view, &key, &delivery, ATTEMPTS_MAX)?;
     let requests = RequestHeads::new(view).of_delivery(&attempts, &event)?;
     let context = destination_context(view, tenant, &destination, requests)?;
     let explained = ExplainedDelivery {
         key,
         attempts,
-        behind: None,
+        blocked_by: None,
         destination,
         delivery,
     };
@@ -132,9 +132,9 @@ fn details(
 }
 
 fn with_names(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
-    groups: &[dead_letters::OfCause],
+    groups: &[dead_letters::CauseTotal],
 ) -> Result<Vec<DeadLetterCause>, StoreError> {
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
     let mut causes = Vec::with_capacity(groups.len());
@@ -158,7 +158,7 @@ fn with_names(
 
 /// Converts a dead letter to a message with public ids.
 pub(in crate::grpc) fn letter(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     letter: &dead_letter::DeadLetter,
 ) -> Result<DeadLetter, StoreError> {
     let key = letter.delivery;

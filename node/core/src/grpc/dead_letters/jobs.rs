@@ -7,9 +7,9 @@ use pushrail_api::v1::{
     ResumeDeadLetterJobRequest, ResumeDeadLetterJobResponse, StartDeadLetterJobRequest,
     StartDeadLetterJobResponse,
 };
-use pushrail_machine::command::{CancelJob, SetJobState, StartJob, WantedState};
+use pushrail_machine::command::{CancelJob, DesiredState, SetJobState, StartJob};
 use pushrail_machine::query::jobs;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, JobId, TenantId};
 use pushrail_model::job::{JobKind, JobState, SkipCounts};
@@ -63,7 +63,7 @@ pub(in crate::grpc) async fn start(
         kind,
         destination: Some(destination),
         cause: cause?,
-        former_actor: String::new(),
+        legacy_actor: String::new(),
         request_id,
         actor: Some(actor),
         window: None,
@@ -88,7 +88,7 @@ pub(in crate::grpc) async fn get(
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let JobId(number) = parse::id("job", &request.job)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
-    let query = move |view: &dyn Read, tenant: &Tenant| {
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let job = jobs::job(view, Partition::for_tenant(&tenant.id), tenant.number, number)?;
         job.map(|job| NamedJob::of(view, tenant, job)).transpose()
     };
@@ -111,7 +111,7 @@ pub(in crate::grpc) async fn list(
 ) -> Result<ListDeadLetterJobsResponse, ApiError> {
     let tenant: TenantId = parse::id("tenant", &request.tenant)?;
     let freshness = parse::freshness(request.consistency.as_ref())?;
-    let query = |view: &dyn Read, tenant: &Tenant| {
+    let query = |view: &dyn StoreReader, tenant: &Tenant| {
         let jobs = jobs::list(view, Partition::for_tenant(&tenant.id), tenant.number)?;
         let named = jobs.into_iter().map(|job| NamedJob::of(view, tenant, job));
         named.collect::<Result<Vec<_>, StoreError>>()
@@ -139,7 +139,7 @@ pub(in crate::grpc) async fn cancel(
     let wish = CancelJob {
         tenant: tenant.clone(),
         job: number,
-        former_actor: String::new(),
+        legacy_actor: String::new(),
         request_id,
         actor: Some(actor),
     };
@@ -163,7 +163,7 @@ pub(in crate::grpc) async fn pause(
         request_id,
     } = request;
     let names = [tenant, job, request_id];
-    let (job, token) = set_state(operations, names, WantedState::Paused, actor, deadline).await?;
+    let (job, token) = set_state(operations, names, DesiredState::Paused, actor, deadline).await?;
     Ok(PauseDeadLetterJobResponse {
         job: Some(job),
         token,
@@ -183,7 +183,7 @@ pub(in crate::grpc) async fn resume(
         request_id,
     } = request;
     let names = [tenant, job, request_id];
-    let (job, token) = set_state(operations, names, WantedState::Active, actor, deadline).await?;
+    let (job, token) = set_state(operations, names, DesiredState::Active, actor, deadline).await?;
     Ok(ResumeDeadLetterJobResponse {
         job: Some(job),
         token,
@@ -193,7 +193,7 @@ pub(in crate::grpc) async fn resume(
 async fn set_state(
     operations: &Operations,
     [tenant, job, request_id]: [String; 3],
-    wanted: WantedState,
+    wanted: DesiredState,
     actor: Actor,
     deadline: Instant,
 ) -> Result<(DeadLetterJob, String), ApiError> {
@@ -205,7 +205,7 @@ async fn set_state(
     let wish = SetJobState {
         tenant: tenant.clone(),
         job: number,
-        wanted,
+        desired: wanted,
         request_id,
         actor: Some(actor),
     };

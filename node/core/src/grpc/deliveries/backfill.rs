@@ -7,8 +7,8 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::command::StartJob;
 use pushrail_machine::query::config;
-use pushrail_machine::query::replays::{self, Wanted};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::query::replays::{self, ReplaySelection};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, DestinationNo, EventSeq, TenantId};
 use pushrail_model::job::{JobKind, JobWindow};
@@ -60,7 +60,7 @@ pub(super) async fn count(
         Some(token) => decode(token).ok_or(ApiError::PageToken)?,
         None => (until.min(now), EventSeq::ZERO),
     };
-    let query = move |view: &dyn Read, tenant: &Tenant| window(view, tenant, &id, (since, until));
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| window(view, tenant, &id, (since, until));
     let answered = operations.query_tenant(freshness, &tenant, query).await?;
     let (number, window) = answered
         .value
@@ -107,7 +107,7 @@ pub(super) async fn start(
     };
     let ((tenant, id), span) = validator.finish(tenant.zip(destination).zip(span))?;
     let wanted = id.clone();
-    let query = move |view: &dyn Read, tenant: &Tenant| window(view, tenant, &wanted, span);
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| window(view, tenant, &wanted, span);
     // Read linearizably, so that the backfill includes every event that was acknowledged before this call.
     let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
     let (number, window) = found.await?.value.ok_or_else(|| no_destination(id.as_str()))?;
@@ -124,7 +124,7 @@ pub(super) async fn start(
         kind: JobKind::Backfill,
         destination: Some(id),
         cause: None,
-        former_actor: String::new(),
+        legacy_actor: String::new(),
         request_id,
         actor: Some(actor),
         window: Some(window),
@@ -143,7 +143,7 @@ pub(super) async fn start(
 
 /// Returns a destination's number and the log positions of a time range, or `None` if there is no such destination.
 fn window(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     id: &DestinationId,
     (since, until): (Timestamp, Timestamp),
@@ -151,14 +151,14 @@ fn window(
     let Some(destination) = config::destination(view, tenant, id)? else {
         return Ok(None);
     };
-    let wanted = Wanted {
+    let wanted = ReplaySelection {
         since,
         until,
         failed_only: false,
-        cancelled_too: false,
-        excluded_too: false,
+        include_cancelled: false,
+        include_excluded: false,
     };
-    let window = replays::window(view, (Partition::for_tenant(&tenant.id), tenant.number), wanted)?;
+    let window = replays::resolve_window(view, (Partition::for_tenant(&tenant.id), tenant.number), wanted)?;
     Ok(Some((destination.number, window)))
 }
 

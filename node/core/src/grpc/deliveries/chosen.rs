@@ -9,7 +9,7 @@ use pushrail_api::v1::{
 };
 use pushrail_machine::command::StartReplay;
 use pushrail_machine::query::{config, event};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::change::Actor;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::ids::{DeliveryId, DestinationId, DestinationNo, EventId, TenantId};
@@ -70,7 +70,7 @@ pub(in crate::grpc) async fn replay_event(
         }),
         actor: Some(actor),
         by_destination: true,
-        of: ReplayScope::Ended,
+        scope: ReplayScope::Ended,
     };
     let (answers, token) = operations.start_replay(replay, deadline).await?;
     Ok(ReplayEventResponse {
@@ -109,7 +109,7 @@ pub(in crate::grpc) async fn retry(
         }),
         actor: Some(actor),
         by_destination: true,
-        of: ReplayScope::Waiting,
+        scope: ReplayScope::Waiting,
         retransform: false,
         refilter: false,
         working_key: None,
@@ -129,11 +129,11 @@ async fn of_event(
     event: EventId,
     deadline: Instant,
 ) -> Result<Vec<Chosen>, ApiError> {
-    let query = move |view: &dyn Read, tenant: &Tenant| {
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         if Partition::for_tenant(&tenant.id) != event.partition {
             return Ok(None);
         }
-        let Some(keys) = event::owed(view, tenant.number, event)? else {
+        let Some(keys) = event::find_delivery_keys(view, tenant.number, event)? else {
             return Ok(None);
         };
         let chosen = (0..).zip(keys).map(|(place, key)| {
@@ -165,13 +165,13 @@ async fn with_names(
     chosen: Vec<(DeliveryKey, DeliveryId)>,
     deadline: Instant,
 ) -> Result<Vec<Chosen>, ApiError> {
-    let query = move |view: &dyn Read, _: &Tenant| named(view, chosen.clone());
+    let query = move |view: &dyn StoreReader, _: &Tenant| named(view, chosen.clone());
     let found = operations.query_tenant_by(Freshness::Local, deadline, tenant, query);
     Ok(found.await?.value)
 }
 
 /// Adds the destination's id to each delivery. Each destination is looked up only once.
-fn named(view: &dyn Read, chosen: Vec<(DeliveryKey, DeliveryId)>) -> Result<Vec<Chosen>, StoreError> {
+fn named(view: &dyn StoreReader, chosen: Vec<(DeliveryKey, DeliveryId)>) -> Result<Vec<Chosen>, StoreError> {
     let mut names: HashMap<DestinationNo, String> = HashMap::new();
     let mut with_names = Vec::with_capacity(chosen.len());
     for (key, id) in chosen {

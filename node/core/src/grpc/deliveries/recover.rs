@@ -2,9 +2,9 @@
 //! the destination if necessary.
 
 use pushrail_api::v1::{RecoverDeliveriesRequest, RecoverDeliveriesResponse};
-use pushrail_machine::command::{StartJob, WantedState};
+use pushrail_machine::command::{DesiredState, StartJob};
 use pushrail_machine::query::{config, replays};
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::change::Actor;
 use pushrail_model::destination::DestinationState;
 use pushrail_model::hint::QueueKey;
@@ -40,7 +40,7 @@ pub(super) async fn start(
         .state_now()
         .plus(limits::RECOVERY_DUE_WITHIN);
     let wanted = id.clone();
-    let query = move |view: &dyn Read, tenant: &Tenant| {
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let Some(destination) = config::destination(view, tenant, &wanted)? else {
             return Ok(None);
         };
@@ -49,7 +49,7 @@ pub(super) async fn start(
             tenant: tenant.number,
             destination: destination.number,
         };
-        let waiting = replays::waiting(view, queue, later, limits::COUNT_READS_MAX)?;
+        let waiting = replays::count_waiting(view, queue, later, limits::COUNT_READS_MAX)?;
         Ok(Some((destination, waiting)))
     };
     let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
@@ -65,7 +65,7 @@ pub(super) async fn start(
         kind: JobKind::Recover,
         destination: Some(id.clone()),
         cause: None,
-        former_actor: String::new(),
+        legacy_actor: String::new(),
         request_id: request_id.clone(),
         actor: Some(actor.clone()),
         window: None,
@@ -84,7 +84,7 @@ pub(super) async fn start(
         .is_some_and(|since| since <= job.job.started);
     let mut resumed = false;
     if destination.state.is_on_hold() && was_held {
-        let (tenant, active) = (tenant.as_str(), WantedState::Active);
+        let (tenant, active) = (tenant.as_str(), DesiredState::Active);
         let resuming = operations.set_state(tenant, id.as_str(), active, request_id, actor, deadline);
         token = resuming.await.map_err(applied_but)?.1;
         resumed = true;

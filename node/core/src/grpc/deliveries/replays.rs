@@ -7,9 +7,9 @@ use pushrail_api::v1::{
     RetryAllDeliveriesRequest, RetryAllDeliveriesResponse,
 };
 use pushrail_machine::command::StartJob;
-use pushrail_machine::query::replays::{self, Part, Wanted};
+use pushrail_machine::query::replays::{self, IntervalCounts, ReplaySelection};
 use pushrail_machine::query::{self, config};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::change::Actor;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{DestinationId, DestinationNo, TenantId};
@@ -65,20 +65,20 @@ pub(super) async fn count(
         Some(None) => return Err(ApiError::PageToken),
         None => (until.min(now), None),
     };
-    let wanted = Wanted {
+    let wanted = ReplaySelection {
         since,
         until,
         failed_only: request.failed_only,
-        cancelled_too: request.retransform && !request.failed_only,
-        excluded_too: request.refilter && !request.failed_only,
+        include_cancelled: request.retransform && !request.failed_only,
+        include_excluded: request.refilter && !request.failed_only,
     };
-    let query = move |view: &dyn Read, tenant: &Tenant| {
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| {
         let of = (Partition::for_tenant(&tenant.id), tenant.number);
         let Some(number) = number(view, tenant, destination.as_ref())? else {
             return Ok(None);
         };
         let reads = limits::COUNT_READS_MAX;
-        replays::count(view, of, number, wanted, parts, after.as_deref(), reads).map(Some)
+        replays::count_deliveries(view, of, number, wanted, parts, after.as_deref(), reads).map(Some)
     };
     let answered = operations.query_tenant(freshness, &tenant, query).await?;
     let counted = answered
@@ -119,17 +119,17 @@ pub(super) async fn start(
     };
     let (tenant, (since, until)) = validator.finish(tenant.zip(span))?;
     let destination: Option<DestinationId> = filter::named("destination", &request.destination)?;
-    let wanted = Wanted {
+    let wanted = ReplaySelection {
         since,
         until,
         failed_only: request.failed_only,
-        cancelled_too: request.retransform && !request.failed_only,
-        excluded_too: request.refilter && !request.failed_only,
+        include_cancelled: request.retransform && !request.failed_only,
+        include_excluded: request.refilter && !request.failed_only,
     };
     let (window, total) = {
         let destination = destination.clone();
         let query =
-            move |view: &dyn Read, tenant: &Tenant| window(view, tenant, destination.as_ref(), wanted);
+            move |view: &dyn StoreReader, tenant: &Tenant| window(view, tenant, destination.as_ref(), wanted);
         // Read linearizably, so that the replay includes every event that was acknowledged before this call.
         let found = operations.query_tenant_by(Freshness::Linearizable, deadline, &tenant, query);
         let found = found.await?.value;
@@ -140,7 +140,7 @@ pub(super) async fn start(
         kind: JobKind::Replay,
         destination,
         cause: None,
-        former_actor: String::new(),
+        legacy_actor: String::new(),
         request_id,
         actor: Some(actor),
         window: Some(window),
@@ -172,7 +172,7 @@ pub(super) async fn retry_all(
     let (tenant, destination) = validator.finish(tenant.zip(destination))?;
     let total = {
         let destination = destination.clone();
-        let query = move |view: &dyn Read, tenant: &Tenant| waiting(view, tenant, &destination);
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| waiting(view, tenant, &destination);
         let found = operations.query_tenant_by(Freshness::Local, deadline, &tenant, query);
         found.await?.value
     };
@@ -181,7 +181,7 @@ pub(super) async fn retry_all(
         kind: JobKind::Retry,
         destination: Some(destination),
         cause: None,
-        former_actor: String::new(),
+        legacy_actor: String::new(),
         request_id,
         actor: Some(actor),
         window: None,
@@ -228,7 +228,7 @@ pub(super) fn span(
     reason = "an unspecified destination differs from one that does not exist"
 )]
 fn number(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     destination: Option<&DestinationId>,
 ) -> Result<Option<Option<DestinationNo>>, StoreError> {
@@ -251,24 +251,24 @@ type WindowAndTotal = (JobWindow, Option<u64>);
 /// Returns the log positions at which a time range starts and ends. Also returns the number of deliveries in the range,
 /// unless there are too many to count at once.
 fn window(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     destination: Option<&DestinationId>,
-    wanted: Wanted,
+    wanted: ReplaySelection,
 ) -> Result<Option<WindowAndTotal>, StoreError> {
     let of = (Partition::for_tenant(&tenant.id), tenant.number);
     let Some(number) = number(view, tenant, destination)? else {
         return Ok(None);
     };
-    let window = replays::window(view, of, wanted)?;
-    let counted = replays::count(view, of, number, wanted, 1, None, limits::COUNT_READS_MAX)?;
+    let window = replays::resolve_window(view, of, wanted)?;
+    let counted = replays::count_deliveries(view, of, number, wanted, 1, None, limits::COUNT_READS_MAX)?;
     let total = counted.parts.iter().map(|part| part.counts.to_replay).sum();
     Ok(Some((window, counted.next.is_none().then_some(total))))
 }
 
 /// Counts the deliveries that are waiting for a retry. Returns `None` if this node does not know the destination, or if
 /// there are too many to count.
-fn waiting(view: &dyn Read, tenant: &Tenant, id: &DestinationId) -> Result<Option<u64>, StoreError> {
+fn waiting(view: &dyn StoreReader, tenant: &Tenant, id: &DestinationId) -> Result<Option<u64>, StoreError> {
     let Some(destination) = config::destination(view, tenant, id)? else {
         return Ok(None);
     };
@@ -277,10 +277,10 @@ fn waiting(view: &dyn Read, tenant: &Tenant, id: &DestinationId) -> Result<Optio
         tenant: tenant.number,
         destination: destination.number,
     };
-    replays::waiting(view, queue, query::clock(view)?, limits::COUNT_READS_MAX)
+    replays::count_waiting(view, queue, query::clock(view)?, limits::COUNT_READS_MAX)
 }
 
-fn part(part: &Part) -> ReplayPart {
+fn part(part: &IntervalCounts) -> ReplayPart {
     let counts = part.counts;
     ReplayPart {
         start: convert::moment(part.start),

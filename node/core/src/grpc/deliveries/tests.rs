@@ -3,7 +3,7 @@
 use std::cell::Cell;
 
 use bytes::Bytes;
-use pushrail_machine::store::{KeyRange, Table, Visit};
+use pushrail_machine::store::{KeyRange, RowVisitor, Table};
 use pushrail_model::time::Span;
 
 use super::*;
@@ -11,16 +11,16 @@ use crate::grpc::test_state::State;
 
 /// Wraps a state, and counts the scans of its events table.
 struct Counting<'a> {
-    state: &'a dyn Read,
+    state: &'a dyn StoreReader,
     looks: Cell<usize>,
 }
 
-impl Read for Counting<'_> {
+impl StoreReader for Counting<'_> {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.state.get(table, key)
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         if table == Table::Events {
             self.looks.set(self.looks.get() + 1);
         }
@@ -37,10 +37,10 @@ fn a_page_finds_its_span_of_time_once_however_many_rows_it_has() {
     }
     let tenant = state.tenant();
     let second = |number: u64| begun.plus(Span::from_secs(number));
-    let between = deliveries::Filter {
+    let between = deliveries::DeliveryFilter {
         since: second(21),
         until: second(271),
-        ..deliveries::Filter::default()
+        ..deliveries::DeliveryFilter::default()
     };
     let looked = |rows: usize| {
         let view = Counting {

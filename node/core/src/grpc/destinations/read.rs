@@ -5,7 +5,7 @@ use pushrail_api::v1::{
     ListDestinationsResponse,
 };
 use pushrail_machine::query::{assignment, attempts, clock, config, counts, health};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination;
 use pushrail_model::ids::{DestinationId, TenantId, TenantNo};
 use pushrail_model::limits;
@@ -37,15 +37,22 @@ impl Destinations {
         let id: DestinationId = parse::id("destination", &request.destination)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let now = self.operations.replica().lease().state_now();
-        let query = move |view: &dyn Read, tenant: &Tenant| match config::destination(view, tenant, &id)? {
-            Some(destination) => {
-                let found = message(view, tenant, &destination, now)?;
-                let of = (Partition::for_tenant(&tenant.id), tenant.number);
-                let probing = attempts::only_fails(view, of, destination.number, FAILURES_MAX, FAILING_FOR)?;
-                Ok(Some(Destination { probing, ..found }))
-            }
-            None => Ok(None),
-        };
+        let query =
+            move |view: &dyn StoreReader, tenant: &Tenant| match config::destination(view, tenant, &id)? {
+                Some(destination) => {
+                    let found = message(view, tenant, &destination, now)?;
+                    let of = (Partition::for_tenant(&tenant.id), tenant.number);
+                    let probing = attempts::has_only_transient_failures(
+                        view,
+                        of,
+                        destination.number,
+                        FAILURES_MAX,
+                        FAILING_FOR,
+                    )?;
+                    Ok(Some(Destination { probing, ..found }))
+                }
+                None => Ok(None),
+            };
         let answered = self.operations.query_tenant(freshness, &tenant, query).await?;
         let destination = answered.value.ok_or(ApiError::NotFound {
             object_type: ObjectType::Destination,
@@ -101,7 +108,7 @@ impl Destinations {
         };
         let (rows, filter) = (page_request.rows, filter.clone());
         let now = self.operations.replica().lease().state_now();
-        let query = move |view: &dyn Read, tenant: &Tenant| {
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| {
             // Limit the number of destinations that are read. If few of them match the filter, the page ends early.
             let reads = limits::LIST_READS_MAX.max(rows + 1);
             let now = now.max(clock(view)?);
@@ -129,7 +136,7 @@ impl Destinations {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let (rows, filter, after) = (page_request.rows, filter.clone(), page_request.after.clone());
         let now = self.operations.replica().lease().state_now();
-        let query = move |view: &dyn Read| {
+        let query = move |view: &dyn StoreReader| {
             let reads = limits::LIST_READS_MAX.max(rows + 1);
             let now = now.max(clock(view)?);
             let (read, end) = config::all_destinations(view, after.as_deref(), reads)?;
@@ -152,7 +159,7 @@ impl Destinations {
                 };
                 let row = message(view, &tenant, one, now)?;
                 owner = Some((partition, tenant));
-                found.push((config::place_of(partition, number, one), row));
+                found.push((config::destination_cursor(partition, number, one), row));
                 if found.len() > rows {
                     break;
                 }
@@ -166,7 +173,7 @@ impl Destinations {
 /// Returns the destinations that match the filter. Filtering by health is cheap, because most destinations are healthy,
 /// and for those only the counters are read.
 fn wanted<'d>(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     filter: &ListDestinationsRequest,
     destinations: impl Iterator<Item = OfTenant<'d>>,
     now: Timestamp,
@@ -176,7 +183,7 @@ fn wanted<'d>(
     if filter.health.is_empty() {
         return Ok(fitting);
     }
-    let health = health::of_all(view, &fitting, now)?;
+    let health = health::evaluate_all(view, &fitting, now)?;
     let wanted = fitting
         .into_iter()
         .zip(health)
@@ -187,15 +194,15 @@ fn wanted<'d>(
 /// Converts a destination to its API message, adding its counters, owner and health. `now` must be the current time as
 /// estimated from the lease, because the state's clock advances only with writes.
 pub(super) fn message(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     destination: &destination::Destination,
     now: Timestamp,
 ) -> Result<Destination, StoreError> {
     let partition = Partition::for_tenant(&tenant.id);
-    let counts = counts::destination(view, partition, tenant.number, destination.number)?;
-    let owner = assignment::of(view, destination.shard)?.map(|ownership| ownership.owner);
-    let signs = health::signs(view, partition, tenant.number, destination, now.max(clock(view)?))?;
+    let counts = counts::for_destination(view, partition, tenant.number, destination.number)?;
+    let owner = assignment::for_shard(view, destination.shard)?.map(|ownership| ownership.owner);
+    let signs = health::read_inputs(view, partition, tenant.number, destination, now.max(clock(view)?))?;
     Ok(convert::destination::message(
         &tenant.id,
         destination,

@@ -6,7 +6,7 @@ use pushrail_api::v1::{
     self, DecisionReason as Reason, ExplainEventResponse, ExplainedDelivery, NextStep, Owner, RoutingDecision,
 };
 use pushrail_machine::query::counts::DestinationCounts;
-use pushrail_machine::query::event::{self, Explained};
+use pushrail_machine::query::event::{self, ExplainedEvent};
 use pushrail_model::delivery::{Delivery, DeliveryState, FilteringState};
 use pushrail_model::destination::{Destination, DestinationState};
 use pushrail_model::ids::{DeliveryId, EventId, JobId, TenantId};
@@ -32,7 +32,7 @@ const PATTERNS_SHOWN_MAX: usize = 5;
 
 /// The data from which an event's explanation is built.
 pub(super) struct ExplainInput {
-    pub(super) explained: Explained,
+    pub(super) explained: ExplainedEvent,
     /// The routes as they were when the event was routed.
     pub(super) routes: Vec<Route>,
     /// A `DestinationContext` for each delivery's destination, in the same order as the deliveries.
@@ -154,7 +154,7 @@ pub(in crate::grpc) fn delivery(
             })
             .collect(),
         next: Some(NextStep {
-            step: Some(match one.behind {
+            step: Some(match one.blocked_by {
                 Some(event) => Step::Waiting(next_step::Waiting {
                     event: event.to_string(),
                 }),

@@ -7,9 +7,9 @@ use bytes::Bytes;
 use prost::Message as _;
 use pushrail_api::v1;
 use pushrail_api::v1::{ListEventsRequest, ListEventsResponse};
-use pushrail_machine::query::events::{self, End, Outcome, find};
-use pushrail_machine::query::page::{Budget, Page};
-use pushrail_machine::store::{Direction, Read, StoreError};
+use pushrail_machine::query::events::{self, CombinedOutcome, EventsEnd, find};
+use pushrail_machine::query::page::{Page, PageBudget};
+use pushrail_machine::store::{Direction, StoreError, StoreReader};
 use pushrail_model::event::Event;
 use pushrail_model::ids::{EventId, EventSeq, TenantId};
 use pushrail_model::limits;
@@ -32,7 +32,7 @@ use crate::operations::{Operations, follow};
 /// The filter, order and size of a page of events, and whether it includes payloads.
 #[derive(Clone)]
 struct Selection {
-    filter: events::Filter,
+    filter: events::EventFilter,
     direction: Direction,
     payloads: bool,
     rows: usize,
@@ -58,7 +58,7 @@ pub(super) async fn list(
         let looked = Instant::now();
         let query = {
             let (selection, after) = (selection.clone(), after.clone());
-            move |view: &dyn Read, tenant: &Tenant| page(view, tenant, &selection, after.as_deref())
+            move |view: &dyn StoreReader, tenant: &Tenant| page(view, tenant, &selection, after.as_deref())
         };
         let answered = operations.query_tenant(freshness, &tenant, query).await?;
         let Found {
@@ -70,7 +70,7 @@ pub(super) async fn list(
         let is_at_end = page.next.is_none();
         // Computes the position after all events in this view of the state. Events that are accepted later sort after
         // this position on every node.
-        let end = || follower.is_some().then(|| state_end.place(answered.token.index));
+        let end = || follower.is_some().then(|| state_end.cursor(answered.token.index));
         let next = page.next.or_else(end);
         if !page.rows.is_empty() || follower.is_none() || Instant::now() >= until {
             return Ok(ListEventsResponse {
@@ -121,7 +121,7 @@ pub(super) fn wait(request: &ListEventsRequest) -> Result<Duration, ApiError> {
 fn selection(tenant: &TenantId, request: &ListEventsRequest, rows: usize) -> Result<Selection, ApiError> {
     let (since, until) = filter::span(request.since.as_ref(), request.until.as_ref());
     Ok(Selection {
-        filter: events::Filter {
+        filter: events::EventFilter {
             patterns: patterns(&request.event_types)?,
             attributes: attributes(request)?,
             idempotency_key: idempotency_key(&request.idempotency_key)?,
@@ -149,12 +149,12 @@ fn query(typed: &str) -> Result<Option<SearchQuery>, ApiError> {
 
 /// Parses the filter for the outcome of an event's deliveries. The outcome "unrouted" is handled by a separate filter,
 /// because an unrouted event has no deliveries.
-fn outcome(number: i32) -> Result<Option<Outcome>, ApiError> {
+fn outcome(number: i32) -> Result<Option<CombinedOutcome>, ApiError> {
     match v1::EventOutcome::try_from(number) {
         Ok(v1::EventOutcome::Unspecified | v1::EventOutcome::Unrouted) => Ok(None),
-        Ok(v1::EventOutcome::Delivered) => Ok(Some(Outcome::Delivered)),
-        Ok(v1::EventOutcome::Waiting) => Ok(Some(Outcome::Waiting)),
-        Ok(v1::EventOutcome::Failed) => Ok(Some(Outcome::Failed)),
+        Ok(v1::EventOutcome::Delivered) => Ok(Some(CombinedOutcome::Delivered)),
+        Ok(v1::EventOutcome::Waiting) => Ok(Some(CombinedOutcome::Waiting)),
+        Ok(v1::EventOutcome::Failed) => Ok(Some(CombinedOutcome::Failed)),
         Err(_) => Err(ApiError::invalid(
             "outcome",
             format!("{number} is not a valid outcome"),
@@ -228,7 +228,7 @@ type Shown = Result<v1::Event, ApiError>;
 struct Found {
     page: Page<Shown>,
     /// The position after the tenant's last event.
-    end: End,
+    end: EventsEnd,
     /// The time at which the last event that this read examined was accepted. `None` if the read examined all events.
     reached: Option<Timestamp>,
     /// The indexed searches that have matches for the search text. They are set only if the text names no field and the
@@ -238,13 +238,13 @@ struct Found {
 
 /// Reads a page of events. The page ends early if it would exceed `PAGE_BYTES_WANTED`.
 fn page(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     selection: &Selection,
     after: Option<&[u8]>,
 ) -> Result<Found, StoreError> {
     let of = (Partition::for_tenant(&tenant.id), tenant.number);
-    let mut budget = Budget {
+    let mut budget = PageBudget {
         rows: selection.rows,
         reads: limits::LIST_READS_MAX,
     };
@@ -258,7 +258,7 @@ fn page(
     let (filter, direction) = (&selection.filter, selection.direction);
     let page = events::list(view, of, filter, direction, after, &mut budget, show)?;
     let reached = match &page.next {
-        Some(next) => events::reached(view, of, next)?,
+        Some(next) => events::cursor_time(view, of, next)?,
         None => None,
     };
     let is_slow = after.is_none() && page.next.is_some() && page.rows.len() < selection.rows;
@@ -269,7 +269,7 @@ fn page(
     Ok(Found {
         page,
         indexed_queries,
-        end: End::of(view, of)?,
+        end: EventsEnd::from_view(view, of)?,
         reached,
     })
 }

@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 
 use pushrail_api::v1::{DestinationBacklog, PreviewResumeResponse};
-use pushrail_machine::query::upkeep::{keepers, letters};
+use pushrail_machine::query::upkeep::{expired_dead_letters, tenant_retentions};
 use pushrail_machine::query::{self, api_keys, config, counts, jobs};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::time::Timestamp;
 
 use crate::convert;
@@ -14,18 +14,19 @@ use crate::convert;
 /// counted.
 const ROWS: usize = 1000;
 
-pub(super) fn of(view: &dyn Read, now: Timestamp) -> Result<PreviewResumeResponse, StoreError> {
-    let Some(restored) = query::restored(view)? else {
+pub(super) fn of(view: &dyn StoreReader, now: Timestamp) -> Result<PreviewResumeResponse, StoreError> {
+    let Some(restored) = query::restore_origin(view)? else {
         return Ok(PreviewResumeResponse::default());
     };
-    let mut keys = api_keys::all(view)?;
+    let mut keys = api_keys::list_all(view)?;
     keys.retain(|key| key.created <= restored.data_time && !key.is_expired(now));
     let mut preview = PreviewResumeResponse {
         awaits_resume: true,
         source_cluster: format!("{:032x}", restored.source),
         data_time: convert::moment(restored.data_time),
-        dead_letters_expire: !letters::over(view, &keepers(view)?, now)?.is_empty(),
-        running_jobs: u32::try_from(jobs::running(view, None, ROWS)?.len()).unwrap_or(u32::MAX),
+        dead_letters_expire: !expired_dead_letters::find_expired(view, &tenant_retentions(view)?, now)?
+            .is_empty(),
+        running_jobs: u32::try_from(jobs::list_running(view, None, ROWS)?.len()).unwrap_or(u32::MAX),
         api_keys: keys.iter().map(|key| key.id.to_string()).collect(),
         ..PreviewResumeResponse::default()
     };
@@ -33,7 +34,7 @@ pub(super) fn of(view: &dyn Read, now: Timestamp) -> Result<PreviewResumeRespons
     loop {
         let (rows, next) = config::all_destinations(view, after.as_deref(), ROWS)?;
         for (partition, tenant, destination) in rows {
-            let counts = counts::destination(view, partition, tenant, destination.number)?;
+            let counts = counts::for_destination(view, partition, tenant, destination.number)?;
             let paused = destination.state.is_on_hold();
             preview.dead_letters += counts.dead;
             match paused {

@@ -6,7 +6,7 @@
 use pushrail_adapters::adapter::TEST_ID_PREFIX;
 use pushrail_adapters::registry;
 use pushrail_api::v1::TestDraftRequest;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::event::EventType;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::tenant::Tenant;
@@ -56,7 +56,7 @@ impl Operations {
             .take(tenant.as_str(), 1)
             .ok_or_else(too_many)?;
         // The read is linearizable because the tenant may be new.
-        let number = |_: &dyn Read, tenant: &Tenant| Ok(tenant.number);
+        let number = |_: &dyn StoreReader, tenant: &Tenant| Ok(tenant.number);
         let found = self
             .query_tenant(Freshness::Linearizable, &tenant, number)
             .await?;

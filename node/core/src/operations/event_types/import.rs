@@ -46,7 +46,7 @@ impl Operations {
         let entries = entries.map_err(|why| ApiError::invalid("document", why))?;
 
         let read = self.query(Freshness::Linearizable, |view| {
-            Ok((query::format(view)?, event_types::all(view)?))
+            Ok((query::format(view)?, event_types::list_all(view)?))
         });
         let read = read.await?;
         let (present, catalogue) = read.value;
@@ -78,7 +78,7 @@ impl Operations {
             };
             let outcome = match catalogue.get(&command.name) {
                 None => ImportOutcome::Created,
-                Some(registered) if command.over(registered) == *registered => ImportOutcome::Unchanged,
+                Some(registered) if command.apply_to(registered) == *registered => ImportOutcome::Unchanged,
                 Some(_) => ImportOutcome::Updated,
             };
             results.push(result(command.name.to_string(), outcome, String::new()));

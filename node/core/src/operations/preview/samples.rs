@@ -4,9 +4,9 @@
 
 use pushrail_adapters::payload;
 use pushrail_api::v1::{NewEvent, RecentEvents, SampleEvent};
-use pushrail_machine::query::page::Budget;
+use pushrail_machine::query::page::PageBudget;
 use pushrail_machine::query::{event, events};
-use pushrail_machine::store::{Direction, Read, StoreError};
+use pushrail_machine::store::{Direction, StoreError, StoreReader};
 use pushrail_model::event::Event;
 use pushrail_model::ids::{EventId, TenantId};
 use pushrail_model::limits;
@@ -44,11 +44,12 @@ pub(super) async fn chosen(
         return Ok(filters::script_event(&prepared, now));
     }
     let id: EventId = parse::id("sample.event", &sample.event)?;
-    let query =
-        move |view: &dyn Read, tenant: &Tenant| match Partition::for_tenant(&tenant.id) == id.partition {
-            true => event::event(view, tenant.number, id),
-            false => Ok(None),
-        };
+    let query = move |view: &dyn StoreReader, tenant: &Tenant| match Partition::for_tenant(&tenant.id)
+        == id.partition
+    {
+        true => event::event(view, tenant.number, id),
+        false => Ok(None),
+    };
     let found = operations.find_in_tenant(tenant, query).await?;
     let found = found.ok_or(ApiError::NotFound {
         object_type: ObjectType::Event,
@@ -65,10 +66,10 @@ pub(super) async fn chosen(
 /// Returns the tenant's recent events whose payloads are readable, newest first. Also returns how many recent events
 /// there are in total, and how many of them have unreadable payloads.
 pub(super) fn recent(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
 ) -> Result<(Vec<ScriptEvent>, RecentEvents), StoreError> {
-    let mut budget = Budget {
+    let mut budget = PageBudget {
         rows: limits::PREVIEW_EVENTS,
         reads: usize::MAX,
     };
@@ -81,7 +82,7 @@ pub(super) fn recent(
     let page = events::list(
         view,
         of,
-        &events::Filter::default(),
+        &events::EventFilter::default(),
         Direction::Descending,
         None,
         &mut budget,

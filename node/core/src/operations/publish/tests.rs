@@ -6,9 +6,9 @@ use pushrail_machine::command::{
     Batch, Entry, InitCluster, PutDestination, PutRoute, PutTenant, RaiseFormat,
 };
 use pushrail_machine::memory::MemoryStore;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_machine::txn::Txn;
-use pushrail_machine::{BatchAnswer, apply};
+use pushrail_machine::{BatchResult, apply};
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::ids::{BatchNumber, BootId};
 use pushrail_model::retry::RetryPolicy;
@@ -58,7 +58,7 @@ impl Inner {
         let mut applied = apply(&mut txn, &entry).unwrap();
         let changes = txn.into_changes();
         self.state.commit(&changes);
-        let Some(BatchAnswer::Answered(mut answers)) = applied.answers.pop() else {
+        let Some(BatchResult::Applied(mut answers)) = applied.results.pop() else {
             panic!("retired");
         };
         (answers.responses.remove(0), LogIndex(self.index))
@@ -341,7 +341,11 @@ async fn before_the_cluster_is_formed_nothing_is_taken() {
     let results = cluster.publish(vec![event("acme"), event("acme")]).await;
 
     assert_eq!(results, [Err(ApiError::NotFormed), Err(ApiError::NotFormed)]);
-    assert!(query::cluster(&cluster.view() as &dyn Read).unwrap().is_none());
+    assert!(
+        query::cluster(&cluster.view() as &dyn StoreReader)
+            .unwrap()
+            .is_none()
+    );
 }
 
 #[test]

@@ -158,7 +158,7 @@ impl Operations {
                 object_type: "request".to_owned(),
                 id: change.request_id.clone(),
             },
-            Ok(Some(request)) if !request.stands => ApiError::Removed {
+            Ok(Some(request)) if !request.object_exists => ApiError::Removed {
                 what: change.object_type().name(),
             },
             Ok(Some(_)) if given.is_empty() => applied_but(error),

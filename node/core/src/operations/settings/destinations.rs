@@ -6,11 +6,11 @@ use pushrail_adapters::registry;
 use pushrail_adapters::settings::Settings;
 use pushrail_api::v1::{CreateDestinationRequest, UpdateDestinationRequest};
 use pushrail_machine::command::{
-    Command, PutDestination, RemoveDestination, SetDestinationState, UpdateDestination, WantedState,
+    Command, DesiredState, PutDestination, RemoveDestination, SetDestinationState, UpdateDestination,
 };
 use pushrail_machine::query::config;
-use pushrail_machine::query::requests::{Act, creation_content};
-use pushrail_machine::store::Read;
+use pushrail_machine::query::requests::{RequestOperation, creation_hash};
+use pushrail_machine::store::StoreReader;
 use pushrail_model::change::Actor;
 use pushrail_model::destination::{Destination, DestinationSpec};
 use pushrail_model::ids::{DestinationId, RouteId, TenantId};
@@ -85,7 +85,7 @@ impl Operations {
         let credential = match self.seal(&tenant, &id, &plain.credential) {
             Ok(credential) => credential,
             Err(error) => {
-                let content = creation_content(&PutDestination {
+                let content = creation_hash(&PutDestination {
                     tenant: tenant.clone(),
                     id: id.clone(),
                     spec: plain,
@@ -96,7 +96,7 @@ impl Operations {
                 let change = Change {
                     tenant,
                     object: ObjectRef::Destination(id),
-                    act: Act::Create,
+                    act: RequestOperation::Create,
                     request_id,
                 };
                 return Err(self
@@ -154,7 +154,7 @@ impl Operations {
         let change = Change {
             tenant: tenant.clone(),
             object: ObjectRef::Destination(id.clone()),
-            act: Act::Update,
+            act: RequestOperation::Update,
             request_id,
         };
         let present = self.present_destination(&change, &id, deadline).await?;
@@ -245,7 +245,7 @@ impl Operations {
         &self,
         tenant: &str,
         destination: &str,
-        wanted: WantedState,
+        wanted: DesiredState,
         request_id: String,
         actor: Actor,
         deadline: Instant,
@@ -258,12 +258,12 @@ impl Operations {
         let command = Command::SetDestinationState(SetDestinationState {
             tenant: tenant.clone(),
             destination: id.clone(),
-            wanted,
+            desired: wanted,
             request_id,
             actor: Some(actor),
         });
         let proposed = self.propose_for_destination(command, deadline).await?;
-        if wanted == WantedState::Paused {
+        if wanted == DesiredState::Paused {
             self.fence(&proposed, deadline).await?;
         }
         let current = self.destination_at(&proposed, deadline, &tenant, id).await?;
@@ -312,7 +312,7 @@ impl Operations {
         deadline: Instant,
     ) -> Result<Destination, ApiError> {
         let id = id.clone();
-        let query = move |view: &dyn Read, tenant: &Tenant| config::destination(view, tenant, &id);
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| config::destination(view, tenant, &id);
         self.present(change, deadline, query).await
     }
 
@@ -327,7 +327,7 @@ impl Operations {
         let Response::Destination { number, .. } = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));
         };
-        let query = move |view: &dyn Read, tenant: &Tenant| config::destination(view, tenant, &id);
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| config::destination(view, tenant, &id);
         let read = self.query_tenant_by(Freshness::AtLeast(proposed.token), deadline, tenant, query);
         let read = read.await.map_err(|error| read_back(error, "destination"))?.value;
         // If the destination's internal number differs, the destination was deleted in the meantime and its id was

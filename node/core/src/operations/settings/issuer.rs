@@ -6,7 +6,7 @@ use pushrail_adapters::identity::signing::{self, NewKey};
 use pushrail_api::v1::{self, IssuerKeyState, RotateIssuerKeyRequest, SetIssuerRequest};
 use pushrail_machine::command::{Command, RotateIssuerKey, SetIssuer};
 use pushrail_machine::query;
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::change::Actor;
 use pushrail_model::issuer::{Issuer, OVERLAP_DEFAULT, OVERLAP_MAX, SigningKey};
 use pushrail_model::response::Response;
@@ -169,7 +169,7 @@ impl Operations {
 }
 
 /// Reads the issuer as an API message.
-pub(crate) fn message(replica: &Replica, view: &dyn Read) -> Result<v1::IssuerSettings, StoreError> {
+pub(crate) fn message(replica: &Replica, view: &dyn StoreReader) -> Result<v1::IssuerSettings, StoreError> {
     let (issuer, now) = (query::issuer(view)?, key_time(replica, view)?);
     let keys = issuer.published_keys(now).map(|(key, until)| {
         let state = if issuer.signing_key(now) == Some(key) {

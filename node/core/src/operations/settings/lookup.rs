@@ -2,8 +2,10 @@
 //! whose object has since been deleted, so that the retry does not fail with *not found*.
 
 use pushrail_machine::query::config;
-use pushrail_machine::query::requests::{self, Act, Asked, Object, Remembered};
-use pushrail_machine::store::{Read, StoreError};
+use pushrail_machine::query::requests::{
+    self, AppliedRequest, RequestIdentity, RequestOperation, RequestTarget,
+};
+use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::ids::{DestinationId, RouteId, TenantId};
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
@@ -25,20 +27,20 @@ pub(super) enum ObjectRef {
 pub(super) struct Change {
     pub(super) tenant: TenantId,
     pub(super) object: ObjectRef,
-    pub(super) act: Act,
+    pub(super) act: RequestOperation,
     pub(super) request_id: String,
 }
 
 impl Change {
-    fn asked(&self) -> Asked<'_> {
-        Asked {
+    fn asked(&self) -> RequestIdentity<'_> {
+        RequestIdentity {
             tenant: &self.tenant,
             object: match &self.object {
-                ObjectRef::Tenant => Object::Tenant,
-                ObjectRef::Destination(id) => Object::Destination(id),
-                ObjectRef::Route(id) => Object::Route(id),
+                ObjectRef::Tenant => RequestTarget::Tenant,
+                ObjectRef::Destination(id) => RequestTarget::Destination(id),
+                ObjectRef::Route(id) => RequestTarget::Route(id),
             },
-            act: self.act,
+            operation: self.act,
             id: &self.request_id,
         }
     }
@@ -78,9 +80,9 @@ impl Operations {
         &self,
         change: &Change,
         deadline: Instant,
-    ) -> Result<Option<Remembered>, ApiError> {
+    ) -> Result<Option<AppliedRequest>, ApiError> {
         let change = change.clone();
-        let find = move |view: &dyn Read| requests::remembered(view, &change.asked());
+        let find = move |view: &dyn StoreReader| requests::find_applied(view, &change.asked());
         let found = self.query_by(Freshness::Linearizable, deadline, find).await?;
         Ok(found.value)
     }
@@ -90,13 +92,13 @@ impl Operations {
         &self,
         change: &Change,
         deadline: Instant,
-        query: impl Fn(&dyn Read, &Tenant) -> Result<Option<T>, StoreError> + Send + 'static,
+        query: impl Fn(&dyn StoreReader, &Tenant) -> Result<Option<T>, StoreError> + Send + 'static,
     ) -> Result<T, ApiError> {
         let find = {
             let change = change.clone();
-            move |view: &dyn Read| {
-                let remembered = requests::remembered(view, &change.asked())?;
-                if remembered.is_some_and(|request| !request.stands) {
+            move |view: &dyn StoreReader| {
+                let remembered = requests::find_applied(view, &change.asked())?;
+                if remembered.is_some_and(|request| !request.object_exists) {
                     return Ok(Lookup::Removed);
                 }
                 let Some(tenant) = config::tenant(view, &change.tenant)? else {

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use pushrail_machine::query::{changes, config, removals};
-use pushrail_machine::store::{Direction, Read, StoreError};
+use pushrail_machine::store::{Direction, StoreError, StoreReader};
 use pushrail_model::change::{Action, Change};
 use pushrail_model::ids::{ChangeId, TenantId};
 use pushrail_model::limits;
@@ -26,7 +26,7 @@ const REMOVALS_READ_MAX: usize = 1024;
 /// Filters out the change log records that belong to a deleted tenant with the same name. The caller must already have
 /// excluded the records from before `tenant` was created.
 pub(crate) fn own_changes(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     tenant: &Tenant,
     rows: Vec<(ChangeId, Change)>,
 ) -> Result<Vec<(ChangeId, Change)>, StoreError> {
@@ -50,7 +50,7 @@ pub(crate) fn own_changes(
 
 /// Returns whether a change records background work for a destination that this tenant never had. Such a change belongs
 /// to a deleted tenant with the same name.
-fn is_left_over(view: &dyn Read, tenant: &Tenant, change: &Change) -> Result<bool, StoreError> {
+fn is_left_over(view: &dyn StoreReader, tenant: &Tenant, change: &Change) -> Result<bool, StoreError> {
     let is_background = matches!(
         change.details.action,
         Action::DeliveriesCancelled | Action::DeadLettersExpired | Action::JobCancelled | Action::JobDone
@@ -64,7 +64,7 @@ fn is_left_over(view: &dyn Read, tenant: &Tenant, change: &Change) -> Result<boo
 /// If a deleted tenant had the same name as the current one, rewrites the request id so that it is specific to the
 /// current tenant. The id then cannot collide with any id that the deleted tenant used.
 pub(crate) fn scope_request_id(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     name: &TenantId,
     request_id: &mut String,
 ) -> Result<(), StoreError> {
@@ -85,12 +85,12 @@ pub(crate) fn scope_request_id(
 }
 
 fn last_change(
-    view: &dyn Read,
+    view: &dyn StoreReader,
     name: &TenantId,
     time: std::ops::Range<Timestamp>,
     keep: impl Fn(&Change) -> bool,
 ) -> Result<Option<ChangeId>, StoreError> {
-    let wanted = changes::Wanted {
+    let wanted = changes::ChangeQuery {
         tenant: Some(name.clone()),
         since: time.start,
         until: time.end,
@@ -115,11 +115,11 @@ impl Operations {
     }
 }
 
-fn has_removals(view: &dyn Read, name: &TenantId) -> Result<bool, StoreError> {
+fn has_removals(view: &dyn StoreReader, name: &TenantId) -> Result<bool, StoreError> {
     let Some(tenant) = config::tenant(view, name)? else {
         return Ok(false);
     };
-    let steps = removals::steps(view, REMOVALS_READ_MAX)?;
+    let steps = removals::next_destination_steps(view, REMOVALS_READ_MAX)?;
     let own = (Partition::for_tenant(name), tenant.number);
     Ok(steps.iter().any(|step| (step.partition, step.tenant) == own))
 }

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use pushrail_adapters::registry;
 use pushrail_api::v1::RotateCredentialRequest;
 use pushrail_machine::command::{Command, RotateCredential};
-use pushrail_machine::query::requests::{Act, rotation_content};
+use pushrail_machine::query::requests::{RequestOperation, rotation_hash};
 use pushrail_model::change::Actor;
 use pushrail_model::destination::{Destination, DestinationSpec};
 use pushrail_model::ids::{DestinationId, TenantId};
@@ -45,7 +45,7 @@ impl Operations {
         let change = Change {
             tenant: tenant.clone(),
             object: ObjectRef::Destination(id.clone()),
-            act: Act::Rotate,
+            act: RequestOperation::Rotate,
             request_id,
         };
         let mut tries = 0;
@@ -70,7 +70,7 @@ impl Operations {
             let (credential, certificate_expires) = match sealed {
                 Ok(sealed) => sealed,
                 Err(error) => {
-                    let content = rotation_content(overlap);
+                    let content = rotation_hash(overlap);
                     return Err(self
                         .error_unless_applied(
                             error,

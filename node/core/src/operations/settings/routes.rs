@@ -3,8 +3,8 @@
 use pushrail_api::v1::{self, CreateRouteRequest, UpdateRouteRequest};
 use pushrail_machine::command::{Command, PutRoute, RemoveRoute, Subscription, UpdateRoute};
 use pushrail_machine::query::config;
-use pushrail_machine::query::requests::Act;
-use pushrail_machine::store::Read;
+use pushrail_machine::query::requests::RequestOperation;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::change::Actor;
 use pushrail_model::ids::{DestinationId, RouteId, TenantId};
 use pushrail_model::response::Response;
@@ -85,12 +85,12 @@ impl Operations {
         let change = Change {
             tenant: tenant.clone(),
             object: ObjectRef::Route(id.clone()),
-            act: Act::Update,
+            act: RequestOperation::Update,
             request_id,
         };
         let query = {
             let id = id.clone();
-            move |view: &dyn Read, tenant: &Tenant| config::route(view, tenant, &id)
+            move |view: &dyn StoreReader, tenant: &Tenant| config::route(view, tenant, &id)
         };
         let mut route = self.present(&change, deadline, query).await?;
         // A request for an older version is either a repeat or a conflict, and the state machine ignores the new values
@@ -159,7 +159,7 @@ impl Operations {
         let Response::Route { number, .. } = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));
         };
-        let query = move |view: &dyn Read, tenant: &Tenant| config::route(view, tenant, &id);
+        let query = move |view: &dyn StoreReader, tenant: &Tenant| config::route(view, tenant, &id);
         let read = self.query_tenant_by(Freshness::AtLeast(proposed.token), deadline, tenant, query);
         let read = read.await.map_err(|error| read_back(error, "route"))?.value;
         // If the route's internal number differs, the route was deleted in the meantime and its id was reused.

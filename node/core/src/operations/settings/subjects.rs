@@ -5,7 +5,7 @@ use pushrail_adapters::registry;
 use pushrail_api::v1::GetSubjectResponse;
 use pushrail_machine::command::{AssignSubject, Command};
 use pushrail_machine::query;
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::ids::TenantId;
 use pushrail_model::response::Response;
@@ -23,7 +23,7 @@ impl Operations {
         tenant: &TenantId,
         deadline: Instant,
     ) -> Result<GetSubjectResponse, ApiError> {
-        let find = |view: &dyn Read, tenant: &Tenant| {
+        let find = |view: &dyn StoreReader, tenant: &Tenant| {
             Ok(GetSubjectResponse {
                 issuer: query::issuer(view)?.url,
                 subject: tenant.subject.clone(),

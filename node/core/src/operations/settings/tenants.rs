@@ -3,7 +3,7 @@
 use pushrail_api::v1::{CreateTenantRequest, DeleteTenantRequest, Labels, UpdateTenantRequest};
 use pushrail_machine::command::{Command, PutTenant, RemoveTenant, StartTenantRemoval, UpdateTenant};
 use pushrail_machine::query::config;
-use pushrail_machine::query::requests::Act;
+use pushrail_machine::query::requests::RequestOperation;
 use pushrail_model::change::Actor;
 use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
@@ -121,7 +121,7 @@ impl Operations {
         let change = Change {
             tenant: id.clone(),
             object: ObjectRef::Tenant,
-            act: Act::Update,
+            act: RequestOperation::Update,
             request_id,
         };
         let present = self

@@ -1,22 +1,22 @@
 //! Tests retention on a complete node. The clock jumps ahead by weeks, and the leader's upkeep deletes the data that
 //! has expired according to the state's time.
 
-use pushrail_machine::query::upkeep::{self, Keeper};
+use pushrail_machine::query::upkeep::{self, TenantRetention};
 
 use super::*;
 
 const DAY: Duration = Duration::from_secs(86_400);
 
 impl World {
-    fn keepers(&self) -> Vec<Keeper> {
-        upkeep::keepers(&self.running.replica().view()).unwrap()
+    fn keepers(&self) -> Vec<TenantRetention> {
+        upkeep::tenant_retentions(&self.running.replica().view()).unwrap()
     }
 
     fn attempts(&self) -> usize {
         let view = self.running.replica().view();
-        let filter = query::attempts::Filter {
+        let filter = query::attempts::AttemptFilter {
             destination: Some(self.destination.number),
-            ..query::attempts::Filter::default()
+            ..query::attempts::AttemptFilter::default()
         };
         let page = query::attempts::list(
             &view,
@@ -24,7 +24,7 @@ impl World {
             &filter,
             pushrail_machine::store::Direction::Ascending,
             None,
-            &mut query::page::Budget {
+            &mut query::page::PageBudget {
                 rows: 100,
                 reads: 1000,
             },
@@ -83,7 +83,7 @@ async fn weeks_go_by_and_the_leader_lets_go_what_is_over() {
 async fn what_waits_for_a_paused_destination_outlives_its_retention_and_arrives_whole() {
     let dir = tempfile::tempdir().unwrap();
     let world = World::new(dir.path(), policy(&[])).await;
-    world.set(WantedState::Paused, "p").await;
+    world.set(DesiredState::Paused, "p").await;
     let event = world.publish(b"kept for a long time").await;
 
     world.clock.advance(DAY * 40);
@@ -92,12 +92,12 @@ async fn what_waits_for_a_paused_destination_outlives_its_retention_and_arrives_
         let keeper = world.keepers()[0];
         // Wait until retention has examined the expired event and decided to keep it, and has no other events to
         // delete.
-        let over = upkeep::events::over(&view, &keeper, query::clock(&view).unwrap()).unwrap();
+        let over = upkeep::events::find_expired(&view, &keeper, query::clock(&view).unwrap()).unwrap();
         let retained = upkeep::retained::count(&view, &keeper).unwrap();
         (over.is_none() && retained == 1).then_some(())
     })
     .await;
-    world.set(WantedState::Active, "r").await;
+    world.set(DesiredState::Active, "r").await;
 
     // Check the receiver instead of the state. The delivery's retention period has already ended, so its record is
     // deleted as soon as the event is delivered.

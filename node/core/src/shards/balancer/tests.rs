@@ -76,7 +76,7 @@ fn the_first_assignment_waits_for_those_who_have_not_reported_but_not_for_long()
     let moves = decide(&members, &BTreeMap::new(), waited);
 
     assert_eq!(moves.len(), 1024);
-    assert!(moves.iter().all(|shard_move| shard_move.how == MoveKind::Give
+    assert!(moves.iter().all(|shard_move| shard_move.kind == MoveKind::Give
         && shard_move.from_epoch == Epoch(0)
         && shard_move.to != NodeId(3)));
 }
@@ -105,7 +105,7 @@ fn a_silent_node_keeps_its_shards_while_it_may_hold_a_lease_and_loses_them_after
     assert_eq!(moves.len(), lost);
     for shard_move in moves {
         assert_eq!(assignment[&shard_move.shard].owner, NodeId(2));
-        assert_eq!(shard_move.how, MoveKind::Give);
+        assert_eq!(shard_move.kind, MoveKind::Give);
         assert_eq!(shard_move.from_epoch, Epoch(1));
     }
 }
@@ -146,7 +146,7 @@ fn a_node_that_comes_back_gets_its_share_by_asking_some_at_a_time() {
     assert!(
         moves
             .iter()
-            .all(|shard_move| shard_move.how == MoveKind::Ask && shard_move.to == NodeId(2))
+            .all(|shard_move| shard_move.kind == MoveKind::Ask && shard_move.to == NodeId(2))
     );
 
     for shard_move in &moves {
@@ -177,7 +177,7 @@ fn a_move_whose_old_owner_died_goes_where_it_was_going() {
     let moves = decide(&members, &assignment, CALM);
 
     let shard_move = moves.iter().find(|shard_move| shard_move.shard == shard).unwrap();
-    assert_eq!(shard_move.how, MoveKind::Give);
+    assert_eq!(shard_move.kind, MoveKind::Give);
     assert!(moves.iter().filter(|other| other.shard == shard).count() == 1);
 }
 
@@ -249,7 +249,7 @@ fn a_node_that_is_about_to_stop_is_asked_for_all_its_shards_at_once_and_gets_non
     assert!(
         moves
             .iter()
-            .all(|shard_move| shard_move.how == MoveKind::Ask && shard_move.to != NodeId(2))
+            .all(|shard_move| shard_move.kind == MoveKind::Ask && shard_move.to != NodeId(2))
     );
     assert!(moves.iter().all(|shard_move| shard_move.shard != going));
 }

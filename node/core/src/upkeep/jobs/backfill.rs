@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use pushrail_machine::command::{AdvanceBackfill, Command};
-use pushrail_machine::query::jobs::JobPlace;
+use pushrail_machine::query::jobs::JobRef;
 use pushrail_machine::query::{config, jobs};
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::ids::JobId;
 use pushrail_model::limits;
 use pushrail_raft::state::view::Freshness;
@@ -30,12 +30,12 @@ const REPLAN_AFTER: Duration = Duration::from_secs(5);
 #[derive(Default)]
 pub(super) struct Backfills {
     tasks: JoinSet<()>,
-    of_job: HashMap<JobPlace, AbortHandle>,
+    of_job: HashMap<JobRef, AbortHandle>,
 }
 
 impl Backfills {
     /// Returns the jobs that have a step in flight.
-    pub(super) fn busy(&mut self) -> Vec<JobPlace> {
+    pub(super) fn busy(&mut self) -> Vec<JobRef> {
         while self.tasks.try_join_next().is_some() {}
         self.of_job.retain(|_, task| !task.is_finished());
         self.of_job.keys().copied().collect()
@@ -46,7 +46,7 @@ impl Backfills {
         &mut self,
         operations: &Operations,
         term: u64,
-        place: JobPlace,
+        place: JobRef,
         events_max: usize,
     ) {
         let operations = operations.clone();
@@ -76,10 +76,10 @@ impl Backfills {
 /// Selects the events for a job's next step. Returns `None` if the job no longer exists.
 async fn plan(
     operations: &Operations,
-    (partition, tenant, number): JobPlace,
+    (partition, tenant, number): JobRef,
     events_max: usize,
 ) -> Result<Option<AdvanceBackfill>, ApiError> {
-    let query = move |view: &dyn Read| {
+    let query = move |view: &dyn StoreReader| {
         let owner = config::tenant_by_number(view, partition, tenant)?;
         Ok(owner.zip(jobs::job(view, partition, tenant, number)?))
     };

@@ -7,39 +7,43 @@ use pushrail_model::job::{Job, JobCursor, JobKind};
 use pushrail_model::limits;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::command::advance_job::step::Step;
-use crate::command::start_replay::{choose_filtering, forget_transform};
-use crate::context::Context;
+use crate::command::advance_job::step::JobStep;
+use crate::command::start_replay::{clear_transform_result, set_filtering};
+use crate::context::ApplyContext;
 use crate::job_outcome;
 use crate::keys::{DestinationCountsKey, DueKey, JobKey, prefix};
 use crate::lifecycle;
 use crate::store::{KeyRange, StoreError};
-use crate::tables::{self, more};
+use crate::tables::{self, continue_if};
 
 /// Finishes initializing a new recovery. The job starts tracking the outcomes of the first deliveries that need no
 /// rescheduling, because they are already due or are waiting behind an ordering key.
-pub(in crate::command) fn begin(
-    context: &mut Context<'_, '_>,
+pub(in crate::command) fn initialize(
+    context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &mut Job,
 ) -> Result<(), StoreError> {
-    follow_queued(context, key, job)?;
-    let dead = context.tally.dead(context.txn, &counts_key(key, job), None)?;
+    track_queued(context, key, job)?;
+    let dead = context
+        .tally
+        .dead_letter_count(context.txn, &counts_key(key, job), None)?;
     job.total = job.total.map(|others| others + dead);
-    job.cursor.died = due_before(job);
+    job.cursor.died = due_cutoff(job);
     Ok(())
 }
 
 /// Makes a new job track the first deliveries that are already due. A recovery also tracks those that are waiting
 /// behind an ordering key. No step reschedules these deliveries, but they make up most of the backlog of a failing or
 /// disabled destination. If there are too many for one command, the job records how many deliveries it leaves out.
-pub(in crate::command) fn follow_queued(
-    context: &mut Context<'_, '_>,
+pub(in crate::command) fn track_queued(
+    context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &mut Job,
 ) -> Result<(), StoreError> {
-    if follow_first(context, key, job, u64::MAX)? {
-        let scheduled = context.tally.scheduled(context.txn, &counts_key(key, job))?;
+    if track_first_queued(context, key, job, u64::MAX)? {
+        let scheduled = context
+            .tally
+            .scheduled_count(context.txn, &counts_key(key, job))?;
         let covered = job.total.unwrap_or(job.taken);
         if let Some(outcome) = &mut job.outcome {
             outcome.untracked = scheduled.saturating_sub(covered);
@@ -50,14 +54,14 @@ pub(in crate::command) fn follow_queued(
 
 /// Makes a job track the deliveries that it left out at its start and that are still queued. The leader holds back a
 /// job's steps while many deliveries are due, so only a few are left when the job has scanned the waiting ones.
-pub(super) fn follow_rest(
-    context: &mut Context<'_, '_>,
+pub(super) fn track_remaining(
+    context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &mut Job,
 ) -> Result<(), StoreError> {
     let (untracked, before) = (job.outcome.map_or(0, |outcome| outcome.untracked), job.taken);
     if untracked > 0 {
-        follow_first(context, key, job, untracked)?;
+        track_first_queued(context, key, job, untracked)?;
     }
     if let Some(outcome) = &mut job.outcome {
         outcome.untracked -= job.taken - before;
@@ -65,21 +69,21 @@ pub(super) fn follow_rest(
     Ok(())
 }
 
-/// Makes a job track up to `wanted` of the first queued deliveries. Returns whether the queue was too long to read.
-fn follow_first(
-    context: &mut Context<'_, '_>,
+/// Makes a job track up to `limit` of the first queued deliveries. Returns whether the queue was too long to read.
+fn track_first_queued(
+    context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &mut Job,
-    wanted: u64,
+    limit: u64,
 ) -> Result<bool, StoreError> {
-    let Some(target) = context.target(key.partition, key.tenant, job.destination)? else {
+    let Some(target) = context.destination_context(key.partition, key.tenant, job.destination)? else {
         return Ok(false);
     };
     let queue = target.queue;
     let at = |due: Timestamp| prefix(&[&queue.shard, &queue.tenant, &queue.destination, &due]);
     let all = KeyRange::prefix(&prefix(&[&queue.shard, &queue.tenant, &queue.destination]));
     let due = KeyRange {
-        end: Some(at(due_before(job))),
+        end: Some(at(due_cutoff(job))),
         ..all.clone()
     };
     let behind = KeyRange {
@@ -93,7 +97,7 @@ fn follow_first(
             let has_room = queued.len() < limits::UPKEEP_ROWS_MAX;
             queued.extend(has_room.then_some(row.seq));
             is_cut_short |= !has_room;
-            Ok(more(has_room))
+            Ok(continue_if(has_room))
         })?;
     }
     let mut followed = 0;
@@ -104,16 +108,16 @@ fn follow_first(
             destination: job.destination,
             seq,
         };
-        if followed < wanted
+        if followed < limit
             && let Some(mut delivery) = tables::get(context.txn, &key)?
             && delivery.tracked_by.is_none_or(|by| by.job < job.number)
         {
             if job.retransform {
-                forget_transform(&mut delivery);
+                clear_transform_result(&mut delivery);
             }
-            choose_filtering(&mut delivery, job.refilter);
-            job_outcome::follow(context, &key, &mut delivery, job)?;
-            lifecycle::remember(context, &key, &delivery);
+            set_filtering(&mut delivery, job.refilter);
+            job_outcome::track_delivery(context, &key, &mut delivery, job)?;
+            lifecycle::put_delivery(context, &key, &delivery);
             followed += 1;
         }
     }
@@ -123,7 +127,7 @@ fn follow_first(
 }
 
 /// Returns the time before which a delivery counts as already due for this job.
-fn due_before(job: &Job) -> Timestamp {
+fn due_cutoff(job: &Job) -> Timestamp {
     let margin = match job.kind == JobKind::Recover {
         true => limits::RECOVERY_DUE_WITHIN,
         false => Span::ZERO,
@@ -140,7 +144,7 @@ fn counts_key(key: &JobKey, job: &Job) -> DestinationCountsKey {
 }
 
 /// If `step` is the last step for the waiting deliveries, makes the job continue with the dead letters.
-pub(super) fn then_dead_letters(mut step: Step) -> Step {
+pub(super) fn continue_with_dead_letters(mut step: JobStep) -> JobStep {
     if step.last {
         step.last = false;
         step.cursor = JobCursor {

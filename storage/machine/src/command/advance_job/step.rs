@@ -7,22 +7,22 @@ use pushrail_model::job::JobCursor;
 
 /// The maximum numbers of deliveries that one step may change and read.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Bounds {
+pub(super) struct StepLimits {
     pub(super) taken: usize,
     pub(super) read: usize,
 }
 
 /// The deliveries that one step selected and skipped, and the position that it reached.
-pub(super) struct Step {
+pub(super) struct JobStep {
     pub(super) taken: Vec<DeliveryKey>,
     pub(super) passed: usize,
     pub(super) cursor: JobCursor,
     pub(super) last: bool,
 }
 
-impl Step {
+impl JobStep {
     /// Creates an empty step that starts at `cursor`.
-    pub(super) fn from(cursor: JobCursor) -> Self {
+    pub(super) fn starting_at(cursor: JobCursor) -> Self {
         Self {
             taken: Vec::new(),
             passed: 0,
@@ -32,7 +32,7 @@ impl Step {
     }
 
     /// Whether the step has reached one of its limits.
-    pub(super) fn is_full(&self, bounds: Bounds) -> bool {
+    pub(super) fn is_full(&self, bounds: StepLimits) -> bool {
         self.taken.len() >= bounds.taken || self.taken.len() + self.passed >= bounds.read
     }
 

@@ -5,26 +5,26 @@ use pushrail_model::delivery::{Delivery, DeliveryKey};
 use pushrail_model::job::{Job, JobCursor};
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::command::advance_job::step::{Bounds, Step};
-use crate::context::Context;
-use crate::keys::{DueKey, JobKey, Key, prefix};
-use crate::query::page::just_after;
+use crate::command::advance_job::step::{JobStep, StepLimits};
+use crate::context::ApplyContext;
+use crate::keys::{DueKey, JobKey, TableKey, prefix};
+use crate::query::page::successor_key;
 use crate::store::{KeyRange, StoreError};
-use crate::tables::{self, damaged, more};
+use crate::tables::{self, continue_if, damaged_error};
 
-pub(super) fn look(
-    context: &mut Context<'_, '_>,
+pub(super) fn scan_waiting(
+    context: &mut ApplyContext<'_, '_>,
     key: &JobKey,
     job: &Job,
-    bounds: Bounds,
-) -> Result<Step, StoreError> {
-    let mut step = Step::from(job.cursor);
-    let Some(target) = context.target(key.partition, key.tenant, job.destination)? else {
+    bounds: StepLimits,
+) -> Result<JobStep, StoreError> {
+    let mut step = JobStep::starting_at(job.cursor);
+    let Some(target) = context.destination_context(key.partition, key.tenant, job.destination)? else {
         return Ok(step);
     };
     let queue = target.queue;
-    let of_queue = KeyRange::prefix(&prefix(&[&queue.shard, &queue.tenant, &queue.destination]));
-    let met = just_after(&DueKey::of(queue, job.cursor.died, job.cursor.seq).encode());
+    let queue_range = KeyRange::prefix(&prefix(&[&queue.shard, &queue.tenant, &queue.destination]));
+    let after_cursor = successor_key(&DueKey::new(queue, job.cursor.died, job.cursor.seq).encode());
     // Skip deliveries that are already due.
     let ahead = prefix(&[
         &queue.shard,
@@ -33,8 +33,8 @@ pub(super) fn look(
         &context.now.plus(Span(1)),
     ]);
     let range = KeyRange {
-        start: met.max(ahead),
-        ..of_queue
+        start: after_cursor.max(ahead),
+        ..queue_range
     };
     let read = &*context.txn;
     tables::scan_keys(read, range, |row: DueKey| {
@@ -53,7 +53,7 @@ pub(super) fn look(
             seq: row.seq,
         };
         let Some(found) = tables::get(read, &delivery)? else {
-            return Err(damaged(
+            return Err(damaged_error(
                 DueKey::TABLE,
                 &row.encode(),
                 "the queue lists this delivery, but its row is missing",
@@ -62,18 +62,18 @@ pub(super) fn look(
         // Skip deliveries that this job has already sent. Job numbers only increase, so `>=` also skips those that a
         // later job has sent.
         let is_sent = job.outcome.is_some() && found.tracked_by.is_some_and(|by| by.job >= job.number);
-        if !is_sent && waits_since_before(&found, job.started) {
+        if !is_sent && was_waiting_before(&found, job.started) {
             step.taken.push(delivery);
         } else {
             step.passed += 1;
         }
-        Ok(more(true))
+        Ok(continue_if(true))
     })?;
     Ok(step)
 }
 
 /// Whether the delivery is waiting for a retry after an attempt that began before the job's start time, `started`.
-pub(crate) fn waits_since_before(delivery: &Delivery, started: Timestamp) -> bool {
+pub(crate) fn was_waiting_before(delivery: &Delivery, started: Timestamp) -> bool {
     let last = delivery.marks.last();
     delivery.attempts_made > 0 && last.is_none_or(|last| last.start < started)
 }

@@ -8,40 +8,40 @@ use pushrail_model::ids::{DestinationNo, EventSeq};
 use pushrail_model::job::{Job, JobCursor, JobWindow};
 use pushrail_model::limits;
 
-use crate::command::advance_job::step::{Bounds, Step};
-use crate::keys::{DestinationKey, JobKey, Key, prefix};
-use crate::query::page::just_after;
-use crate::store::{KeyRange, Read, StoreError};
-use crate::tables::{self, more};
+use crate::command::advance_job::step::{JobStep, StepLimits};
+use crate::keys::{DestinationKey, JobKey, TableKey, prefix};
+use crate::query::page::successor_key;
+use crate::store::{KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if};
 
-pub(super) fn look(
-    read: &dyn Read,
+pub(super) fn scan_window(
+    read: &dyn StoreReader,
     key: &JobKey,
     job: &Job,
     window: &JobWindow,
-    bounds: Bounds,
-) -> Result<Step, StoreError> {
-    let mut step = Step::from(job.cursor);
+    bounds: StepLimits,
+) -> Result<JobStep, StoreError> {
+    let mut step = JobStep::starting_at(job.cursor);
     if job.destination != DestinationNo(0) {
-        of_destination(read, key, job.destination, window, bounds, &mut step)?;
+        scan_destination(read, key, job.destination, window, bounds, &mut step)?;
         return Ok(step);
     }
-    let place = DestinationKey {
+    let destination_key = DestinationKey {
         partition: key.partition,
         tenant: key.tenant,
         destination: job.cursor.destination,
     };
-    if tables::get(read, &place)?.is_some_and(|destination| is_served(&destination)) {
-        of_destination(read, key, place.destination, window, bounds, &mut step)?;
+    if tables::get(read, &destination_key)?.is_some_and(|destination| is_included(&destination)) {
+        scan_destination(read, key, destination_key.destination, window, bounds, &mut step)?;
     }
     if step.last {
-        next_destination(read, &place, window, &mut step)?;
+        advance_to_next_destination(read, &destination_key, window, &mut step)?;
     }
     Ok(step)
 }
 
 /// Whether a tenant-wide replay includes this destination.
-pub(crate) fn is_served(destination: &Destination) -> bool {
+pub(crate) fn is_included(destination: &Destination) -> bool {
     destination.state == DestinationState::Active
 }
 
@@ -49,7 +49,7 @@ pub(crate) fn is_served(destination: &Destination) -> bool {
 ///
 /// A private event's delivery is selected only if it is a dead letter. Once the delivery has finished, decrypting the
 /// payload needs a recipient's key, which the cluster does not have.
-pub(crate) fn takes(window: &JobWindow, delivery: &Delivery) -> bool {
+pub(crate) fn is_selected(window: &JobWindow, delivery: &Delivery) -> bool {
     let readable = delivery.content == PayloadState::Plain;
     match delivery.state {
         DeliveryState::Dead { .. } => true,
@@ -65,82 +65,97 @@ pub(crate) fn takes(window: &JobWindow, delivery: &Delivery) -> bool {
     }
 }
 
-fn of_destination(
-    read: &dyn Read,
+fn scan_destination(
+    read: &dyn StoreReader,
     key: &JobKey,
     destination: DestinationNo,
     window: &JobWindow,
-    bounds: Bounds,
-    step: &mut Step,
+    bounds: StepLimits,
+    step: &mut JobStep,
 ) -> Result<(), StoreError> {
-    let place = DestinationKey {
+    let destination_key = DestinationKey {
         partition: key.partition,
         tenant: key.tenant,
         destination,
     };
-    let mut range = range(&place, window);
-    let met = DeliveryKey {
+    let mut range = delivery_range(&destination_key, window);
+    let cursor_key = DeliveryKey {
         partition: key.partition,
         tenant: key.tenant,
         destination,
         seq: step.cursor.seq,
     };
-    range.start = range.start.max(just_after(&met.encode()));
+    range.start = range.start.max(successor_key(&cursor_key.encode()));
     tables::scan(read, range, |delivery: DeliveryKey, row: Delivery| {
         if step.is_full(bounds) {
             return Ok(step.stop());
         }
         step.cursor.seq = delivery.seq;
-        if takes(window, &row) {
+        if is_selected(window, &row) {
             step.taken.push(delivery);
         } else {
             step.passed += 1;
         }
-        Ok(more(true))
+        Ok(continue_if(true))
     })
 }
 
 /// Moves the cursor to the next destination that has deliveries in the time range. The step ends there, so that the
 /// leader can check that destination's backlog before it proposes the next step.
-fn next_destination(
-    read: &dyn Read,
-    behind: &DestinationKey,
+fn advance_to_next_destination(
+    read: &dyn StoreReader,
+    after: &DestinationKey,
     window: &JobWindow,
-    step: &mut Step,
+    step: &mut JobStep,
 ) -> Result<(), StoreError> {
-    let of_tenant = KeyRange::prefix(&prefix(&[&behind.partition, &behind.tenant]));
+    let tenant_range = KeyRange::prefix(&prefix(&[&after.partition, &after.tenant]));
     let range = KeyRange {
-        start: just_after(&behind.encode()),
-        ..of_tenant
+        start: successor_key(&after.encode()),
+        ..tenant_range
     };
-    let mut looked = 0;
-    tables::scan(read, range, |place: DestinationKey, destination: Destination| {
-        step.cursor = JobCursor {
-            seq: EventSeq::ZERO,
-            destination: place.destination,
-            ..JobCursor::default()
-        };
-        looked += 1;
-        let goes_there = is_served(&destination) && has_any(read, &place, window)?;
-        if goes_there || looked >= limits::JOB_STEP_DESTINATIONS_MAX {
-            return Ok(step.stop());
-        }
-        Ok(more(true))
-    })
+    let mut scanned = 0;
+    tables::scan(
+        read,
+        range,
+        |destination_key: DestinationKey, destination: Destination| {
+            step.cursor = JobCursor {
+                seq: EventSeq::ZERO,
+                destination: destination_key.destination,
+                ..JobCursor::default()
+            };
+            scanned += 1;
+            let is_next = is_included(&destination) && has_deliveries(read, &destination_key, window)?;
+            if is_next || scanned >= limits::JOB_STEP_DESTINATIONS_MAX {
+                return Ok(step.stop());
+            }
+            Ok(continue_if(true))
+        },
+    )
 }
 
-fn has_any(read: &dyn Read, place: &DestinationKey, window: &JobWindow) -> Result<bool, StoreError> {
+fn has_deliveries(
+    read: &dyn StoreReader,
+    destination_key: &DestinationKey,
+    window: &JobWindow,
+) -> Result<bool, StoreError> {
     let mut found = false;
-    tables::scan_keys(read, range(place, window), |_: DeliveryKey| {
+    tables::scan_keys(read, delivery_range(destination_key, window), |_: DeliveryKey| {
         found = true;
-        Ok(more(false))
+        Ok(continue_if(false))
     })?;
     Ok(found)
 }
 
 /// Returns the key range of a destination's deliveries in the job's time range.
-pub(crate) fn range(place: &DestinationKey, window: &JobWindow) -> KeyRange {
-    let at = |seq: EventSeq| prefix(&[&place.partition, &place.tenant, &place.destination, &seq]);
+pub(crate) fn delivery_range(destination_key: &DestinationKey, window: &JobWindow) -> KeyRange {
+    let at = |seq: EventSeq| {
+        prefix(&[
+            &destination_key.partition,
+            &destination_key.tenant,
+            &destination_key.destination,
+            &seq,
+        ])
+    };
     KeyRange {
         start: at(window.first),
         end: Some(at(window.end)),

@@ -9,20 +9,20 @@ use pushrail_model::limits;
 use pushrail_model::search::strip_number_sign;
 use pushrail_model::shard::Partition;
 
-use crate::event_index::Term;
+use crate::event_index::SearchTerm;
 use crate::keys::{EventKey, TenantKey, prefix};
-use crate::query::events::search::first;
-use crate::query::events::{Filter, list};
-use crate::query::page::Budget;
-use crate::store::{Direction, KeyRange, Read, StoreError};
-use crate::tables::{self, more};
+use crate::query::events::search::first_match;
+use crate::query::events::{EventFilter, list};
+use crate::query::page::PageBudget;
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if};
 
 /// The maximum number of attribute names under which a value is looked up. Each name costs up to three index seeks.
 const NAMES_MAX: usize = 64;
 
 /// The result of looking for an event's tenant.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Holder {
+pub enum TenantLookup {
     /// This tenant has the event.
     Tenant(TenantId),
     /// No tenant has the event, or its tenant was removed.
@@ -32,56 +32,64 @@ pub enum Holder {
 }
 
 /// Looks for an event in each tenant of the partition that its id names, newest tenant first.
-pub fn holder(read: &dyn Read, id: EventId) -> Result<Holder, StoreError> {
-    let (mut holder, mut probes) = (Holder::Missing, 0);
+pub fn find_tenant(read: &dyn StoreReader, id: EventId) -> Result<TenantLookup, StoreError> {
+    let (mut lookup, mut probes) = (TenantLookup::Missing, 0);
     let tenants = KeyRange::prefix(&prefix(&[&id.partition])).descending();
     tables::scan_keys(read, tenants, |key: TenantKey| {
         if probes == limits::SEARCH_TENANTS_MAX {
-            holder = Holder::TooManyTenants;
-            return Ok(more(false));
+            lookup = TenantLookup::TooManyTenants;
+            return Ok(continue_if(false));
         }
         probes += 1;
-        if !tables::exists(read, &EventKey::of(key.tenant, id))? {
-            return Ok(more(true));
+        if !tables::exists(read, &EventKey::from_id(key.tenant, id))? {
+            return Ok(continue_if(true));
         }
         let tenant = tables::get(read, &key)?.filter(|tenant| tenant.removed.is_none());
-        holder = tenant.map_or(Holder::Missing, |tenant| Holder::Tenant(tenant.id));
-        Ok(more(false))
+        lookup = tenant.map_or(TenantLookup::Missing, |tenant| TenantLookup::Tenant(tenant.id));
+        Ok(continue_if(false))
     })?;
-    Ok(holder)
+    Ok(lookup)
 }
 
 /// Returns the queries, such as `order=17`, that match indexed events for `text`, a value without an attribute name.
 /// The search index is keyed by name and value, so the value is looked up under each attribute name of the tenant's
 /// newest events.
 pub fn indexed_queries(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
     text: &str,
 ) -> Result<Vec<String>, StoreError> {
-    let mut budget = Budget {
+    let mut budget = PageBudget {
         rows: limits::LIST_READS_MAX,
         reads: limits::LIST_READS_MAX,
     };
     let mut names = BTreeSet::new();
     let note = |event: Event| {
-        let room = NAMES_MAX - names.len();
-        names.extend(event.new.details.attributes.into_keys().take(room));
+        let remaining = NAMES_MAX - names.len();
+        names.extend(event.new.details.attributes.into_keys().take(remaining));
         Some(())
     };
-    let any = Filter::default();
-    list(read, of, &any, Direction::Descending, None, &mut budget, note)?;
+    let any = EventFilter::default();
+    list(
+        read,
+        tenant_key,
+        &any,
+        Direction::Descending,
+        None,
+        &mut budget,
+        note,
+    )?;
 
-    let all = KeyRange::prefix(&prefix(&[&of.0, &of.1]));
+    let all = KeyRange::prefix(&prefix(&[&tenant_key.0, &tenant_key.1]));
     let lowercase = text.to_ascii_lowercase();
     let mut queries = Vec::new();
     for value in BTreeSet::from([text, strip_number_sign(text), lowercase.as_str()]) {
         for name in &names {
-            if first(read, of, Term::Attribute(name, value).hash(), &all)?.is_some() {
+            if first_match(read, tenant_key, SearchTerm::Attribute(name, value).hash(), &all)?.is_some() {
                 queries.push(format!("{name}={value}"));
             }
         }
-        if first(read, of, Term::IdempotencyKey(value).hash(), &all)?.is_some() {
+        if first_match(read, tenant_key, SearchTerm::IdempotencyKey(value).hash(), &all)?.is_some() {
             queries.push(format!("key:{value}"));
         }
     }

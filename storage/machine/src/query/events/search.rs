@@ -5,24 +5,24 @@ use pushrail_model::event::Event;
 use pushrail_model::ids::{EventId, EventSeq, TenantNo};
 use pushrail_model::shard::Partition;
 
-use crate::keys::{EventIndexKey, EventKey, Key, prefix};
-use crate::query::events::Candidate;
-use crate::query::page::{Look, behind, just_after, under};
-use crate::store::{Direction, KeyRange, Read, StoreError};
-use crate::tables::{self, events, more};
+use crate::keys::{EventIndexKey, EventKey, TableKey, prefix};
+use crate::query::events::MatchResult;
+use crate::query::page::{PageBuilder, range_after_cursor, replace_prefix, successor_key};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader};
+use crate::tables::{self, continue_if, events};
 
 /// Collects the events in `range`, a range of event keys, that are indexed under all `hashes`. Returns whether the page
 /// ended within the range.
 pub(super) fn search<T>(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
     hashes: &[u64],
     mut range: KeyRange,
-    look: &mut Look<'_, T>,
-    show: &mut impl FnMut(Event, &mut Look<'_, T>) -> Result<Candidate<T>, StoreError>,
+    builder: &mut PageBuilder<'_, T>,
+    to_row: &mut impl FnMut(Event, &mut PageBuilder<'_, T>) -> Result<MatchResult<T>, StoreError>,
 ) -> Result<bool, StoreError> {
     let key_of = |seq| {
-        let (partition, tenant) = of;
+        let (partition, tenant) = tenant_key;
         EventKey {
             partition,
             tenant,
@@ -30,47 +30,47 @@ pub(super) fn search<T>(
         }
         .encode()
     };
-    while let Some((nearest, farthest)) = next(read, of, hashes, &range, look)? {
-        if look.is_over() {
-            look.cut();
+    while let Some((nearest, farthest)) = next_match_bounds(read, tenant_key, hashes, &range, builder)? {
+        if builder.is_exhausted() {
+            builder.mark_truncated();
             return Ok(true);
         }
         if nearest != farthest {
-            look.passed(key_of(nearest));
-            range = from(range, key_of(farthest));
+            builder.set_cursor(key_of(nearest));
+            range = range_from(range, key_of(farthest));
             continue;
         }
         let key = key_of(nearest);
         let id = EventId {
-            partition: of.0,
+            partition: tenant_key.0,
             seq: nearest,
         };
-        let event = events::get(read, of.1, id)?;
+        let event = events::get(read, tenant_key.1, id)?;
         let bytes = event.as_ref().map_or(0, |event| event.new.payload.bytes.len());
         let candidate = match event {
-            Some(event) => show(event, look)?,
-            None => Candidate::Unwanted,
+            Some(event) => to_row(event, builder)?,
+            None => MatchResult::NoMatch,
         };
         let row = match candidate {
-            Candidate::Row(row) => Some(row),
-            Candidate::Unwanted => None,
-            Candidate::NoRoom => {
-                look.cut();
+            MatchResult::Row(row) => Some(row),
+            MatchResult::NoMatch => None,
+            MatchResult::PageFull => {
+                builder.mark_truncated();
                 return Ok(true);
             }
         };
-        range = behind(range, Some(&key));
-        look.at_value(key, bytes, row);
+        range = range_after_cursor(range, Some(&key));
+        builder.record_sized_row(key, bytes, row);
     }
     Ok(false)
 }
 
 /// Returns the rest of `range` from `key` on, including `key`.
-fn from(range: KeyRange, key: Vec<u8>) -> KeyRange {
+fn range_from(range: KeyRange, key: Vec<u8>) -> KeyRange {
     match range.direction {
         Direction::Ascending => KeyRange { start: key, ..range },
         Direction::Descending => KeyRange {
-            end: Some(just_after(&key)),
+            end: Some(successor_key(&key)),
             ..range
         },
     }
@@ -79,17 +79,17 @@ fn from(range: KeyRange, key: Vec<u8>) -> KeyRange {
 /// Finds the first event in `range` for each hash, and returns the earliest and the latest of those events in scan
 /// order. No event before the latest can match all hashes. If the earliest and the latest are the same event, that
 /// event matches. Returns `None` if no match is left.
-fn next<T>(
-    read: &dyn Read,
-    of: (Partition, TenantNo),
+fn next_match_bounds<T>(
+    read: &dyn StoreReader,
+    tenant_key: (Partition, TenantNo),
     hashes: &[u64],
     range: &KeyRange,
-    look: &mut Look<'_, T>,
+    builder: &mut PageBuilder<'_, T>,
 ) -> Result<Option<(EventSeq, EventSeq)>, StoreError> {
     let mut firsts = Vec::with_capacity(hashes.len());
     for &hash in hashes {
-        look.read(0);
-        match first(read, of, hash, range)? {
+        builder.charge_read(0);
+        match first_match(read, tenant_key, hash, range)? {
             Some(seq) => firsts.push(seq),
             None => return Ok(None),
         }
@@ -102,21 +102,21 @@ fn next<T>(
 }
 
 /// Returns the first event in `range` that is indexed under `hash`.
-pub(super) fn first(
-    read: &dyn Read,
+pub(super) fn first_match(
+    read: &dyn StoreReader,
     (partition, tenant): (Partition, TenantNo),
     hash: u64,
     range: &KeyRange,
 ) -> Result<Option<EventSeq>, StoreError> {
-    let of_tenant = prefix(&[&partition, &tenant]);
-    let of_hash = prefix(&[&partition, &tenant, &hash]);
-    let range = under(range, &of_tenant, &of_hash);
+    let tenant_prefix = prefix(&[&partition, &tenant]);
+    let hash_prefix = prefix(&[&partition, &tenant, &hash]);
+    let range = replace_prefix(range, &tenant_prefix, &hash_prefix);
     let mut found = None;
     if !range.is_empty() {
         read.scan(EventIndexKey::TABLE, range, &mut |key, _| {
-            let key: EventIndexKey = tables::key_of(key)?;
+            let key: EventIndexKey = tables::decode_key(key)?;
             found = Some(key.seq);
-            Ok(more(false))
+            Ok(continue_if(false))
         })?;
     }
     Ok(found)

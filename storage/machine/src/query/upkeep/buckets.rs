@@ -7,47 +7,50 @@ use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::Timestamp;
 
-use crate::command::{Bucketed, DropBuckets};
+use crate::command::{BucketKind, DropBuckets};
 use crate::keys::{
-    AttemptByTenantKey, AttemptsByRecordKey, KeptKeyExpiryKey, Key, MinuteCountsKey, RequestExpiryKey, prefix,
+    AttemptByTenantKey, AttemptsByRecordKey, IdempotencyExpiryKey, MinuteCountsKey, RequestExpiryKey,
+    TableKey, prefix,
 };
-use crate::query::upkeep::Keeper;
+use crate::query::upkeep::TenantRetention;
 use crate::retention;
-use crate::store::{KeyRange, Read, StoreError, prefix_end};
+use crate::store::{KeyRange, StoreError, StoreReader, prefix_end};
 use crate::tables;
 
 /// Returns up to `limit` commands that delete expired buckets (days or hours) of the kind `rows`, oldest first, for the
-/// tenants in `keepers`. Each bucket gets one command per partition, or several if the partition has many tenants.
-pub fn over(
-    read: &dyn Read,
-    rows: Bucketed,
-    keepers: &[Keeper],
+/// tenants in `retentions`. Each bucket gets one command per partition, or several if the partition has many tenants.
+pub fn find_expired(
+    read: &dyn StoreReader,
+    rows: BucketKind,
+    retentions: &[TenantRetention],
     now: Timestamp,
     limit: usize,
 ) -> Result<Vec<DropBuckets>, StoreError> {
-    if matches!(rows, Bucketed::Requests | Bucketed::Minutes) {
-        return of_all_over(read, rows, now, limit);
+    if matches!(rows, BucketKind::Requests | BucketKind::Minutes) {
+        return find_expired_shared(read, rows, now, limit);
     }
     let mut found = Vec::new();
-    let shortest = keepers
+    let shortest = retentions
         .iter()
-        .map(|keeper| retention::kept(rows, &keeper.retention));
+        .map(|tenant_retention| retention::retention_period(rows, &tenant_retention.retention));
     let Some(last) = shortest
         .min()
-        .and_then(|shortest| retention::last_bucket(rows, shortest, now))
+        .and_then(|shortest| retention::last_expired_bucket(rows, shortest, now))
     else {
         return Ok(found);
     };
     let mut next = first_bucket(read, rows, 0)?;
     while let Some(bucket) = next.filter(|bucket| *bucket <= last) {
-        let over: Vec<_> = keepers
+        let expired: Vec<_> = retentions
             .iter()
-            .filter(|keeper| retention::bucket_over(rows, bucket, &keeper.retention, now))
-            .map(|keeper| (keeper.partition, keeper.tenant))
+            .filter(|tenant_retention| {
+                retention::is_bucket_expired(rows, bucket, &tenant_retention.retention, now)
+            })
+            .map(|tenant_retention| (tenant_retention.partition, tenant_retention.tenant))
             .collect();
-        let holders = holders(read, rows, bucket, &over)?;
-        for of_partition in holders.chunk_by(|one, other| one.0 == other.0) {
-            for tenants in of_partition.chunks(limits::UPKEEP_TENANTS_MAX) {
+        let with_rows = tenants_with_rows(read, rows, bucket, &expired)?;
+        for partition_tenants in with_rows.chunk_by(|previous, other| previous.0 == other.0) {
+            for tenants in partition_tenants.chunks(limits::UPKEEP_TENANTS_MAX) {
                 if found.len() >= limit {
                     return Ok(found);
                 }
@@ -66,15 +69,15 @@ pub fn over(
 
 /// Returns the commands that delete expired request results or per-minute counters, one per hour and partition. These
 /// rows have the same retention for all tenants, including removed tenants.
-fn of_all_over(
-    read: &dyn Read,
-    rows: Bucketed,
+fn find_expired_shared(
+    read: &dyn StoreReader,
+    rows: BucketKind,
     now: Timestamp,
     limit: usize,
 ) -> Result<Vec<DropBuckets>, StoreError> {
     let mut found: Vec<DropBuckets> = Vec::new();
-    let kept = retention::kept(rows, &Retention::default());
-    let Some(last) = retention::last_bucket(rows, kept, now) else {
+    let kept = retention::retention_period(rows, &Retention::default());
+    let Some(last) = retention::last_expired_bucket(rows, kept, now) else {
         return Ok(found);
     };
     let mut start = Some(Vec::new());
@@ -84,7 +87,7 @@ fn of_all_over(
             ..KeyRange::prefix(&[])
         };
         let Some((bucket, partition)) =
-            first_of_all(read, rows, range)?.filter(|(bucket, _)| *bucket <= last)
+            first_shared_bucket(read, rows, range)?.filter(|(bucket, _)| *bucket <= last)
         else {
             break;
         };
@@ -100,38 +103,44 @@ fn of_all_over(
     Ok(found)
 }
 
-fn first_of_all(
-    read: &dyn Read,
-    rows: Bucketed,
+fn first_shared_bucket(
+    read: &dyn StoreReader,
+    rows: BucketKind,
     range: KeyRange,
 ) -> Result<Option<(u32, Partition)>, StoreError> {
     let mut first = None;
-    if rows == Bucketed::Minutes {
+    if rows == BucketKind::Minutes {
         tables::scan_keys(read, range, |key: MinuteCountsKey| {
             first = Some((key.hour, key.partition));
-            Ok(tables::more(false))
+            Ok(tables::continue_if(false))
         })?;
     } else {
         tables::scan_keys(read, range, |key: RequestExpiryKey| {
             first = Some((key.hour, key.partition));
-            Ok(tables::more(false))
+            Ok(tables::continue_if(false))
         })?;
     }
     Ok(first)
 }
 
-type Holder = (Partition, TenantNo);
+type TenantRef = (Partition, TenantNo);
 
-/// Returns the tenants in `over` that have rows in `bucket`. `over` must be in key order.
+/// Returns the tenants in `expired` that have rows in `bucket`. `expired` must be in key order.
 ///
 /// The search alternates between two moves: it seeks in the table to the next listed tenant, and it skips ahead in
-/// `over` to the tenant that the seek found. The number of seeks therefore depends on whichever of the two has fewer
+/// `expired` to the tenant that the seek found. The number of seeks therefore depends on whichever of the two has fewer
 /// tenants.
-fn holders(read: &dyn Read, rows: Bucketed, bucket: u32, over: &[Holder]) -> Result<Vec<Holder>, StoreError> {
+fn tenants_with_rows(
+    read: &dyn StoreReader,
+    rows: BucketKind,
+    bucket: u32,
+    expired: &[TenantRef],
+) -> Result<Vec<TenantRef>, StoreError> {
     let mut found = Vec::new();
-    let mut rest = over;
+    let mut rest = expired;
     while let Some((partition, tenant)) = rest.first() {
-        let Some(holder) = holder_from(read, rows, bucket, prefix(&[&bucket, partition, tenant]))? else {
+        let Some(holder) = next_tenant_in_bucket(read, rows, bucket, prefix(&[&bucket, partition, tenant]))?
+        else {
             break;
         };
         rest = &rest[rest.partition_point(|other| *other < holder)..];
@@ -144,57 +153,61 @@ fn holders(read: &dyn Read, rows: Bucketed, bucket: u32, over: &[Holder]) -> Res
 }
 
 /// Returns the first non-empty bucket at or after `bucket`.
-fn first_bucket(read: &dyn Read, rows: Bucketed, bucket: u32) -> Result<Option<u32>, StoreError> {
+fn first_bucket(read: &dyn StoreReader, rows: BucketKind, bucket: u32) -> Result<Option<u32>, StoreError> {
     let range = KeyRange {
         start: prefix(&[&bucket]),
         ..KeyRange::prefix(&[])
     };
-    Ok(first(read, rows, range)?.map(|(bucket, _)| bucket))
+    Ok(first_bucket_and_tenant(read, rows, range)?.map(|(bucket, _)| bucket))
 }
 
-fn holder_from(
-    read: &dyn Read,
-    rows: Bucketed,
+fn next_tenant_in_bucket(
+    read: &dyn StoreReader,
+    rows: BucketKind,
     bucket: u32,
     start: Vec<u8>,
-) -> Result<Option<Holder>, StoreError> {
+) -> Result<Option<TenantRef>, StoreError> {
     let range = KeyRange {
         start,
         ..KeyRange::prefix(&prefix(&[&bucket]))
     };
-    Ok(first(read, rows, range)?.map(|(_, holder)| holder))
+    Ok(first_bucket_and_tenant(read, rows, range)?.map(|(_, holder)| holder))
 }
 
-fn first(read: &dyn Read, rows: Bucketed, range: KeyRange) -> Result<Option<(u32, Holder)>, StoreError> {
+fn first_bucket_and_tenant(
+    read: &dyn StoreReader,
+    rows: BucketKind,
+    range: KeyRange,
+) -> Result<Option<(u32, TenantRef)>, StoreError> {
     Ok(match rows {
         // Check both the index by start time and the index by recording time. An attempt that starts before midnight
         // and is recorded after it may be the tenant's only row on the second day.
-        Bucketed::Attempts => {
-            let begun = first_key(read, range.clone(), |key: AttemptByTenantKey| {
+        BucketKind::Attempts => {
+            let started = first_key(read, range.clone(), |key: AttemptByTenantKey| {
                 (key.day, (key.partition, key.tenant))
             })?;
             let recorded = first_key(read, range, |key: AttemptsByRecordKey| {
                 (key.day, (key.partition, key.tenant))
             })?;
-            begun.into_iter().chain(recorded).min()
+            started.into_iter().chain(recorded).min()
         }
-        Bucketed::IdempotencyKeys => first_key(read, range, |key: KeptKeyExpiryKey| {
+        BucketKind::IdempotencyKeys => first_key(read, range, |key: IdempotencyExpiryKey| {
             (key.hour, (key.partition, key.tenant))
         })?,
-        // Request results and per-minute counters are not deleted per tenant. `of_all_over` handles them.
-        Bucketed::Requests | Bucketed::Minutes => None,
+        // Request results and per-minute counters are not deleted per tenant. `find_expired_shared` handles them.
+        BucketKind::Requests | BucketKind::Minutes => None,
     })
 }
 
-fn first_key<K: Key, T>(
-    read: &dyn Read,
+fn first_key<K: TableKey, T>(
+    read: &dyn StoreReader,
     range: KeyRange,
-    of: impl Fn(K) -> T,
+    extract: impl Fn(K) -> T,
 ) -> Result<Option<T>, StoreError> {
     let mut found = None;
     tables::scan_keys(read, range, |key| {
-        found = Some(of(key));
-        Ok(tables::more(false))
+        found = Some(extract(key));
+        Ok(tables::continue_if(false))
     })?;
     Ok(found)
 }

@@ -10,61 +10,68 @@ use pushrail_model::time::Timestamp;
 use crate::codec::decode_event;
 use crate::command::{DropEvents, EventIndexRow};
 use crate::format;
-use crate::keys::{EventCursorKey, EventKey, Key, prefix};
-use crate::query::upkeep::Keeper;
+use crate::keys::{EventCursorKey, EventKey, TableKey, prefix};
+use crate::query::upkeep::TenantRetention;
 use crate::retention;
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables::retained::EventCursor;
-use crate::tables::{self, unreadable};
+use crate::tables::{self, unreadable_error};
 
 /// Returns a command that deletes a tenant's oldest expired events, up to the command's size limits, or `None` if no
 /// event has expired. Events are sorted by acceptance time, so the scan stops at the first event that has not expired.
-pub fn over(read: &dyn Read, keeper: &Keeper, now: Timestamp) -> Result<Option<DropEvents>, StoreError> {
+pub fn find_expired(
+    read: &dyn StoreReader,
+    tenant_retention: &TenantRetention,
+    now: Timestamp,
+) -> Result<Option<DropEvents>, StoreError> {
     let cursor = EventCursorKey {
-        partition: keeper.partition,
-        tenant: keeper.tenant,
+        partition: tenant_retention.partition,
+        tenant: tenant_retention.tenant,
     };
     let EventCursor(from) = tables::get(read, &cursor)?.unwrap_or_default();
     let range = KeyRange {
-        start: prefix(&[&keeper.partition, &keeper.tenant, &from]),
-        ..KeyRange::prefix(&prefix(&[&keeper.partition, &keeper.tenant]))
+        start: prefix(&[&tenant_retention.partition, &tenant_retention.tenant, &from]),
+        ..KeyRange::prefix(&prefix(&[&tenant_retention.partition, &tenant_retention.tenant]))
     };
     let mut events = Vec::new();
     let mut destinations = BTreeSet::new();
     let mut index = Vec::new();
-    let indexed = format::present(read)? >= FORMAT_V2;
+    let indexed = format::current(read)? >= FORMAT_V2;
     let (mut rows, mut bytes) = (0, 0);
     read.scan(EventKey::TABLE, range, &mut |key, value| {
-        let place: EventKey = tables::key_of(key)?;
+        let event_key: EventKey = tables::decode_key(key)?;
         let id = EventId {
-            partition: place.partition,
-            seq: place.seq,
+            partition: event_key.partition,
+            seq: event_key.seq,
         };
         let event = decode_event(id, bytes::Bytes::copy_from_slice(value))
-            .map_err(|error| unreadable(EventKey::TABLE, key, &error))?;
-        let goes_to = &event.new.destinations;
-        let added = goes_to.iter().filter(|to| !destinations.contains(*to)).count();
-        let found_by: Vec<_> = match indexed {
-            true => EventIndexRow::of(events.len(), &event.new).collect(),
+            .map_err(|error| unreadable_error(EventKey::TABLE, key, &error))?;
+        let event_destinations = &event.new.destinations;
+        let added = event_destinations
+            .iter()
+            .filter(|to| !destinations.contains(*to))
+            .count();
+        let index_rows: Vec<_> = match indexed {
+            true => EventIndexRow::for_event(events.len(), &event.new).collect(),
             false => Vec::new(),
         };
-        rows += goes_to.len() + found_by.len();
+        rows += event_destinations.len() + index_rows.len();
         bytes += value.len();
         let fits = events.is_empty()
             || (destinations.len() + added <= limits::UPKEEP_DESTINATIONS_MAX
                 && rows <= limits::UPKEEP_ROWS_MAX
                 && bytes <= limits::UPKEEP_BYTES_MAX);
-        if !fits || !retention::event_over(event.accepted, &keeper.retention, now) {
-            return Ok(tables::more(false));
+        if !fits || !retention::is_event_expired(event.accepted, &tenant_retention.retention, now) {
+            return Ok(tables::continue_if(false));
         }
-        destinations.extend(goes_to.iter().copied());
-        events.push(place.seq);
-        index.extend(found_by);
-        Ok(tables::more(events.len() < limits::UPKEEP_EVENTS_MAX))
+        destinations.extend(event_destinations.iter().copied());
+        events.push(event_key.seq);
+        index.extend(index_rows);
+        Ok(tables::continue_if(events.len() < limits::UPKEEP_EVENTS_MAX))
     })?;
     Ok((!events.is_empty()).then(|| DropEvents {
-        partition: keeper.partition,
-        tenant: keeper.tenant,
+        partition: tenant_retention.partition,
+        tenant: tenant_retention.tenant,
         from,
         events,
         destinations: destinations.into_iter().collect(),

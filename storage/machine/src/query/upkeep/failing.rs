@@ -10,17 +10,17 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::keys::{DestinationCountsKey, DestinationKey};
-use crate::query::stats::{self, Scope};
-use crate::store::{KeyRange, Read, StoreError};
+use crate::query::stats::{self, StatsScope};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
 /// The number of intervals into which the latest `disable_after` period is split. A destination is disabled only if
 /// each interval contains a failure, so that two failures far apart are not mistaken for a continuous outage.
-const PARTS: u64 = 5;
+const INTERVALS: u64 = 5;
 
 /// A destination to disable.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Failing {
+pub struct FailingDestination {
     /// The tenant's partition.
     pub partition: Partition,
     /// The tenant.
@@ -36,7 +36,10 @@ pub struct Failing {
 }
 
 /// Returns all destinations that should be disabled at `now`.
-pub fn too_long(read: &dyn Read, now: Timestamp) -> Result<Vec<Failing>, StoreError> {
+pub fn find_to_disable(
+    read: &dyn StoreReader,
+    now: Timestamp,
+) -> Result<Vec<FailingDestination>, StoreError> {
     let mut candidates = Vec::new();
     let latest_start = now.minus(limits::DISABLE_AFTER_MIN);
     tables::scan(
@@ -53,24 +56,24 @@ pub fn too_long(read: &dyn Read, now: Timestamp) -> Result<Vec<Failing>, StoreEr
             {
                 candidates.push((key, since, counts.latest.last_failure));
             }
-            Ok(tables::more(true))
+            Ok(tables::continue_if(true))
         },
     )?;
     let mut found = Vec::new();
     for (key, since, last) in candidates {
-        let place = DestinationKey {
+        let destination_key = DestinationKey {
             partition: key.partition,
             tenant: key.tenant,
             destination: key.destination,
         };
-        let destination: Option<Destination> = tables::get(read, &place)?;
+        let destination: Option<Destination> = tables::get(read, &destination_key)?;
         let after = destination
             .filter(|destination| destination.state == DestinationState::Active)
             .and_then(|destination| destination.spec.effective_disable_after());
         if let Some(after) = after.filter(|after| since <= now.minus(*after))
-            && failed_throughout(read, &place, now.minus(after), now)?
+            && has_failed_throughout(read, &destination_key, now.minus(after), now)?
         {
-            found.push(Failing {
+            found.push(FailingDestination {
                 partition: key.partition,
                 tenant: key.tenant,
                 destination: key.destination,
@@ -83,23 +86,23 @@ pub fn too_long(read: &dyn Read, now: Timestamp) -> Result<Vec<Failing>, StoreEr
     Ok(found)
 }
 
-/// Splits the time from `since` to `until` into `PARTS` intervals, and returns whether the destination had a failed
+/// Splits the time from `since` to `until` into `INTERVALS` intervals, and returns whether the destination had a failed
 /// attempt in each.
-fn failed_throughout(
-    read: &dyn Read,
-    place: &DestinationKey,
+fn has_failed_throughout(
+    read: &dyn StoreReader,
+    destination_key: &DestinationKey,
     since: Timestamp,
     until: Timestamp,
 ) -> Result<bool, StoreError> {
-    let scope = Scope {
-        tenant: Some((place.partition, place.tenant)),
-        destination: Some(place.destination),
+    let scope = StatsScope {
+        tenant: Some((destination_key.partition, destination_key.tenant)),
+        destination: Some(destination_key.destination),
     };
-    let length = (until.since(since).0 / PARTS).max(1);
+    let length = (until.since(since).0 / INTERVALS).max(1);
     let mut next = 0;
-    stats::minutes(read, scope, since, until, |minute| {
-        let part = minute.begins.since(since).0 / length;
-        if minute.counted.failed > 0 && part == next {
+    stats::scan_minutes(read, scope, since, until, |minute| {
+        let part = minute.starts_at.since(since).0 / length;
+        if minute.counts.failed > 0 && part == next {
             next += 1;
         }
         match part <= next {
@@ -107,5 +110,5 @@ fn failed_throughout(
             false => ControlFlow::Break(()),
         }
     })?;
-    Ok(next >= PARTS)
+    Ok(next >= INTERVALS)
 }

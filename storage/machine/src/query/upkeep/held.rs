@@ -11,12 +11,12 @@ use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::command::RecordAttempts;
 use crate::keys::DestinationKey;
-use crate::query::upkeep::Keeper;
+use crate::query::upkeep::TenantRetention;
 use crate::query::{assignment, due};
-use crate::store::{KeyRange, Read, StoreError};
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
 
-const WHY: &str =
+const FAILURE_MESSAGE: &str =
     "the destination stayed disabled for as long as the tenant's retention period for dead letters";
 
 /// Returns commands that turn deliveries at disabled destinations into dead letters. A delivery qualifies once it has
@@ -24,9 +24,9 @@ const WHY: &str =
 ///
 /// Each command covers one destination, and records a failed attempt for each delivery as if `node` had made it. The
 /// commands cover at most [`limits::COMMAND_ATTEMPTS_MAX`] deliveries in total, so more may remain.
-pub fn over(
-    read: &dyn Read,
-    keepers: &[Keeper],
+pub fn find_expired(
+    read: &dyn StoreReader,
+    retentions: &[TenantRetention],
     now: Timestamp,
     node: NodeId,
 ) -> Result<Vec<RecordAttempts>, StoreError> {
@@ -38,18 +38,21 @@ pub fn over(
             if let (DestinationState::Disabled { .. }, Some(since)) = (&row.state, row.held_since) {
                 disabled.push((key, row.shard, since));
             }
-            Ok(tables::more(true))
+            Ok(tables::continue_if(true))
         },
     )?;
     let mut left = limits::COMMAND_ATTEMPTS_MAX;
     let mut commands = Vec::new();
     for (key, shard, since) in disabled {
-        let keeper = keepers.binary_search_by_key(&(key.partition, key.tenant), |keeper| {
-            (keeper.partition, keeper.tenant)
-        });
-        let retention = keeper.map(|at| keepers[at].retention).unwrap_or_default();
+        let tenant_retention = retentions
+            .binary_search_by_key(&(key.partition, key.tenant), |tenant_retention| {
+                (tenant_retention.partition, tenant_retention.tenant)
+            });
+        let retention = tenant_retention
+            .map(|at| retentions[at].retention)
+            .unwrap_or_default();
         let kept = retention.dead_letters();
-        let Some(ownership) = assignment::of(read, shard)?.filter(|_| since <= now.minus(kept)) else {
+        let Some(ownership) = assignment::for_shard(read, shard)?.filter(|_| since <= now.minus(kept)) else {
             continue;
         };
         let queue = QueueKey {
@@ -59,8 +62,8 @@ pub fn over(
         };
         let first = (Timestamp::ZERO, EventSeq::ZERO);
         let mut attempts = Vec::new();
-        for (_, seq) in due::after(read, queue, first, now.minus(kept), left)? {
-            let Some(due) = due::dispatch(read, queue, seq)? else {
+        for (_, seq) in due::list_after(read, queue, first, now.minus(kept), left)? {
+            let Some(due) = due::load_for_dispatch(read, queue, seq)? else {
                 continue;
             };
             attempts.push(Attempt {
@@ -78,10 +81,10 @@ pub fn over(
                     cause: Cause::Expired,
                     disables: false,
                     slow_down: false,
-                    why: WHY.to_owned(),
+                    why: FAILURE_MESSAGE.to_owned(),
                 }),
                 observed: Observed {
-                    detail: WHY.to_owned(),
+                    detail: FAILURE_MESSAGE.to_owned(),
                     ..Observed::default()
                 },
                 verdict: Verdict::DeadLetter(DeathReason::WindowExhausted),

@@ -9,17 +9,17 @@ use pushrail_model::time::Timestamp;
 
 use crate::command::{DropRetained, EventIndexRow};
 use crate::format;
-use crate::keys::{EventKey, Key, RetainedKey, prefix};
-use crate::query::page::behind;
-use crate::query::upkeep::Keeper;
-use crate::retention::Need;
-use crate::store::{KeyRange, Read, StoreError};
+use crate::keys::{EventKey, RetainedEventKey, TableKey, prefix};
+use crate::query::page::range_after_cursor;
+use crate::query::upkeep::TenantRetention;
+use crate::retention::RetentionNeed;
+use crate::store::{KeyRange, StoreError, StoreReader};
 use crate::tables;
-use crate::tables::retained::Retained;
+use crate::tables::retained::RetainedEvent;
 
 /// The result of examining some of a tenant's retained events.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Looked {
+pub struct RetainedScan {
     /// The command that deletes the events or payloads that are no longer needed, or `None` if all are still needed.
     pub command: Option<DropRetained>,
     /// The position after which the next call continues, or `None` if no events remain.
@@ -28,16 +28,20 @@ pub struct Looked {
 
 /// Examines up to `limit` of a tenant's events that were kept past their retention, starting after `after`. It reads
 /// one row per delivery. An event's own row is read only if the event or its payload can be deleted.
-pub fn look(
-    read: &dyn Read,
-    keeper: &Keeper,
+pub fn scan_retained(
+    read: &dyn StoreReader,
+    tenant_retention: &TenantRetention,
     after: Option<EventSeq>,
     limit: usize,
     now: Timestamp,
-) -> Result<Looked, StoreError> {
-    let of_tenant = KeyRange::prefix(&prefix(&[&keeper.partition, &keeper.tenant]));
-    let after = after.map(|seq| prefix(&[&keeper.partition, &keeper.tenant, &seq]));
-    let rows = tables::rows::<RetainedKey>(read, behind(of_tenant, after.as_deref()), limit)?;
+) -> Result<RetainedScan, StoreError> {
+    let tenant_range = KeyRange::prefix(&prefix(&[&tenant_retention.partition, &tenant_retention.tenant]));
+    let after = after.map(|seq| prefix(&[&tenant_retention.partition, &tenant_retention.tenant, &seq]));
+    let rows = tables::read_rows::<RetainedEventKey>(
+        read,
+        range_after_cursor(tenant_range, after.as_deref()),
+        limit,
+    )?;
     let next = rows
         .last()
         .filter(|_| rows.len() >= limit)
@@ -46,10 +50,10 @@ pub fn look(
     let (mut deliveries, mut bytes) = (0, 0);
     let mut last = None;
     for (key, retained) in rows {
-        let need = need(read, keeper, &key, &retained, now)?;
-        if need == Need::Nothing || (need == Need::Record && !retained.stripped) {
+        let need = retention_need(read, tenant_retention, &key, &retained, now)?;
+        if need == RetentionNeed::Nothing || (need == RetentionNeed::Metadata && !retained.stripped) {
             deliveries += retained.destinations.len();
-            if need == Need::Record {
+            if need == RetentionNeed::Metadata {
                 bytes += event_bytes(read, &key)?;
             }
             let fits = events.is_empty()
@@ -58,8 +62,8 @@ pub fn look(
                     && bytes <= limits::UPKEEP_BYTES_MAX);
             if !fits {
                 // The command is full. Return a cursor that makes the next call start with this event.
-                return Ok(Looked {
-                    command: command(read, keeper, events)?,
+                return Ok(RetainedScan {
+                    command: drop_command_if_any(read, tenant_retention, events)?,
                     next: last,
                 });
             }
@@ -67,13 +71,13 @@ pub fn look(
         }
         last = Some(key.seq);
     }
-    Ok(Looked {
-        command: command(read, keeper, events)?,
+    Ok(RetainedScan {
+        command: drop_command_if_any(read, tenant_retention, events)?,
         next,
     })
 }
 
-fn event_bytes(read: &dyn Read, key: &RetainedKey) -> Result<usize, StoreError> {
+fn event_bytes(read: &dyn StoreReader, key: &RetainedEventKey) -> Result<usize, StoreError> {
     let event = EventKey {
         partition: key.partition,
         tenant: key.tenant,
@@ -84,35 +88,37 @@ fn event_bytes(read: &dyn Read, key: &RetainedKey) -> Result<usize, StoreError> 
 }
 
 /// Counts a tenant's retained events. It reads one row for each.
-pub fn count(read: &dyn Read, keeper: &Keeper) -> Result<usize, StoreError> {
-    let of_tenant = KeyRange::prefix(&prefix(&[&keeper.partition, &keeper.tenant]));
-    Ok(tables::rows::<RetainedKey>(read, of_tenant, usize::MAX)?.len())
+pub fn count(read: &dyn StoreReader, tenant_retention: &TenantRetention) -> Result<usize, StoreError> {
+    let tenant_range = KeyRange::prefix(&prefix(&[&tenant_retention.partition, &tenant_retention.tenant]));
+    Ok(tables::read_rows::<RetainedEventKey>(read, tenant_range, usize::MAX)?.len())
 }
 
-fn command(
-    read: &dyn Read,
-    keeper: &Keeper,
+fn drop_command_if_any(
+    read: &dyn StoreReader,
+    tenant_retention: &TenantRetention,
     events: Vec<EventSeq>,
 ) -> Result<Option<DropRetained>, StoreError> {
     match events.as_slice() {
         [] => Ok(None),
-        [..] => again(read, keeper.partition, keeper.tenant, events).map(Some),
+        [..] => {
+            build_drop_command(read, tenant_retention.partition, tenant_retention.tenant, events).map(Some)
+        }
     }
 }
 
 /// Builds the `DropRetained` command for `events`. The command lists the events' rows in the search index, so that the
 /// handler can delete those rows if it deletes the events.
-pub fn again(
-    read: &dyn Read,
+pub fn build_drop_command(
+    read: &dyn StoreReader,
     partition: Partition,
     tenant: TenantNo,
     events: Vec<EventSeq>,
 ) -> Result<DropRetained, StoreError> {
     let mut index = Vec::new();
-    if format::present(read)? >= FORMAT_V2 {
-        for (place, &seq) in events.iter().enumerate() {
+    if format::current(read)? >= FORMAT_V2 {
+        for (position, &seq) in events.iter().enumerate() {
             if let Some(event) = tables::events::get(read, tenant, EventId { partition, seq })? {
-                index.extend(EventIndexRow::of(place, &event.new));
+                index.extend(EventIndexRow::for_event(position, &event.new));
             }
         }
     }
@@ -124,14 +130,14 @@ pub fn again(
     })
 }
 
-fn need(
-    read: &dyn Read,
-    keeper: &Keeper,
-    key: &RetainedKey,
-    retained: &Retained,
+fn retention_need(
+    read: &dyn StoreReader,
+    tenant_retention: &TenantRetention,
+    key: &RetainedEventKey,
+    retained: &RetainedEvent,
     now: Timestamp,
-) -> Result<Need, StoreError> {
-    let mut most = Need::Nothing;
+) -> Result<RetentionNeed, StoreError> {
+    let mut most = RetentionNeed::Nothing;
     for &destination in &retained.destinations {
         let delivery = DeliveryKey {
             partition: key.partition,
@@ -140,7 +146,11 @@ fn need(
             seq: key.seq,
         };
         if let Some(delivery) = tables::get(read, &delivery)? {
-            most = most.max(Need::of(delivery.state, &keeper.retention, now));
+            most = most.max(RetentionNeed::for_state(
+                delivery.state,
+                &tenant_retention.retention,
+                now,
+            ));
         }
     }
     Ok(most)

@@ -6,33 +6,33 @@ use pushrail_machine::digest::digest;
 use pushrail_model::format::FORMAT_V3;
 use pushrail_model::job::JobKind;
 
-use crate::backfill::{begin, start};
-use crate::golden::{batch_of, golden};
-use crate::health::{publish, world};
+use crate::backfill::{start_backfill, start_job_command};
+use crate::golden::{assert_golden, single_command_batch};
+use crate::health::{machine_in_format, publish};
 
 #[test]
-fn the_commands_and_rows_of_backfills_and_recoveries_keep_their_encoding() {
-    let mut world = world(FORMAT_V3);
-    publish(&mut world);
-    publish(&mut world);
-    let mut step = begin(&mut world, 9);
+fn backfill_and_recovery_encoding_is_stable() {
+    let mut machine = machine_in_format(FORMAT_V3);
+    publish(&mut machine);
+    publish(&mut machine);
+    let mut step = start_backfill(&mut machine, 9);
     step.events[1].filter_error = Some("it failed".to_owned());
     step.skipped.filtered = 3;
-    let recovery = start("acme", JobKind::Recover, "lake");
+    let recovery = start_job_command("acme", JobKind::Recover, "lake");
     for (name, command) in [
         ("advance_backfill-0", Command::AdvanceBackfill(step)),
         ("start_recovery-0", Command::StartJob(recovery)),
     ] {
-        assert_eq!(command.format(), FORMAT_V3);
-        world.run(command.clone());
-        let batch = batch_of(command);
+        assert_eq!(command.required_format(), FORMAT_V3);
+        machine.run(command.clone());
+        let batch = single_command_batch(command);
 
-        let kept = golden(&format!("command-{name}.bin"), &encode_batch(&batch));
+        let kept = assert_golden(&format!("command-{name}.bin"), &encode_batch(&batch));
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
-    golden(
+    assert_golden(
         "backfill-digest.bin",
-        &digest(&world.store).unwrap().0.to_be_bytes(),
+        &digest(&machine.store).unwrap().0.to_be_bytes(),
     );
 }

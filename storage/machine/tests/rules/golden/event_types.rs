@@ -4,27 +4,27 @@ use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::digest::digest;
 use pushrail_model::format;
 
-use crate::event_types::{put, remove, third_world};
-use crate::golden::{batch_of, golden};
+use crate::event_types::{format_v3_machine, put_command, remove_command};
+use crate::golden::{assert_golden, single_command_batch};
 
 #[test]
-fn the_commands_and_rows_of_event_types_keep_their_encoding() {
-    let mut world = third_world();
+fn event_type_encoding_is_stable() {
+    let mut machine = format_v3_machine();
     for (name, command) in [
-        ("put_event_type-0", put("order.paid", "1", Some(0), "r1")),
-        ("put_event_type-1", put("order.sent", "2", None, "r2")),
-        ("remove_event_type-0", remove("order.paid", 1, "r3")),
+        ("put_event_type-0", put_command("order.paid", "1", Some(0), "r1")),
+        ("put_event_type-1", put_command("order.sent", "2", None, "r2")),
+        ("remove_event_type-0", remove_command("order.paid", 1, "r3")),
     ] {
-        assert_eq!(command.format(), format::FORMAT_V3);
-        world.run(command.clone());
-        let batch = batch_of(command);
+        assert_eq!(command.required_format(), format::FORMAT_V3);
+        machine.run(command.clone());
+        let batch = single_command_batch(command);
 
-        let kept = golden(&format!("command-{name}.bin"), &encode_batch(&batch));
+        let kept = assert_golden(&format!("command-{name}.bin"), &encode_batch(&batch));
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
-    golden(
+    assert_golden(
         "event-types-digest.bin",
-        &digest(&world.store).unwrap().0.to_be_bytes(),
+        &digest(&machine.store).unwrap().0.to_be_bytes(),
     );
 }

@@ -7,7 +7,7 @@ use pushrail_machine::command::{
 };
 use pushrail_machine::digest::digest;
 use pushrail_machine::memory::MemoryStore;
-use pushrail_machine::store::{Change, Changes, Table};
+use pushrail_machine::store::{Table, WriteOp, WriteSet};
 use pushrail_model::api_key::{ApiKey, DenialSummary, Role};
 use pushrail_model::change::Actor;
 use pushrail_model::format;
@@ -15,7 +15,7 @@ use pushrail_model::ids::{ApiKeyId, LogIndex, NodeId, TenantId};
 use pushrail_model::member::NodeAddresses;
 use pushrail_model::time::Timestamp;
 
-use super::{batch_of, golden};
+use super::{assert_golden, single_command_batch};
 
 fn api_key(role: Role, tenant: Option<TenantId>) -> Command {
     Command::PutApiKey(PutApiKey {
@@ -32,7 +32,7 @@ fn api_key(role: Role, tenant: Option<TenantId>) -> Command {
     })
 }
 
-fn denied(key: Option<ApiKeyId>) -> DenialSummary {
+fn sample_denial(key: Option<ApiKeyId>) -> DenialSummary {
     DenialSummary {
         key,
         count: 12,
@@ -43,7 +43,7 @@ fn denied(key: Option<ApiKeyId>) -> DenialSummary {
 }
 
 #[test]
-fn commands_of_the_second_format_are_written_as_they_were() {
+fn format_v2_command_encoding_is_stable() {
     let cluster = |format| {
         Command::InitCluster(InitCluster {
             cluster: 0x0123_4567_89ab_cdef_0123_4567_89ab_cdef,
@@ -112,49 +112,52 @@ fn commands_of_the_second_format_are_written_as_they_were() {
             Command::RecordDenied(RecordDenied {
                 node,
                 minute: 29_000_000,
-                denied: vec![denied(None), denied(Some("backend".parse().unwrap()))],
+                denied: vec![
+                    sample_denial(None),
+                    sample_denial(Some("backend".parse().unwrap())),
+                ],
             }),
         ),
     ] {
-        let batch = batch_of(command);
-        let kept = golden(name, &encode_batch(&batch));
+        let batch = single_command_batch(command);
+        let kept = assert_golden(name, &encode_batch(&batch));
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
 }
 
 #[test]
-fn an_update_of_the_portal_is_written_as_it_was() {
-    let command = Command::UpdatePortal(crate::portal::branding());
-    assert_eq!(command.format(), format::FORMAT_V3);
-    let batch = batch_of(command);
+fn portal_update_encoding_is_stable() {
+    let command = Command::UpdatePortal(crate::portal::full_portal_update());
+    assert_eq!(command.required_format(), format::FORMAT_V3);
+    let batch = single_command_batch(command);
 
-    let kept = golden("command-update_portal.bin", &encode_batch(&batch));
+    let kept = assert_golden("command-update_portal.bin", &encode_batch(&batch));
 
     assert_eq!(decode_batch(kept).unwrap(), batch);
 }
 
 #[test]
-fn the_commands_for_client_certificates_are_written_as_they_were() {
-    use crate::certificates::{creation, rotation, warning};
+fn certificate_command_encoding_is_stable() {
+    use crate::certificates::{create_command, rotate_command, warning_command};
 
     let expires = pushrail_model::time::Timestamp(1_800_000_000_000_000);
     for (name, command) in [
-        ("put_destination", creation("secure", expires)),
-        ("rotate_credential", rotation("secure", Some(expires))),
-        ("record_certificate_warning", warning(3, expires)),
+        ("put_destination", create_command("secure", expires)),
+        ("rotate_credential", rotate_command("secure", Some(expires))),
+        ("record_certificate_warning", warning_command(3, expires)),
     ] {
-        assert_eq!(command.format(), format::FORMAT_V3);
-        let batch = batch_of(command);
+        assert_eq!(command.required_format(), format::FORMAT_V3);
+        let batch = single_command_batch(command);
 
-        let kept = golden(&format!("certificates-{name}.bin"), &encode_batch(&batch));
+        let kept = assert_golden(&format!("certificates-{name}.bin"), &encode_batch(&batch));
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
 }
 
 #[test]
-fn a_format_of_tomorrow_stops_the_node() {
-    let batch = batch_of(Command::RaiseFormat(RaiseFormat {
+fn unknown_format_stops_node() {
+    let batch = single_command_batch(Command::RaiseFormat(RaiseFormat {
         format: format::NEWEST + 1,
     }));
 
@@ -167,7 +170,7 @@ fn a_format_of_tomorrow_stops_the_node() {
 }
 
 #[test]
-fn commands_of_maintenance_are_written_as_they_were() {
+fn maintenance_command_encoding_is_stable() {
     let resume = Command::ResumeCluster(ResumeCluster {
         actor: Some(Actor::default()),
     });
@@ -175,10 +178,10 @@ fn commands_of_maintenance_are_written_as_they_were() {
         ("resume_cluster", resume),
         ("verify_state", Command::VerifyState(VerifyState)),
     ] {
-        assert_eq!(command.format(), format::FORMAT_V2);
-        let batch = batch_of(command);
+        assert_eq!(command.required_format(), format::FORMAT_V2);
+        let batch = single_command_batch(command);
 
-        let kept = golden(&format!("command-{name}.bin"), &encode_batch(&batch));
+        let kept = assert_golden(&format!("command-{name}.bin"), &encode_batch(&batch));
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
@@ -187,16 +190,16 @@ fn commands_of_maintenance_are_written_as_they_were() {
 /// The digest must never change, because backups store it and nodes of different versions compare their digests. New
 /// tables must therefore be added after the first forty in `Table::ALL`.
 #[test]
-fn the_digest_of_a_state_stays_as_it_was() {
-    let rows = Table::ALL.into_iter().take(40).map(|table| Change::Put {
+fn state_digest_is_stable() {
+    let rows = Table::ALL.into_iter().take(40).map(|table| WriteOp::Put {
         table,
         key: format!("{table:?}").into(),
         value: "value".into(),
     });
     let mut store = MemoryStore::default();
-    store.commit(&Changes(rows.collect()));
+    store.commit(&WriteSet(rows.collect()));
 
     let found = digest(&store).unwrap().0.to_be_bytes();
 
-    assert_eq!(golden("digest.bin", &found), found[..]);
+    assert_eq!(assert_golden("digest.bin", &found), found[..]);
 }

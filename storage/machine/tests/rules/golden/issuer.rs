@@ -3,35 +3,38 @@
 use std::ops::ControlFlow;
 
 use pushrail_machine::codec::{decode_batch, encode_batch};
-use pushrail_machine::store::{KeyRange, Read, Table};
+use pushrail_machine::store::{KeyRange, StoreReader, Table};
 use pushrail_model::format;
 use pushrail_model::time::Span;
 
-use super::{batch_of, golden, name_of};
-use crate::issuer::{assign, rewrap, rotate, set};
+use super::{assert_golden, command_name, single_command_batch};
+use crate::issuer::{assign_subject_command, rewrap_command, rotate_command, set_issuer_command};
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
 #[test]
-fn the_commands_and_rows_of_the_issuer_are_written_as_they_were() {
-    let mut world = World::new();
-    world.run(samples::tenant("acme", ""));
+fn issuer_encoding_is_stable() {
+    let mut machine = TestMachine::new();
+    machine.run(samples::tenant("acme", ""));
 
     for (index, command) in [
-        set("https://events.example.com", Some("a"), "r1"),
-        rotate("b", None, "r2"),
-        rotate("c", Some(Span::DAY), "r3"),
-        rewrap(&["b"]),
-        assign("sub_1"),
+        set_issuer_command("https://events.example.com", Some("a"), "r1"),
+        rotate_command("b", None, "r2"),
+        rotate_command("c", Some(Span::DAY), "r3"),
+        rewrap_command(&["b"]),
+        assign_subject_command("sub_1"),
     ]
     .into_iter()
     .enumerate()
     {
-        assert_eq!(command.format(), format::FORMAT_V3);
-        let name = format!("issuer-{index}-{}.bin", name_of(&command));
-        world.run(command.clone());
-        let batch = batch_of(command);
-        assert_eq!(decode_batch(golden(&name, &encode_batch(&batch))).unwrap(), batch);
+        assert_eq!(command.required_format(), format::FORMAT_V3);
+        let name = format!("issuer-{index}-{}.bin", command_name(&command));
+        machine.run(command.clone());
+        let batch = single_command_batch(command);
+        assert_eq!(
+            decode_batch(assert_golden(&name, &encode_batch(&batch))).unwrap(),
+            batch
+        );
     }
 
     let mut rows = Vec::new();
@@ -44,8 +47,11 @@ fn the_commands_and_rows_of_the_issuer_are_written_as_they_were() {
             rows.push([key, value].concat());
             Ok(ControlFlow::Continue(()))
         };
-        world.store.scan(table, KeyRange::prefix(tag), &mut add).unwrap();
+        machine
+            .store
+            .scan(table, KeyRange::prefix(tag), &mut add)
+            .unwrap();
     }
     assert_eq!(rows.len(), 5);
-    golden("issuer-rows.bin", &rows.concat());
+    assert_golden("issuer-rows.bin", &rows.concat());
 }

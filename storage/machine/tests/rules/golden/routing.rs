@@ -5,14 +5,14 @@ use pushrail_machine::command::{Batch, Command, PutDestination, PutRoute, Subscr
 use pushrail_machine::digest::digest;
 use pushrail_model::format::FORMAT_V3;
 
-use crate::golden::{batch_of, golden};
+use crate::golden::{assert_golden, single_command_batch};
 use crate::health::publish;
-use crate::refilter::refiltered_world;
+use crate::refilter::machine_with_refiltered_replay;
 use crate::samples;
 
 #[test]
-fn pattern_lists_subscriptions_and_refiltered_replays_keep_their_encoding() {
-    let mut world = refiltered_world();
+fn format_v3_routing_encoding_is_stable() {
+    let mut machine = machine_with_refiltered_replay();
     let (Command::PutRoute(route), Command::PutDestination(destination)) = (
         samples::route("acme", "off", "order.*", "hook", "r4"),
         samples::destination("acme", "shop", "r5"),
@@ -34,22 +34,22 @@ fn pattern_lists_subscriptions_and_refiltered_replays_keep_their_encoding() {
         ..destination
     });
     for command in [list.clone(), disabled, subscribed] {
-        assert_eq!(command.format(), FORMAT_V3, "{command:?}");
-        world.run(command);
+        assert_eq!(command.required_format(), FORMAT_V3, "{command:?}");
+        machine.run(command);
     }
     // Publish an event, so that a routing decision for the disabled route is stored.
-    publish(&mut world);
-    let batches = world.entries.iter().flat_map(|entry| &entry.batches);
+    publish(&mut machine);
+    let batches = machine.entries.iter().flat_map(|entry| &entry.batches);
     let batch = Batch {
         commands: batches.flat_map(|batch| batch.commands.clone()).collect(),
-        ..batch_of(list)
+        ..single_command_batch(list)
     };
 
-    let kept = golden("routing-commands.bin", &encode_batch(&batch));
+    let kept = assert_golden("routing-commands.bin", &encode_batch(&batch));
 
     assert_eq!(decode_batch(kept).unwrap(), batch);
-    golden(
+    assert_golden(
         "routing-digest.bin",
-        &digest(&world.store).unwrap().0.to_be_bytes(),
+        &digest(&machine.store).unwrap().0.to_be_bytes(),
     );
 }

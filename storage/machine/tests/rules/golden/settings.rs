@@ -5,15 +5,16 @@ use std::ops::ControlFlow;
 
 use bytes::{Buf, BufMut, Bytes};
 
-use pushrail_machine::codec::{decode_answers, decode_batch, encode_answers, encode_batch};
+use pushrail_machine::codec::{decode_batch, decode_responses, encode_batch, encode_responses};
 use pushrail_machine::command::{
-    Command, RemoveDestination, RemoveRoute, RemoveTenant, Rewrap, RewrapCredentials, RotateCredential,
-    SetDestinationState, StartReplay, UpdateDestination, UpdateRoute, UpdateTenant, WantedState,
+    Command, DesiredState, RemoveDestination, RemoveRoute, RemoveTenant, RewrapCredentials,
+    RewrappedCredential, RotateCredential, SetDestinationState, StartReplay, UpdateDestination, UpdateRoute,
+    UpdateTenant,
 };
 use pushrail_machine::digest::digest;
 use pushrail_machine::memory::MemoryStore;
-use pushrail_machine::store::{Change, Changes, KeyRange, Read, Table};
-use pushrail_machine::{Answers, invariants, query};
+use pushrail_machine::store::{KeyRange, StoreReader, Table, WriteOp, WriteSet};
+use pushrail_machine::{BatchResponses, invariants, query};
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::{Destination, PreviousCredential};
 use pushrail_model::ids::{LogIndex, RouteNo};
@@ -25,10 +26,10 @@ use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Span;
 use pushrail_model::verdict::{DeathReason, Verdict};
 
-use crate::golden::{batch_of, golden, name_of};
+use crate::golden::{assert_golden, command_name, single_command_batch};
 use crate::samples;
+use crate::test_machine::TestMachine;
 use crate::upkeep::run_upkeep;
-use crate::world::World;
 
 /// The tables that this file's test state must fill, because the golden tests in `golden.rs` may leave them empty.
 pub(super) const TABLES: [Table; 5] = [
@@ -39,44 +40,44 @@ pub(super) const TABLES: [Table; 5] = [
     Table::ChangesByTime,
 ];
 
-fn acme(world: &World) -> Tenant {
-    query::config::tenant(&world.store, &"acme".parse().unwrap())
+fn acme_tenant(machine: &TestMachine) -> Tenant {
+    query::config::tenant(&machine.store, &"acme".parse().unwrap())
         .unwrap()
         .unwrap()
 }
 
-fn destination(world: &World, name: &str) -> Destination {
-    query::config::destination(&world.store, &acme(world), &name.parse().unwrap())
+fn destination(machine: &TestMachine, name: &str) -> Destination {
+    query::config::destination(&machine.store, &acme_tenant(machine), &name.parse().unwrap())
         .unwrap()
         .unwrap()
 }
 
-fn publish(world: &mut World) -> DeliveryKey {
-    let tenant = acme(world);
-    let event = samples::event(&world.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
-    world.run(samples::accept(&tenant, vec![event]));
-    let (tenant, id) = *world.events.last().unwrap();
-    let explained = query::event::explain(&world.store, tenant, id, usize::MAX)
+fn publish(machine: &mut TestMachine) -> DeliveryKey {
+    let tenant = acme_tenant(machine);
+    let event = samples::event(&machine.store, &tenant, &"order.paid".parse().unwrap(), "x", None);
+    machine.run(samples::accept_events(&tenant, vec![event]));
+    let (tenant, id) = *machine.events.last().unwrap();
+    let explained = query::event::explain(&machine.store, tenant, id, usize::MAX)
         .unwrap()
         .unwrap();
     explained.deliveries[0].key
 }
 
 /// Returns a test state in which every settings command has been applied.
-fn settings_world() -> World {
-    let mut world = World::new();
-    let run = |world: &mut World, command| {
-        let response = world.run(samples::by(command, "ann"));
+fn machine_with_settings_changes() -> TestMachine {
+    let mut machine = TestMachine::new();
+    let run = |machine: &mut TestMachine, command| {
+        let response = machine.run(samples::with_actor(command, "ann"));
         assert!(!matches!(response, Response::Rejected(_)), "{response:?}");
     };
-    run(&mut world, samples::tenant("acme", "r1"));
-    run(&mut world, samples::tenant("globex", "r1"));
+    run(&mut machine, samples::tenant("acme", "r1"));
+    run(&mut machine, samples::tenant("globex", "r1"));
     for name in ["hook", "bill"] {
-        run(&mut world, samples::destination("acme", name, "r1"));
-        run(&mut world, samples::route("acme", name, "**", name, "r1"));
+        run(&mut machine, samples::destination("acme", name, "r1"));
+        run(&mut machine, samples::route("acme", name, "**", name, "r1"));
     }
     run(
-        &mut world,
+        &mut machine,
         Command::UpdateTenant(UpdateTenant {
             id: "acme".parse().unwrap(),
             description: "ours".to_owned(),
@@ -93,10 +94,10 @@ fn settings_world() -> World {
             profile: Default::default(),
         }),
     );
-    let mut spec = destination(&world, "hook").spec;
+    let mut spec = destination(&machine, "hook").spec;
     spec.concurrency = 2;
     run(
-        &mut world,
+        &mut machine,
         Command::UpdateDestination(UpdateDestination {
             tenant: "acme".parse().unwrap(),
             id: "hook".parse().unwrap(),
@@ -108,7 +109,7 @@ fn settings_world() -> World {
         }),
     );
     run(
-        &mut world,
+        &mut machine,
         Command::UpdateRoute(UpdateRoute {
             tenant: "acme".parse().unwrap(),
             id: "bill".parse().unwrap(),
@@ -122,31 +123,31 @@ fn settings_world() -> World {
             filter: String::new(),
         }),
     );
-    for wanted in [WantedState::Paused, WantedState::Active] {
+    for desired in [DesiredState::Paused, DesiredState::Active] {
         run(
-            &mut world,
+            &mut machine,
             Command::SetDestinationState(SetDestinationState {
                 tenant: "acme".parse().unwrap(),
                 destination: "hook".parse().unwrap(),
-                wanted,
+                desired,
                 request_id: "p1".to_owned(),
                 actor: None,
             }),
         );
     }
-    world.time = world.time.plus(Span::HOUR);
-    rotate_and_rewrap(&mut world, run);
-    remove(&mut world, run);
+    machine.time = machine.time.plus(Span::HOUR);
+    rotate_and_rewrap(&mut machine, run);
+    remove_objects(&mut machine, run);
     // Advance by a day, so that the stored results of the first hour's requests expire.
-    world.time = world.time.plus(Span::DAY);
-    run_upkeep(&mut world);
-    world
+    machine.time = machine.time.plus(Span::DAY);
+    run_upkeep(&mut machine);
+    machine
 }
 
-fn rotate_and_rewrap(world: &mut World, run: impl Fn(&mut World, Command)) {
+fn rotate_and_rewrap(machine: &mut TestMachine, run: impl Fn(&mut TestMachine, Command)) {
     for name in ["second", "third"] {
         run(
-            world,
+            machine,
             Command::RotateCredential(RotateCredential {
                 tenant: "acme".parse().unwrap(),
                 id: "hook".parse().unwrap(),
@@ -159,13 +160,13 @@ fn rotate_and_rewrap(world: &mut World, run: impl Fn(&mut World, Command)) {
             }),
         );
     }
-    let hook = destination(world, "hook");
+    let hook = destination(machine, "hook");
     run(
-        world,
+        machine,
         Command::RewrapCredentials(RewrapCredentials {
-            credentials: vec![Rewrap {
-                partition: Partition::for_tenant(&acme(world).id),
-                tenant: acme(world).number,
+            credentials: vec![RewrappedCredential {
+                partition: Partition::for_tenant(&acme_tenant(machine).id),
+                tenant: acme_tenant(machine).number,
                 destination: hook.number,
                 revision: hook.credential_revision,
                 credential: Bytes::from_static(b"sealed"),
@@ -178,19 +179,19 @@ fn rotate_and_rewrap(world: &mut World, run: impl Fn(&mut World, Command)) {
     );
 }
 
-fn remove(world: &mut World, run: impl Fn(&mut World, Command)) {
-    let key = publish(world);
-    let failed = samples::failed(FailureClass::Permanent, Cause::Auth);
+fn remove_objects(machine: &mut TestMachine, run: impl Fn(&mut TestMachine, Command)) {
+    let key = publish(machine);
+    let failed = samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
     let attempt = samples::attempt(
-        &world.store,
+        &machine.store,
         key,
-        world.time,
+        machine.time,
         failed,
         Verdict::DeadLetter(DeathReason::Permanent),
     );
-    run(world, samples::record(vec![attempt]));
+    run(machine, samples::record_attempts(vec![attempt]));
     run(
-        world,
+        machine,
         Command::StartReplay(StartReplay {
             tenant: "acme".parse().unwrap(),
             request_id: "again".to_owned(),
@@ -198,14 +199,14 @@ fn remove(world: &mut World, run: impl Fn(&mut World, Command)) {
             content_hash: 4,
             actor: None,
             by_destination: false,
-            of: Default::default(),
+            scope: Default::default(),
             retransform: false,
             refilter: false,
             working_key: None,
         }),
     );
     run(
-        world,
+        machine,
         Command::RemoveRoute(RemoveRoute {
             tenant: "acme".parse().unwrap(),
             id: "bill".parse().unwrap(),
@@ -214,25 +215,30 @@ fn remove(world: &mut World, run: impl Fn(&mut World, Command)) {
             actor: None,
         }),
     );
-    for (place, name) in ["bill", "hook"].into_iter().enumerate() {
+    for (index, name) in ["bill", "hook"].into_iter().enumerate() {
         run(
-            world,
+            machine,
             Command::RemoveDestination(RemoveDestination {
                 tenant: "acme".parse().unwrap(),
                 id: name.parse().unwrap(),
                 version: 0,
-                request_id: format!("x{}", place + 2),
+                request_id: format!("x{}", index + 2),
                 actor: None,
             }),
         );
         // Cancel the deliveries of only the first removed destination, so that the second one keeps its open
         // deliveries.
-        if let (0, Some(step)) = (place, query::removals::steps(&world.store, 1).unwrap().pop()) {
-            run(world, Command::CancelDeliveries(step));
+        if let (0, Some(step)) = (
+            index,
+            query::removals::next_destination_steps(&machine.store, 1)
+                .unwrap()
+                .pop(),
+        ) {
+            run(machine, Command::CancelDeliveries(step));
         }
     }
     run(
-        world,
+        machine,
         Command::RemoveTenant(RemoveTenant {
             id: "globex".parse().unwrap(),
             version: 1,
@@ -243,21 +249,21 @@ fn remove(world: &mut World, run: impl Fn(&mut World, Command)) {
 }
 
 #[test]
-fn every_command_on_settings_is_written_as_it_was() {
-    let world = settings_world();
+fn settings_command_encoding_is_stable() {
+    let machine = machine_with_settings_changes();
     let mut kinds = Vec::new();
-    let commands = world
+    let commands = machine
         .entries
         .iter()
         .flat_map(|entry| &entry.batches)
         .flat_map(|batch| &batch.commands);
     for command in commands {
-        let name = name_of(command);
-        let place = kinds.iter().filter(|kind| **kind == name).count();
+        let name = command_name(command);
+        let index = kinds.iter().filter(|kind| **kind == name).count();
         kinds.push(name);
-        let batch = batch_of(command.clone());
+        let batch = single_command_batch(command.clone());
 
-        let kept = golden(&format!("settings-{name}-{place}.bin"), &encode_batch(&batch));
+        let kept = assert_golden(&format!("settings-{name}-{index}.bin"), &encode_batch(&batch));
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
@@ -267,9 +273,9 @@ fn every_command_on_settings_is_written_as_it_was() {
 }
 
 #[test]
-fn the_answers_on_settings_are_written_as_they_were() {
+fn settings_response_encoding_is_stable() {
     let (kind, id) = ("tenant".to_owned(), "acme".to_owned());
-    let answers = Answers {
+    let responses = BatchResponses {
         index: LogIndex(9),
         responses: vec![
             Response::Advanced {
@@ -293,25 +299,25 @@ fn the_answers_on_settings_are_written_as_they_were() {
         ],
     };
 
-    let kept = golden("settings-answers.bin", &encode_answers(&answers));
+    let kept = assert_golden("settings-answers.bin", &encode_responses(&responses));
 
-    assert_eq!(decode_answers(kept).unwrap(), answers);
+    assert_eq!(decode_responses(kept).unwrap(), responses);
 }
 
 #[test]
-fn what_settings_leave_is_written_as_it_was_and_read_as_it_was_meant() {
-    let world = settings_world();
-    let mut comes = Vec::new();
+fn settings_rows_are_stable_and_round_trip() {
+    let machine = machine_with_settings_changes();
+    let mut actual = Vec::new();
     for (number, table) in (0u8..).zip(Table::ALL) {
         let mut rows = 0;
-        world
+        machine
             .store
             .scan(table, KeyRange::prefix(&[]), &mut |key, value| {
-                comes.put_u8(number);
-                comes.put_u32(u32::try_from(key.len()).unwrap());
-                comes.put_slice(key);
-                comes.put_u32(u32::try_from(value.len()).unwrap());
-                comes.put_slice(value);
+                actual.put_u8(number);
+                actual.put_u32(u32::try_from(key.len()).unwrap());
+                actual.put_slice(key);
+                actual.put_u32(u32::try_from(value.len()).unwrap());
+                actual.put_slice(value);
                 rows += 1;
                 Ok(ControlFlow::Continue(()))
             })
@@ -319,7 +325,7 @@ fn what_settings_leave_is_written_as_it_was_and_read_as_it_was_meant() {
         assert!(rows > 0 || !TABLES.contains(&table), "{table:?} has a row");
     }
 
-    let mut kept = golden("settings-state.bin", &comes);
+    let mut kept = assert_golden("settings-state.bin", &actual);
 
     let mut changes = Vec::new();
     while kept.has_remaining() {
@@ -328,10 +334,10 @@ fn what_settings_leave_is_written_as_it_was_and_read_as_it_was_meant() {
         let key = kept.split_to(length).to_vec();
         let length = usize::try_from(kept.get_u32()).unwrap();
         let value = kept.split_to(length);
-        changes.push(Change::Put { table, key, value });
+        changes.push(WriteOp::Put { table, key, value });
     }
     let mut read_back = MemoryStore::default();
-    read_back.commit(&Changes(changes));
+    read_back.commit(&WriteSet(changes));
     assert_eq!(invariants::check(&read_back), Ok(()));
-    assert_eq!(digest(&read_back).unwrap(), digest(&world.store).unwrap());
+    assert_eq!(digest(&read_back).unwrap(), digest(&machine.store).unwrap());
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{AdvanceTenantRemoval, Command, PutApiKey, PutTenant, StartTenantRemoval};
-use pushrail_machine::store::{KeyRange, Read, Table};
+use pushrail_machine::store::{KeyRange, StoreReader, Table};
 use pushrail_model::api_key::{ApiKey, Role};
 use pushrail_model::change::Actor;
 use pushrail_model::format;
@@ -13,8 +13,8 @@ use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Profile;
 use pushrail_model::time::Timestamp;
 
-use super::{batch_of, golden};
-use crate::world::World;
+use super::{assert_golden, single_command_batch};
+use crate::test_machine::TestMachine;
 
 fn key_for_all_tenants(role: Role) -> Command {
     Command::PutApiKey(PutApiKey {
@@ -47,7 +47,7 @@ fn labelled_tenant() -> Command {
     })
 }
 
-fn removal() -> Command {
+fn removal_command() -> Command {
     Command::StartTenantRemoval(StartTenantRemoval {
         id: "acme".parse().unwrap(),
         version: 1,
@@ -58,7 +58,7 @@ fn removal() -> Command {
 }
 
 #[test]
-fn commands_for_tenants_and_keys_need_the_third_format_and_keep_their_encoding() {
+fn format_v3_tenant_command_encoding_is_stable() {
     let step = Command::AdvanceTenantRemoval(AdvanceTenantRemoval {
         partition: Partition::new(5).unwrap(),
         tenant: TenantNo(2),
@@ -70,24 +70,24 @@ fn commands_for_tenants_and_keys_need_the_third_format_and_keep_their_encoding()
         ("put_publisher_key", key_for_all_tenants(Role::Publisher)),
         ("put_reader_key", key_for_all_tenants(Role::Reader)),
         ("put_tenant", labelled_tenant()),
-        ("start_tenant_removal", removal()),
+        ("start_tenant_removal", removal_command()),
         ("advance_tenant_removal", step),
     ] {
-        assert_eq!(command.format(), format::FORMAT_V3, "{name}");
-        let batch = batch_of(command);
+        assert_eq!(command.required_format(), format::FORMAT_V3, "{name}");
+        let batch = single_command_batch(command);
 
-        let kept = golden(&format!("tenants-{name}.bin"), &encode_batch(&batch));
+        let kept = assert_golden(&format!("tenants-{name}.bin"), &encode_batch(&batch));
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
 }
 
 #[test]
-fn the_rows_of_a_tenant_that_is_being_removed_keep_their_encoding() {
-    let mut world = World::new();
-    world.run(labelled_tenant());
+fn tenant_removal_row_encoding_is_stable() {
+    let mut machine = TestMachine::new();
+    machine.run(labelled_tenant());
 
-    world.run(removal());
+    machine.run(removal_command());
 
     let mut rows = Vec::new();
     for (table, tag) in [(Table::Tenants, [].as_slice()), (Table::Meta, &[130])] {
@@ -95,8 +95,11 @@ fn the_rows_of_a_tenant_that_is_being_removed_keep_their_encoding() {
             rows.push([key, value].concat());
             Ok(std::ops::ControlFlow::Continue(()))
         };
-        world.store.scan(table, KeyRange::prefix(tag), &mut add).unwrap();
+        machine
+            .store
+            .scan(table, KeyRange::prefix(tag), &mut add)
+            .unwrap();
     }
     assert_eq!(rows.len(), 2);
-    golden("tenants-rows.bin", &rows.concat());
+    assert_golden("tenants-rows.bin", &rows.concat());
 }

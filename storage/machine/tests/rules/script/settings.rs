@@ -7,8 +7,8 @@
 use bytes::Bytes;
 
 use pushrail_machine::command::{
-    CancelDeliveries, Command, RemoveDestination, RemoveRoute, RemoveTenant, Rewrap, RewrapCredentials,
-    RotateCredential, UpdateDestination, UpdateRoute, UpdateTenant,
+    CancelDeliveries, Command, RemoveDestination, RemoveRoute, RemoveTenant, RewrapCredentials,
+    RewrappedCredential, RotateCredential, UpdateDestination, UpdateRoute, UpdateTenant,
 };
 use pushrail_machine::query;
 use pushrail_model::destination::Destination;
@@ -18,95 +18,95 @@ use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Span;
 
 use crate::samples;
-use crate::script::Words;
-use crate::world::World;
+use crate::script::LineArgs;
+use crate::test_machine::TestMachine;
 
-pub(super) fn command(world: &World, words: &Words<'_>) -> Command {
-    match (words.plain(0), words.plain(1)) {
-        ("update", what) => update(what, words),
-        ("remove", what) => remove(what, words),
+pub(super) fn parse_command(machine: &TestMachine, args: &LineArgs<'_>) -> Command {
+    match (args.positional(0), args.positional(1)) {
+        ("update", object_kind) => update_command(object_kind, args),
+        ("remove", object_kind) => remove_command(object_kind, args),
         ("rotate", name) => {
             let (tenant, id) = name.split_once('/').unwrap();
             Command::RotateCredential(RotateCredential {
                 tenant: tenant.parse().unwrap(),
                 id: id.parse().unwrap(),
-                credential: Bytes::copy_from_slice(words.named["credential"].as_bytes()),
+                credential: Bytes::copy_from_slice(args.named["credential"].as_bytes()),
                 certificate_expires: None,
-                overlap: words.span("overlap").unwrap_or(Span::ZERO),
-                version: words.number("version").unwrap_or(0),
-                request_id: words.request().to_owned(),
+                overlap: args.span("overlap").unwrap_or(Span::ZERO),
+                version: args.number("version").unwrap_or(0),
+                request_id: args.request_id().to_owned(),
                 actor: None,
             })
         }
         ("rewrap", name) => {
-            let (tenant, destination) = named(world, name);
+            let (tenant, destination) = resolve_destination(machine, name);
             Command::RewrapCredentials(RewrapCredentials {
-                credentials: vec![Rewrap {
+                credentials: vec![RewrappedCredential {
                     partition: Partition::for_tenant(&tenant.id),
                     tenant: tenant.number,
                     destination: destination.number,
-                    revision: words.needed("from"),
-                    credential: Bytes::copy_from_slice(words.named["credential"].as_bytes()),
+                    revision: args.required_u64("from"),
+                    credential: Bytes::copy_from_slice(args.named["credential"].as_bytes()),
                     previous: Vec::new(),
                 }],
             })
         }
         ("cancel", tenant) => {
-            let tenant = query::config::tenant(&world.store, &tenant.parse().unwrap())
+            let tenant = query::config::tenant(&machine.store, &tenant.parse().unwrap())
                 .unwrap()
                 .unwrap();
             Command::CancelDeliveries(CancelDeliveries {
                 partition: Partition::for_tenant(&tenant.id),
                 tenant: tenant.number,
-                destination: DestinationNo(u32::try_from(words.needed("destination")).unwrap()),
+                destination: DestinationNo(u32::try_from(args.required_u64("destination")).unwrap()),
             })
         }
         (other, _) => panic!("no such command: {other}"),
     }
 }
 
-fn update(what: &str, words: &Words<'_>) -> Command {
-    let (version, request_id) = (words.needed("version"), words.request().to_owned());
-    match what {
+fn update_command(object_kind: &str, args: &LineArgs<'_>) -> Command {
+    let (version, request_id) = (args.required_u64("version"), args.request_id().to_owned());
+    match object_kind {
         "tenant" => Command::UpdateTenant(UpdateTenant {
-            id: words.plain(2).parse().unwrap(),
-            description: words.text("description"),
-            retention: words.retention(),
+            id: args.positional(2).parse().unwrap(),
+            description: args.text("description"),
+            retention: args.retention(),
             quota: Default::default(),
             version,
             request_id,
-            content_hash: said(words),
+            content_hash: hash_arguments(args),
             actor: None,
             recipients: Vec::new(),
             profile: Default::default(),
         }),
         "destination" => {
-            let (tenant, id) = words.plain(2).split_once('/').unwrap();
+            let (tenant, id) = args.positional(2).split_once('/').unwrap();
             let Command::PutDestination(put) = samples::destination(tenant, id, "") else {
                 panic!("a destination is put");
             };
             let mut spec = put.spec;
             spec.credential = Bytes::from_static(b"not looked at");
-            spec.concurrency = u32::try_from(words.needed("concurrency")).unwrap();
+            spec.concurrency = u32::try_from(args.required_u64("concurrency")).unwrap();
             Command::UpdateDestination(UpdateDestination {
                 tenant: put.tenant,
                 id: put.id,
                 spec,
                 version,
                 request_id,
-                content_hash: said(words),
+                content_hash: hash_arguments(args),
                 actor: None,
             })
         }
         "route" => Command::UpdateRoute(UpdateRoute {
-            tenant: words.plain(2).parse().unwrap(),
-            id: words.plain(3).parse().unwrap(),
-            patterns: words.named["pattern"].parse().unwrap(),
+            tenant: args.positional(2).parse().unwrap(),
+            id: args.positional(3).parse().unwrap(),
+            patterns: args.named["pattern"].parse().unwrap(),
             disabled: false,
-            destination: words.named["to"].parse().unwrap(),
+            destination: args.named["to"].parse().unwrap(),
             version,
             request_id,
-            content_hash: said(words),
+            content_hash: hash_arguments(args),
             actor: None,
             filter: String::new(),
         }),
@@ -116,25 +116,25 @@ fn update(what: &str, words: &Words<'_>) -> Command {
 
 /// Hashes a line's named arguments as the request's content. `version`, `request` and `by` are left out, because they
 /// are not part of the content.
-fn said(words: &Words<'_>) -> u128 {
+fn hash_arguments(args: &LineArgs<'_>) -> u128 {
     let other = |name: &&str| !["version", "request", "by"].contains(name);
-    let said = words.named.iter().filter(|(name, _)| other(name));
-    let said: Vec<&str> = said.flat_map(|(name, value)| [*name, *value]).collect();
-    samples::said(&said)
+    let content = args.named.iter().filter(|(name, _)| other(name));
+    let content: Vec<&str> = content.flat_map(|(name, value)| [*name, *value]).collect();
+    samples::content_hash(&content)
 }
 
-fn remove(what: &str, words: &Words<'_>) -> Command {
-    let version = words.number("version").unwrap_or(0);
-    let request_id = words.request().to_owned();
-    match what {
+fn remove_command(object_kind: &str, args: &LineArgs<'_>) -> Command {
+    let version = args.number("version").unwrap_or(0);
+    let request_id = args.request_id().to_owned();
+    match object_kind {
         "tenant" => Command::RemoveTenant(RemoveTenant {
-            id: words.plain(2).parse().unwrap(),
+            id: args.positional(2).parse().unwrap(),
             version,
             request_id,
             actor: None,
         }),
         "destination" => {
-            let (tenant, id) = words.plain(2).split_once('/').unwrap();
+            let (tenant, id) = args.positional(2).split_once('/').unwrap();
             Command::RemoveDestination(RemoveDestination {
                 tenant: tenant.parse().unwrap(),
                 id: id.parse().unwrap(),
@@ -144,8 +144,8 @@ fn remove(what: &str, words: &Words<'_>) -> Command {
             })
         }
         "route" => Command::RemoveRoute(RemoveRoute {
-            tenant: words.plain(2).parse().unwrap(),
-            id: words.plain(3).parse().unwrap(),
+            tenant: args.positional(2).parse().unwrap(),
+            id: args.positional(3).parse().unwrap(),
             version,
             request_id,
             actor: None,
@@ -154,11 +154,11 @@ fn remove(what: &str, words: &Words<'_>) -> Command {
     }
 }
 
-fn named(world: &World, name: &str) -> (Tenant, Destination) {
+fn resolve_destination(machine: &TestMachine, name: &str) -> (Tenant, Destination) {
     let (tenant, destination) = name.split_once('/').unwrap();
-    let tenant = query::config::tenant(&world.store, &tenant.parse().unwrap())
+    let tenant = query::config::tenant(&machine.store, &tenant.parse().unwrap())
         .unwrap()
         .unwrap();
-    let destination = query::config::destination(&world.store, &tenant, &destination.parse().unwrap());
+    let destination = query::config::destination(&machine.store, &tenant, &destination.parse().unwrap());
     (tenant, destination.unwrap().unwrap())
 }

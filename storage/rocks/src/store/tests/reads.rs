@@ -21,7 +21,7 @@ fn a_key_costs_a_few_kilobytes_of_index_and_filter_however_many_there_are() {
     let store = RocksStore::open(&dir.path().join("db"), &options).unwrap();
     for from in (0..ROWS).step_by(1000) {
         let rows = (from..from + 1000).map(|number| put(Table::Deliveries, key(number), vec![7; 64]));
-        store.commit(&Changes(rows.collect()), &[]).unwrap();
+        store.commit(&WriteSet(rows.collect()), &[]).unwrap();
     }
     store.flush().unwrap();
     // Compact the files out of level 0. The indexes and filters of level 0 files are pinned in the cache, which would

@@ -14,15 +14,15 @@ fn fill(store: &RocksStore, table: Table, file: u8, row_bytes: u64) {
         let key = [&[u8::try_from(row % 4).unwrap(), file][..], &row.to_be_bytes()].concat();
         put(table, key, value.collect::<Vec<u8>>())
     });
-    store.commit(&Changes(rows.collect()), &[]).unwrap();
+    store.commit(&WriteSet(rows.collect()), &[]).unwrap();
     store.flush().unwrap();
 }
 
 /// Deletes the rows of all tenants whose number is below `tenants`.
 fn delete(store: &RocksStore, table: Table, tenants: u8) {
     let (start, end) = (vec![0], vec![tenants]);
-    let change = Change::DeleteRange { table, start, end };
-    store.commit(&Changes(vec![change]), &[]).unwrap();
+    let change = WriteOp::DeleteRange { table, start, end };
+    store.commit(&WriteSet(vec![change]), &[]).unwrap();
 }
 
 fn mebibytes(store: &RocksStore) -> u64 {
@@ -91,7 +91,7 @@ fn an_event_that_loses_its_payload_counts_as_a_deletion() {
     let (_dir, store) = fresh();
     let rows = vec![put(Table::Events, [1], ""), put(Table::RetainedEvents, [1], "")];
 
-    store.commit(&Changes(rows), &[]).unwrap();
+    store.commit(&WriteSet(rows), &[]).unwrap();
 
     assert!(store.has_deletions(Family::Events));
 }

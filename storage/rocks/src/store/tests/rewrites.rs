@@ -29,10 +29,10 @@ fn on_disk(store: &RocksStore, key: u8, except: &[PathBuf]) -> bool {
 fn former_rows_leave_bottommost_files_and_blob_files_once_their_view_has_ended() {
     let (dir, store) = fresh();
     let rows = (0..20).flat_map(|key| TABLES.map(|table| put(table, [key], value(key))));
-    store.commit(&Changes(rows.collect()), &[]).unwrap();
+    store.commit(&WriteSet(rows.collect()), &[]).unwrap();
     let view = store.view();
     let erased = (0..2).flat_map(|key| TABLES.map(|table| put(table, [key], "")));
-    store.commit(&Changes(erased.collect()), &[]).unwrap();
+    store.commit(&WriteSet(erased.collect()), &[]).unwrap();
     let replaced = store.rewrite(&TABLES).unwrap();
     assert!(store.has_view_before(store.sequence()).unwrap());
     assert!(on_disk(&store, 0, &replaced) && on_disk(&store, 1, &replaced));
@@ -53,7 +53,7 @@ fn former_rows_leave_bottommost_files_and_blob_files_once_their_view_has_ended()
 fn a_cancelled_rewrite_fails_and_loses_nothing() {
     let (dir, store) = fresh();
     let rows = (0..200).map(|key| put(Table::Events, [key], value(key)));
-    store.commit(&Changes(rows.collect()), &[]).unwrap();
+    store.commit(&WriteSet(rows.collect()), &[]).unwrap();
     store.flush().unwrap();
 
     std::thread::scope(|scope| {

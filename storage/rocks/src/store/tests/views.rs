@@ -13,13 +13,13 @@ fn every_view_keeps_its_values_while_cached_rows_change() {
 
     for round in 0..2000_u32 {
         let (table, key) = (TABLES[dice.below(2)], vec![u8::try_from(dice.below(6)).unwrap()]);
-        let changes = Changes(vec![match dice.below(20) {
-            0 => Change::DeleteRange {
+        let changes = WriteSet(vec![match dice.below(20) {
+            0 => WriteOp::DeleteRange {
                 table,
                 start: key,
                 end: vec![4],
             },
-            1..=5 => Change::Delete { table, key },
+            1..=5 => WriteOp::Delete { table, key },
             _ => put(table, key, round.to_string()),
         }]);
         store
@@ -46,7 +46,7 @@ fn readers_on_other_threads_see_whole_commits() {
     let (_dir, store) = fresh();
     let commit = |number: u32| {
         let rows = [Table::Tenants, Table::Events].map(|table| put(table, "key", number.to_string()));
-        store.commit(&Changes(rows.into()), &[]).unwrap();
+        store.commit(&WriteSet(rows.into()), &[]).unwrap();
     };
 
     std::thread::scope(|scope| {
@@ -68,7 +68,7 @@ fn a_store_is_in_use_while_a_view_of_any_commit_is_open() {
     let view = store.view();
     assert!(store.in_use());
     store
-        .commit(&Changes(vec![put(Table::Meta, "key", "")]), &[])
+        .commit(&WriteSet(vec![put(Table::Meta, "key", "")]), &[])
         .unwrap();
     assert!(store.in_use());
 

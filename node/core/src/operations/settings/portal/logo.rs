@@ -3,7 +3,7 @@
 //! The check for scripts only gives the operator an early error. Visitors' safety does not depend on it, because the
 //! console serves the logo with a content security policy that blocks all scripts.
 
-use pushrail_machine::change_record::hex;
+use pushrail_machine::change_record::to_hex;
 use pushrail_model::portal::{LOGO_BYTES_MAX, Logo};
 use sha2::{Digest as _, Sha256};
 
@@ -58,7 +58,7 @@ pub(super) fn describe(image: &[u8]) -> Result<Logo, String> {
     Ok(Logo {
         content_type: content_type.to_owned(),
         size,
-        digest: hex(&Sha256::digest(image)),
+        digest: to_hex(&Sha256::digest(image)),
     })
 }
 

@@ -7,14 +7,19 @@
 use prost::Message;
 use pushrail_api::v1;
 use pushrail_machine::query::{config, portal};
-use pushrail_machine::store::Read;
+use pushrail_machine::store::StoreReader;
 use pushrail_model::portal::PortalSettings;
 use pushrail_model::tenant::Tenant;
 
 use crate::operations::error::ApiError;
 
 /// Checks an encoded request to the gRPC method at `path`. `tenant` is the session's tenant.
-pub(crate) fn check(view: &dyn Read, tenant: &str, path: &str, request: &[u8]) -> Result<(), ApiError> {
+pub(crate) fn check(
+    view: &dyn StoreReader,
+    tenant: &str,
+    path: &str,
+    request: &[u8],
+) -> Result<(), ApiError> {
     let offer = || Offer::read(view, tenant);
     match path.trim_start_matches("/pushrail.v1.") {
         "Destinations/Create" => {
@@ -56,13 +61,13 @@ fn decode<M: Message + Default>(request: &[u8]) -> Result<M, ApiError> {
 
 /// What the portal offers to one tenant.
 struct Offer<'a> {
-    view: &'a dyn Read,
+    view: &'a dyn StoreReader,
     settings: PortalSettings,
     tenant: Option<Tenant>,
 }
 
 impl<'a> Offer<'a> {
-    fn read(view: &'a dyn Read, tenant: &str) -> Result<Self, ApiError> {
+    fn read(view: &'a dyn StoreReader, tenant: &str) -> Result<Self, ApiError> {
         Ok(Self {
             view,
             settings: portal::settings(view)?,

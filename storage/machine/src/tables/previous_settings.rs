@@ -9,9 +9,9 @@ use pushrail_model::ids::{DestinationNo, TenantNo};
 use pushrail_model::shard::Partition;
 
 use crate::codec::wire::message;
-use crate::keys::{DestinationKey, FormerSettingsKey, Key};
-use crate::store::{Direction, KeyRange, Read, StoreError, Table};
-use crate::tables::{self, Row};
+use crate::keys::{DestinationKey, PreviousSettingsKey, TableKey};
+use crate::store::{Direction, KeyRange, StoreError, StoreReader, Table};
+use crate::tables::{self, RowKey};
 use crate::txn::Txn;
 
 /// The maximum number of rows that the removal of a tenant deletes one by one.
@@ -19,49 +19,61 @@ const SINGLE_DELETIONS_MAX: usize = 1024;
 
 /// The settings that an update replaced.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct FormerSettings {
+pub(crate) struct PreviousSettings {
     settings: Bytes,
 }
 
-message!(FormerSettings = FormerSettings { settings });
+message!(PreviousSettings = FormerSettings { settings });
 
-impl Row for FormerSettingsKey {
-    type Value = FormerSettings;
+impl RowKey for PreviousSettingsKey {
+    type Value = PreviousSettings;
 }
 
-fn key(of: &DestinationKey, version: u64) -> FormerSettingsKey {
-    FormerSettingsKey {
-        partition: of.partition,
-        tenant: of.tenant,
-        destination: of.destination,
+fn settings_key(destination_key: &DestinationKey, version: u64) -> PreviousSettingsKey {
+    PreviousSettingsKey {
+        partition: destination_key.partition,
+        tenant: destination_key.tenant,
+        destination: destination_key.destination,
         version,
     }
 }
 
 /// Stores the current settings of a destination that an update is about to change.
-pub(crate) fn keep(txn: &mut Txn<'_>, of: &DestinationKey, destination: &Destination) {
+pub(crate) fn archive_current(
+    txn: &mut Txn<'_>,
+    destination_key: &DestinationKey,
+    destination: &Destination,
+) {
     let settings = destination.spec.settings.clone();
-    tables::put(txn, &key(of, destination.version), &FormerSettings { settings });
+    tables::put(
+        txn,
+        &settings_key(destination_key, destination.version),
+        &PreviousSettings { settings },
+    );
 }
 
 /// Returns the settings that a destination had at `version`, or `None` if they have not changed since.
-pub(crate) fn at(read: &dyn Read, of: &DestinationKey, version: u64) -> Result<Option<Bytes>, StoreError> {
+pub(crate) fn get_at_version(
+    read: &dyn StoreReader,
+    destination_key: &DestinationKey,
+    version: u64,
+) -> Result<Option<Bytes>, StoreError> {
     let range = KeyRange {
-        start: key(of, version).encode(),
-        end: Some(key(of, u64::MAX).encode()),
+        start: settings_key(destination_key, version).encode(),
+        end: Some(settings_key(destination_key, u64::MAX).encode()),
         direction: Direction::Ascending,
     };
     let mut found = None;
-    tables::scan(read, range, |_: FormerSettingsKey, row: FormerSettings| {
+    tables::scan(read, range, |_: PreviousSettingsKey, row: PreviousSettings| {
         found = Some(row.settings);
-        Ok(tables::more(false))
+        Ok(tables::continue_if(false))
     })?;
     Ok(found)
 }
 
 /// Deletes the previous settings of all of a tenant's destinations.
 pub(crate) fn delete(txn: &mut Txn<'_>, partition: Partition, tenant: TenantNo) -> Result<(), StoreError> {
-    let bound = |destination, version| FormerSettingsKey {
+    let bound = |destination, version| PreviousSettingsKey {
         partition,
         tenant,
         destination: DestinationNo(destination),
@@ -75,9 +87,9 @@ pub(crate) fn delete(txn: &mut Txn<'_>, partition: Partition, tenant: TenantNo) 
     };
     // Delete row by row if there are few, because each range deletion in `Meta` slows down later reads of that table.
     let mut keys = Vec::new();
-    tables::scan_keys(txn, range, |key: FormerSettingsKey| {
+    tables::scan_keys(txn, range, |key: PreviousSettingsKey| {
         keys.push(key);
-        Ok(tables::more(keys.len() <= SINGLE_DELETIONS_MAX))
+        Ok(tables::continue_if(keys.len() <= SINGLE_DELETIONS_MAX))
     })?;
     if keys.len() > SINGLE_DELETIONS_MAX {
         txn.delete_range(Table::Meta, start, end);
@@ -90,11 +102,11 @@ pub(crate) fn delete(txn: &mut Txn<'_>, partition: Partition, tenant: TenantNo) 
 }
 
 /// Returns the keys of all rows.
-pub(crate) fn keys(read: &dyn Read) -> Result<Vec<FormerSettingsKey>, StoreError> {
+pub(crate) fn all_keys(read: &dyn StoreReader) -> Result<Vec<PreviousSettingsKey>, StoreError> {
     let mut keys = Vec::new();
-    tables::scan_keys(read, KeyRange::prefix(&[137]), |key: FormerSettingsKey| {
+    tables::scan_keys(read, KeyRange::prefix(&[137]), |key: PreviousSettingsKey| {
         keys.push(key);
-        Ok(tables::more(true))
+        Ok(tables::continue_if(true))
     })?;
     Ok(keys)
 }

@@ -4,7 +4,7 @@
 use proptest::prelude::*;
 use proptest::test_runner::Config;
 
-use crate::script::Script;
+use crate::script::ScenarioRunner;
 
 /// The retry window that scripted attempts use.
 const WINDOW_MINUTES: u64 = 24 * 60;
@@ -18,7 +18,7 @@ enum Op {
     Fail(u64),
 }
 
-fn ops() -> impl Strategy<Value = Vec<Op>> {
+fn arb_ops() -> impl Strategy<Value = Vec<Op>> {
     let op = prop_oneof![
         4 => (1..600_u64).prop_map(Op::Wait),
         2 => Just(Op::Pause),
@@ -30,9 +30,9 @@ fn ops() -> impl Strategy<Value = Vec<Op>> {
 
 /// A reference model of the retry window, in minutes.
 #[derive(Default)]
-struct Reckoned {
-    served: u64,
-    held: bool,
+struct RetryWindowModel {
+    active_minutes: u64,
+    is_paused: bool,
     dead: bool,
 }
 
@@ -40,58 +40,58 @@ proptest! {
     #![proptest_config(Config { cases: 128, failure_persistence: None, ..Config::default() })]
 
     #[test]
-    fn the_window_is_of_served_time_alone(
+    fn retry_window_excludes_paused_time(
         before in prop::collection::vec(prop_oneof![Just(Op::Pause), Just(Op::Resume), (1..600_u64).prop_map(Op::Wait)], 0..8),
-        ops in ops(),
+        ops in arb_ops(),
     ) {
-        let mut script = Script::new();
+        let mut script = ScenarioRunner::new();
         for line in [
             "tenant acme request=r1",
             "destination acme/hook request=r2",
             "route acme all pattern=** to=hook request=r3",
             "give acme/hook from=0 to=1",
         ] {
-            script.line(line);
+            script.run_line(line);
         }
-        let mut reckoned = Reckoned::default();
+        let mut model = RetryWindowModel::default();
         // These pauses and resumes happen before the delivery is created, so they must not affect its retry window.
         for (number, op) in before.into_iter().enumerate() {
-            step(&mut script, &mut reckoned, op, number);
+            apply_op(&mut script, &mut model, op, number);
         }
-        reckoned.served = 0;
-        script.line("publish acme order.paid");
+        model.active_minutes = 0;
+        script.run_line("publish acme order.paid");
 
         for (number, op) in ops.into_iter().enumerate() {
-            step(&mut script, &mut reckoned, op, number + 1000);
+            apply_op(&mut script, &mut model, op, number + 1000);
         }
     }
 }
 
-fn step(script: &mut Script, reckoned: &mut Reckoned, op: Op, number: usize) {
+fn apply_op(script: &mut ScenarioRunner, model: &mut RetryWindowModel, op: Op, number: usize) {
     match op {
         Op::Wait(minutes) => {
-            script.line(&format!("wait {minutes}m"));
-            reckoned.served += if reckoned.held { 0 } else { minutes };
+            script.run_line(&format!("wait {minutes}m"));
+            model.active_minutes += if model.is_paused { 0 } else { minutes };
         }
         Op::Pause => {
-            script.line(&format!("pause acme/hook request=p{number}"));
-            reckoned.held = true;
+            script.run_line(&format!("pause acme/hook request=p{number}"));
+            model.is_paused = true;
         }
         Op::Resume => {
-            script.line(&format!("resume acme/hook request=p{number}"));
-            reckoned.held = false;
+            script.run_line(&format!("resume acme/hook request=p{number}"));
+            model.is_paused = false;
         }
-        Op::Fail(_) if reckoned.dead => {}
+        Op::Fail(_) if model.dead => {}
         Op::Fail(after) => {
-            let said = script.line(&format!("attempt e1/hook failed 500 retry={after}m"));
-            let scheduled = said.iter().any(|line| line.contains("due acme/hook"));
-            let within = reckoned.served + after <= WINDOW_MINUTES;
+            let output = script.run_line(&format!("attempt e1/hook failed 500 retry={after}m"));
+            let scheduled = output.iter().any(|line| line.contains("due acme/hook"));
+            let within = model.active_minutes + after <= WINDOW_MINUTES;
             assert_eq!(
                 scheduled, within,
-                "{} minutes served, a retry after {after}: {said:?}",
-                reckoned.served
+                "{} minutes served, a retry after {after}: {output:?}",
+                model.active_minutes
             );
-            reckoned.dead = !within;
+            model.dead = !within;
         }
     }
 }

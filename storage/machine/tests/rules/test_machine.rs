@@ -1,4 +1,4 @@
-//! `World`, the state that tests run commands on. It is kept in memory, applies entries one by one, and checks all
+//! `TestMachine`, the state that tests run commands on. It is kept in memory, applies entries one by one, and checks all
 //! invariants after each entry.
 
 use std::collections::BTreeSet;
@@ -6,18 +6,18 @@ use std::collections::BTreeSet;
 use pushrail_machine::codec::{decode_entry, encode_batch, encode_entry_payload};
 use pushrail_machine::command::{Batch, Command, Entry};
 use pushrail_machine::memory::MemoryStore;
-use pushrail_machine::store::{Change, Changes, Table};
+use pushrail_machine::store::{Table, WriteOp, WriteSet};
 use pushrail_machine::txn::Txn;
-use pushrail_machine::{Applied, BatchAnswer, apply, invariants, query};
+use pushrail_machine::{ApplyResult, BatchResult, apply, invariants, query};
 use pushrail_model::ids::{BatchNumber, BootId, EventId, LogIndex, NodeId, TenantNo};
 use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::time::{Span, Timestamp};
 
-/// The time at which every `World` starts.
-pub(crate) const BEGINNING: Timestamp = Timestamp(20_000 * Span::DAY.0);
+/// The time at which every `TestMachine` starts.
+pub(crate) const START_TIME: Timestamp = Timestamp(20_000 * Span::DAY.0);
 
 /// An in-memory state for tests, and the log entries that produced it.
-pub(crate) struct World {
+pub(crate) struct TestMachine {
     pub(crate) store: MemoryStore,
     /// The leader's clock.
     pub(crate) time: Timestamp,
@@ -27,16 +27,16 @@ pub(crate) struct World {
     pub(crate) entries: Vec<Entry>,
     /// All accepted events. Scenarios call the first one `e1`.
     pub(crate) events: Vec<(TenantNo, EventId)>,
-    /// The node that [`World::run`] sends from.
+    /// The node that [`TestMachine::run`] sends from.
     pub(crate) received_by: NodeId,
     next_batch: u64,
 }
 
-impl World {
+impl TestMachine {
     pub(crate) fn new() -> Self {
         Self {
             store: MemoryStore::default(),
-            time: BEGINNING,
+            time: START_TIME,
             term: 1,
             entries: Vec::new(),
             events: Vec::new(),
@@ -59,7 +59,7 @@ impl World {
     }
 
     /// Encodes, decodes and applies an entry with these batches, and checks all invariants.
-    pub(crate) fn apply(&mut self, batches: Vec<Batch>) -> Applied {
+    pub(crate) fn apply(&mut self, batches: Vec<Batch>) -> ApplyResult {
         let index = LogIndex(u64::try_from(self.entries.len()).unwrap() + 1);
         let bytes: Vec<_> = batches.iter().map(encode_batch).collect();
         let payload = encode_entry_payload(self.time, &bytes);
@@ -72,14 +72,14 @@ impl World {
         let changes = txn.into_changes();
         self.store.commit(&changes);
 
-        if let Err(wrong) = invariants::check(&self.store) {
-            panic!("after entry {index}: {wrong:#?}\n{entry:#?}");
+        if let Err(violations) = invariants::check(&self.store) {
+            panic!("after entry {index}: {violations:#?}\n{entry:#?}");
         }
-        if let Err(wrong) = invariants::check_step(&before, &self.store) {
-            panic!("across entry {index}: {wrong:#?}\n{entry:#?}");
+        if let Err(violations) = invariants::check_transition(&before, &self.store) {
+            panic!("across entry {index}: {violations:#?}\n{entry:#?}");
         }
-        only_the_clock_moves_where_all_is_rejected(&applied, &changes);
-        self.note_events(&entry, &applied);
+        assert_rejections_write_no_data(&applied, &changes);
+        self.track_accepted_events(&entry, &applied);
         self.entries.push(entry);
         applied
     }
@@ -88,28 +88,28 @@ impl World {
     pub(crate) fn run(&mut self, command: Command) -> Response {
         let batch = self.batch(vec![command]);
         let applied = self.apply(vec![batch]);
-        match applied.answers.into_iter().next().unwrap() {
-            BatchAnswer::Answered(answers) => answers.responses.into_iter().next().unwrap(),
-            BatchAnswer::Retired => panic!("a new batch is never retired"),
+        match applied.results.into_iter().next().unwrap() {
+            BatchResult::Applied(responses) => responses.responses.into_iter().next().unwrap(),
+            BatchResult::Retired => panic!("a new batch is never retired"),
         }
     }
 
-    fn note_events(&mut self, entry: &Entry, applied: &Applied) {
+    fn track_accepted_events(&mut self, entry: &Entry, applied: &ApplyResult) {
         let known: BTreeSet<EventId> = self.events.iter().map(|(_, id)| *id).collect();
-        for (batch, answer) in entry.batches.iter().zip(&applied.answers) {
-            let BatchAnswer::Answered(answers) = answer else {
+        for (batch, response) in entry.batches.iter().zip(&applied.results) {
+            let BatchResult::Applied(responses) = response else {
                 continue;
             };
-            for (command, response) in batch.commands.iter().zip(&answers.responses) {
-                let (Command::AcceptEvents(accept), Response::Events(answers)) = (command, response) else {
+            for (command, response) in batch.commands.iter().zip(&responses.responses) {
+                let (Command::AcceptEvents(accept), Response::Events(responses)) = (command, response) else {
                     continue;
                 };
-                for (new, answer) in accept.events.iter().zip(answers) {
+                for (new, response) in accept.events.iter().zip(responses) {
                     if let AcceptResult::Accepted {
                         event,
                         duplicate: false,
                         ..
-                    } = answer
+                    } = response
                         && !known.contains(event)
                     {
                         self.events.push((new.tenant, *event));
@@ -126,23 +126,23 @@ impl World {
 }
 
 /// Checks that an entry whose commands were all rejected or ignored writes only the clock and the nodes' sessions.
-fn only_the_clock_moves_where_all_is_rejected(applied: &Applied, changes: &Changes) {
-    let refused = applied.answers.iter().all(|answer| match answer {
-        BatchAnswer::Retired => true,
-        BatchAnswer::Answered(answers) => answers
+fn assert_rejections_write_no_data(applied: &ApplyResult, changes: &WriteSet) {
+    let rejected = applied.results.iter().all(|response| match response {
+        BatchResult::Retired => true,
+        BatchResult::Applied(responses) => responses
             .responses
             .iter()
             .all(|response| matches!(response, Response::Rejected(_))),
     });
-    if !refused {
+    if !rejected {
         return;
     }
     for change in &changes.0 {
-        let (Change::Put { table, key, .. } | Change::Delete { table, key }) = change else {
+        let (WriteOp::Put { table, key, .. } | WriteOp::Delete { table, key }) = change else {
             continue;
         };
-        let of_sessions = [Table::SessionBatches, Table::Sessions].contains(table);
-        let allowed = of_sessions || (*table == Table::Meta && key.len() == 1);
+        let is_session_table = [Table::SessionBatches, Table::Sessions].contains(table);
+        let allowed = is_session_table || (*table == Table::Meta && key.len() == 1);
         assert!(allowed, "a rejection changed {change:?}");
     }
     assert_eq!(applied.hints, [], "a rejection hints at nothing");

@@ -3,9 +3,9 @@
 use super::*;
 
 #[test]
-fn a_payload_is_a_slice_of_its_entry() {
-    let world = full_world();
-    let entry = world
+fn decoding_does_not_copy_payload() {
+    let machine = machine_with_basic_rows();
+    let entry = machine
         .entries
         .iter()
         .find(|entry| matches!(entry.batches[0].commands[0], Command::AcceptEvents(_)))
@@ -29,9 +29,9 @@ fn a_payload_is_a_slice_of_its_entry() {
 }
 
 #[test]
-fn damaged_or_unknown_entries_are_errors_and_never_panics() {
-    let world = full_world();
-    for entry in &world.entries {
+fn damaged_entries_fail_without_panic() {
+    let machine = machine_with_basic_rows();
+    for entry in &machine.entries {
         let bytes = encode_entry_payload(entry.time, &[encode_batch(&entry.batches[0])]);
         for length in 0..bytes.len() {
             assert!(
@@ -39,9 +39,9 @@ fn damaged_or_unknown_entries_are_errors_and_never_panics() {
                 "cut at {length}"
             );
         }
-        for place in 0..bytes.len() {
+        for offset in 0..bytes.len() {
             let mut flipped = bytes.to_vec();
-            flipped[place] ^= 0x41;
+            flipped[offset] ^= 0x41;
             if let Ok(read) = decode_entry(entry.term, entry.index, &flipped.into()) {
                 assert_eq!(read.index, entry.index);
             }
@@ -50,16 +50,21 @@ fn damaged_or_unknown_entries_are_errors_and_never_panics() {
 }
 
 #[test]
-fn a_command_of_tomorrow_stops_the_node() {
+fn unknown_command_stops_node() {
     let mut batch = encode_batch(&Batch {
         commands: Vec::new(),
-        ..batch_of(samples::tenant("acme", "r1"))
+        ..single_command_batch(samples::tenant("acme", "r1"))
     })
     .to_vec();
     // Append a command (field 5 of the batch) whose `oneof` has the unknown variant 99, as a newer version might write.
     batch.extend_from_slice(&[0x2a, 3, 0x9a, 0x06, 0]);
 
-    let error = decode_entry(1, LogIndex(12), &encode_entry_payload(BEGINNING, &[batch.into()])).unwrap_err();
+    let error = decode_entry(
+        1,
+        LogIndex(12),
+        &encode_entry_payload(START_TIME, &[batch.into()]),
+    )
+    .unwrap_err();
 
     let text = error.to_string();
     assert!(

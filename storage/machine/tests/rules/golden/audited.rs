@@ -5,19 +5,19 @@ use pushrail_machine::codec::{decode_batch, encode_batch};
 use pushrail_machine::command::{Command, RemoveRoute, StartReplay};
 use pushrail_model::time::Span;
 
-use crate::golden::asking_world::{acme, dead, world_of};
-use crate::golden::{batch_of, golden, name_of};
+use crate::golden::jobs_fixture::{acme_tenant, build_jobs_machine, create_dead_letter};
+use crate::golden::{assert_golden, command_name, single_command_batch};
 use crate::samples;
-use crate::upkeep::run_upkeep_by;
-use crate::world::World;
+use crate::test_machine::TestMachine;
+use crate::upkeep::run_upkeep_as;
 
-/// Builds the state of `asking_world` with an actor on every user command, so that the commands are in the change log.
+/// Builds the state of `jobs_fixture` with an actor on every user command, so that the commands are in the change log.
 /// It then replays one dead letter and removes a route. A month later, the other dead letters and the request results
 /// expire.
-pub(crate) fn recorded_world() -> World {
-    let mut world = world_of(|command| samples::by(command, "eve"));
-    let acme = acme(&world);
-    let key = dead(&mut world, 8);
+pub(crate) fn machine_with_audited_jobs() -> TestMachine {
+    let mut machine = build_jobs_machine(|command| samples::with_actor(command, "eve"));
+    let acme = acme_tenant(&machine);
+    let key = create_dead_letter(&mut machine, 8);
     let replay = Command::StartReplay(StartReplay {
         tenant: acme.id,
         request_id: "again".to_owned(),
@@ -25,12 +25,12 @@ pub(crate) fn recorded_world() -> World {
         content_hash: 0,
         actor: None,
         by_destination: true,
-        of: Default::default(),
+        scope: Default::default(),
         retransform: false,
         refilter: false,
         working_key: None,
     });
-    world.run(samples::by(replay, "eve"));
+    machine.run(samples::with_actor(replay, "eve"));
     let route = Command::RemoveRoute(RemoveRoute {
         tenant: "acme".parse().unwrap(),
         id: "all".parse().unwrap(),
@@ -38,28 +38,28 @@ pub(crate) fn recorded_world() -> World {
         request_id: "gone".to_owned(),
         actor: None,
     });
-    world.run(route);
-    world.time = world.time.plus(Span(31 * Span::DAY.0));
-    run_upkeep_by(&mut world, Some("retention"));
-    world
+    machine.run(route);
+    machine.time = machine.time.plus(Span(31 * Span::DAY.0));
+    run_upkeep_as(&mut machine, Some("retention"));
+    machine
 }
 
 #[test]
-fn what_is_put_on_record_of_dead_letters_is_asked_for_as_it_was() {
-    let world = recorded_world();
+fn audited_command_encoding_is_stable() {
+    let machine = machine_with_audited_jobs();
     let mut kinds = Vec::new();
-    let commands = world
+    let commands = machine
         .entries
         .iter()
         .flat_map(|entry| &entry.batches)
         .flat_map(|batch| &batch.commands);
-    for command in commands.filter(|command| is_on_record(command)) {
-        let name = name_of(command);
-        let place = kinds.iter().filter(|kind| **kind == name).count();
+    for command in commands.filter(|command| is_audited_command(command)) {
+        let name = command_name(command);
+        let index = kinds.iter().filter(|kind| **kind == name).count();
         kinds.push(name);
-        let batch = batch_of(command.clone());
+        let batch = single_command_batch(command.clone());
 
-        let kept = golden(&format!("recorded-{name}-{place}.bin"), &encode_batch(&batch));
+        let kept = assert_golden(&format!("recorded-{name}-{index}.bin"), &encode_batch(&batch));
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
     }
@@ -77,7 +77,7 @@ fn what_is_put_on_record_of_dead_letters_is_asked_for_as_it_was() {
     );
 }
 
-fn is_on_record(command: &Command) -> bool {
+fn is_audited_command(command: &Command) -> bool {
     matches!(
         command,
         Command::DiscardDeadLetters(_)

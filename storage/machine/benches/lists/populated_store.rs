@@ -10,7 +10,7 @@ use pushrail_machine::command::{
     PutRoute, PutTenant, RaiseFormat, RecordAttempts, ShardMove,
 };
 use pushrail_machine::txn::Txn;
-use pushrail_machine::{BatchAnswer, apply, query};
+use pushrail_machine::{BatchResult, apply, query};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::DestinationSpec;
@@ -32,16 +32,16 @@ use pushrail_rocks::{RocksOptions, RocksStore};
 /// The number of the tenant's regular destinations. Each event goes to one of them.
 pub(crate) const DESTINATIONS: u64 = 10;
 /// An additional destination, which gets about one event in 16,000.
-pub(crate) const RARE: DestinationNo = DestinationNo(11);
+pub(crate) const RARE_DESTINATION: DestinationNo = DestinationNo(11);
 const PAYLOAD_BYTES: usize = 1024;
-const BEGINNING: Timestamp = Timestamp(20_000 * Span::DAY.0);
+const START_TIME: Timestamp = Timestamp(20_000 * Span::DAY.0);
 /// The number of days that the initial data is spread over.
 const DAYS: u64 = 10;
 /// The number of events per entry while the state is being filled.
-const TOGETHER: usize = 256;
+const EVENTS_PER_ENTRY: usize = 256;
 
 /// A RocksDB store that is filled with one tenant's events and attempts.
-pub(crate) struct Filled {
+pub(crate) struct PopulatedStore {
     pub(crate) store: RocksStore,
     /// The ids of all initial events.
     pub(crate) ids: Vec<EventId>,
@@ -53,27 +53,27 @@ pub(crate) struct Filled {
     _folder: TempDir,
 }
 
-impl Filled {
+impl PopulatedStore {
     /// Fills a store with `attempts` events and one attempt for each. One delivery in ten becomes a dead letter, mostly
     /// with one of two causes. Each event has a unique attribute and idempotency key, and about one event in 130,000
     /// has no destination.
-    pub(crate) fn with(attempts: usize) -> Self {
+    pub(crate) fn with_attempts(attempts: usize) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let store = RocksStore::open(folder.path(), &RocksOptions::default()).unwrap();
-        let entries = u64::try_from(attempts / TOGETHER).unwrap().max(1) * 2;
+        let entries = u64::try_from(attempts / EVENTS_PER_ENTRY).unwrap().max(1) * 2;
         let mut filled = Self {
             store,
             ids: Vec::with_capacity(attempts),
-            tenant: nobody(),
+            tenant: placeholder_tenant(),
             index: 0,
-            now: BEGINNING,
+            now: START_TIME,
             step: Span(DAYS * Span::DAY.0 / entries),
             _folder: folder,
         };
         filled.set_up();
         let mut ids = Vec::with_capacity(attempts);
         while ids.len() < attempts {
-            ids.extend(filled.accept_and_record(TOGETHER.min(attempts - ids.len())));
+            ids.extend(filled.accept_and_record(EVENTS_PER_ENTRY.min(attempts - ids.len())));
         }
         filled.ids = ids;
         filled.store.flush().unwrap();
@@ -83,15 +83,15 @@ impl Filled {
         filled
     }
 
-    pub(crate) fn of(&self) -> (Partition, TenantNo) {
+    pub(crate) fn tenant_key(&self) -> (Partition, TenantNo) {
         (Partition::for_tenant(&self.tenant.id), self.tenant.number)
     }
 
     /// Applies one entry that accepts `count` events, and one that records an attempt for each.
     pub(crate) fn accept_and_record(&mut self, count: usize) -> Vec<EventId> {
-        let partition = self.of().0;
+        let partition = self.tenant_key().0;
         let first = self.index;
-        let mut events: Vec<NewEvent> = (0..count).map(|place| self.event(first, place)).collect();
+        let mut events: Vec<NewEvent> = (0..count).map(|position| self.event(first, position)).collect();
         if first % 1024 == 7 {
             events.push(NewEvent {
                 destinations: Vec::new(),
@@ -99,23 +99,23 @@ impl Filled {
             });
         }
         let response = self.apply(Command::AcceptEvents(AcceptEvents { partition, events }));
-        let Response::Events(answers) = response else {
+        let Response::Events(responses) = response else {
             panic!("{response:?}");
         };
-        let ids: Vec<EventId> = answers
+        let ids: Vec<EventId> = responses
             .iter()
             .take(count)
-            .map(|answer| match answer {
+            .map(|response| match response {
                 AcceptResult::Accepted { event, .. } => *event,
                 AcceptResult::KeyConflict { .. }
                 | AcceptResult::RoutingChanged(_)
-                | AcceptResult::UnknownTenant => panic!("{answer:?}"),
+                | AcceptResult::UnknownTenant => panic!("{response:?}"),
             })
             .collect();
         let attempts = ids
             .iter()
             .enumerate()
-            .map(|(place, id)| self.attempt(*id, destination_of(first, place)))
+            .map(|(position, id)| self.attempt(*id, pick_destination(first, position)))
             .collect();
         self.apply(Command::RecordAttempts(RecordAttempts { partition, attempts }));
         ids
@@ -141,8 +141,8 @@ impl Filled {
         let mut txn = Txn::new(&view);
         let applied = apply(&mut txn, &entry).unwrap();
         self.store.commit(&txn.into_changes(), &[]).unwrap();
-        match applied.answers.into_iter().next() {
-            Some(BatchAnswer::Answered(answers)) => answers.responses.into_iter().next().unwrap(),
+        match applied.results.into_iter().next() {
+            Some(BatchResult::Applied(responses)) => responses.responses.into_iter().next().unwrap(),
             other => panic!("{other:?}"),
         }
     }
@@ -169,7 +169,7 @@ impl Filled {
             profile: Default::default(),
         }));
         let partition = Partition::for_tenant(&"acme".parse().unwrap());
-        for number in 1..=u64::from(RARE.0) {
+        for number in 1..=u64::from(RARE_DESTINATION.0) {
             let name = format!("hook-{number}");
             self.apply(Command::PutDestination(PutDestination {
                 tenant: "acme".parse().unwrap(),
@@ -195,7 +195,7 @@ impl Filled {
                     shard,
                     from_epoch: Epoch(0),
                     to: NodeId(1),
-                    how: MoveKind::Give,
+                    kind: MoveKind::Give,
                 }],
             }));
         }
@@ -203,16 +203,16 @@ impl Filled {
         self.tenant = tenant.unwrap();
     }
 
-    fn event(&self, entry: u64, place: usize) -> NewEvent {
-        let destination = destination_of(entry, place);
+    fn event(&self, entry: u64, position: usize) -> NewEvent {
+        let destination = pick_destination(entry, position);
         // Generate payloads that do not compress well.
-        let seed = entry.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ u64::try_from(place).unwrap();
-        let number = order(entry, place);
+        let seed = entry.wrapping_mul(0x9e37_79b9_7f4a_7c15) ^ u64::try_from(position).unwrap();
+        let number = order_id(entry, position);
         let body = (0..PAYLOAD_BYTES / 8).map(|word| seed.wrapping_mul(2 * u64::try_from(word).unwrap() + 1));
         let body: Vec<u8> = body.flat_map(u64::to_be_bytes).collect();
         NewEvent {
             tenant: self.tenant.number,
-            event_type: type_of(destination),
+            event_type: event_type_for(destination),
             content_type: "application/json".to_owned(),
             payload: Payload {
                 encoding: Encoding::Identity,
@@ -246,7 +246,7 @@ impl Filled {
         };
         let (outcome, verdict) = match dead {
             None => (Outcome::Delivered, Verdict::Settle),
-            Some((cause, _)) => (failed(cause), Verdict::DeadLetter(DeathReason::Permanent)),
+            Some((cause, _)) => (failed_outcome(cause), Verdict::DeadLetter(DeathReason::Permanent)),
         };
         Attempt {
             exchange: None,
@@ -261,7 +261,7 @@ impl Filled {
                 seq: id.seq,
             },
             destination_index: Some(0),
-            event_type: Some(type_of(destination)),
+            event_type: Some(event_type_for(destination)),
             run: Run(1),
             number: AttemptNumber(1),
             epoch: Epoch(1),
@@ -280,24 +280,24 @@ impl Filled {
     }
 }
 
-/// Returns a unique string for an event, which serves as both its `order` attribute and its idempotency key.
-pub(crate) fn order(entry: u64, place: usize) -> String {
-    format!("{entry}-{place}")
+/// Returns a unique string for an event, which serves as both its `order_id` attribute and its idempotency key.
+pub(crate) fn order_id(entry: u64, position: usize) -> String {
+    format!("{entry}-{position}")
 }
 
-fn destination_of(entry: u64, place: usize) -> DestinationNo {
-    if place == 99 && entry % 128 == 3 {
-        return RARE;
+fn pick_destination(entry: u64, position: usize) -> DestinationNo {
+    if position == 99 && entry % 128 == 3 {
+        return RARE_DESTINATION;
     }
-    let number = (entry + u64::try_from(place).unwrap()) % DESTINATIONS + 1;
+    let number = (entry + u64::try_from(position).unwrap()) % DESTINATIONS + 1;
     DestinationNo(u32::try_from(number).unwrap())
 }
 
-fn type_of(destination: DestinationNo) -> EventType {
+fn event_type_for(destination: DestinationNo) -> EventType {
     format!("hook-{destination}.made").parse().unwrap()
 }
 
-fn failed(cause: Cause) -> Outcome {
+fn failed_outcome(cause: Cause) -> Outcome {
     Outcome::Failed(Failure {
         class: FailureClass::Permanent,
         cause,
@@ -319,14 +319,14 @@ fn spec() -> DestinationSpec {
 }
 
 /// Returns a placeholder tenant, which is used until the real tenant has been created.
-fn nobody() -> Tenant {
+fn placeholder_tenant() -> Tenant {
     Tenant {
         id: "acme".parse().unwrap(),
         number: TenantNo(0),
         description: String::new(),
         routing_revision: LogIndex(0),
         version: 0,
-        created: BEGINNING,
+        created: START_TIME,
         destinations: 0,
         routes: 0,
         next_destination: 1,

@@ -5,13 +5,13 @@ pub(super) mod backfills;
 mod settings;
 
 use pushrail_machine::command::{
-    AdvanceJob, Batch, Bucketed, CancelJob, Command, CountCauses, DiscardDeadLetters, DropBuckets,
-    IndexAttempts, MoveKind, RaiseFormat, ReleaseShards, SetDestinationState, SetJobState, StartJob,
-    StartReplay, WantedState,
+    AdvanceJob, Batch, BucketKind, CancelJob, Command, CountCauses, DesiredState, DiscardDeadLetters,
+    DropBuckets, IndexAttempts, MoveKind, RaiseFormat, ReleaseShards, SetDestinationState, SetJobState,
+    StartJob, StartReplay,
 };
-use pushrail_machine::query::upkeep::index::{self, Indexing};
+use pushrail_machine::query::upkeep::index::{self, IndexingState};
 use pushrail_machine::query::upkeep::retained;
-use pushrail_machine::{Applied, query};
+use pushrail_machine::{ApplyResult, query};
 use pushrail_model::attempt::Attempt;
 use pushrail_model::delivery::DeliveryKey;
 use pushrail_model::destination::Destination;
@@ -30,8 +30,8 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 
 use crate::samples;
+use crate::test_machine::TestMachine;
 use crate::upkeep;
-use crate::world::World;
 
 const TENANTS: [&str; 3] = ["acme", "globex", "initech"];
 const DESTINATIONS: [&str; 3] = ["hook", "bill", "lake"];
@@ -41,8 +41,8 @@ const REQUESTS: [&str; 5] = ["r1", "r2", "r3", "r4", ""];
 
 /// One random operation.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Op {
-    what: u8,
+pub(crate) struct RandomOp {
+    kind: u8,
     /// Whether the operation joins the previous operation's batch.
     joined: bool,
     a: u8,
@@ -51,10 +51,10 @@ pub(crate) struct Op {
     d: u8,
 }
 
-impl From<(u8, u8, u8, u8, u8, u8)> for Op {
-    fn from((what, joined, a, b, c, d): (u8, u8, u8, u8, u8, u8)) -> Self {
+impl From<(u8, u8, u8, u8, u8, u8)> for RandomOp {
+    fn from((kind, joined, a, b, c, d): (u8, u8, u8, u8, u8, u8)) -> Self {
         Self {
-            what,
+            kind,
             joined: joined.is_multiple_of(3),
             a,
             b,
@@ -65,22 +65,22 @@ impl From<(u8, u8, u8, u8, u8, u8)> for Op {
 }
 
 /// Runs all operations, and returns the resulting test state and the result of each entry.
-pub(crate) fn play(ops: &[Op]) -> (World, Vec<Applied>) {
-    let mut game = Game::new();
+pub(crate) fn run_ops(ops: &[RandomOp]) -> (TestMachine, Vec<ApplyResult>) {
+    let mut generator = CommandGenerator::new();
     for (number, &op) in ops.iter().enumerate() {
         // In half of the test runs, raise the data format to 2 at a random step.
         if number == usize::from(ops[0].a) / 16 && ops[0].b.is_multiple_of(2) {
-            game.gathered.push(samples::raise_format());
+            generator.gathered.push(samples::raise_format());
         }
-        game.step(op);
+        generator.apply_op(op);
     }
-    game.send();
-    (game.world, game.applied)
+    generator.flush_batch();
+    (generator.machine, generator.applied)
 }
 
-struct Game {
-    world: World,
-    applied: Vec<Applied>,
+struct CommandGenerator {
+    machine: TestMachine,
+    applied: Vec<ApplyResult>,
     gathered: Vec<Command>,
     attempts: Vec<Attempt>,
     proposed: Vec<Command>,
@@ -90,13 +90,13 @@ struct Game {
 }
 
 /// Picks one of `choices`.
-fn of<T: Copy>(choices: &[T], chance: u8) -> T {
-    choices[usize::from(chance) % choices.len()]
+fn pick<T: Copy>(choices: &[T], random: u8) -> T {
+    choices[usize::from(random) % choices.len()]
 }
 
 /// Builds the command that creates the tenant `id`. `acme` has a short retention, `globex` keeps dead letters for
 /// longer than events, and any other tenant has the defaults.
-fn tenant_as_played(id: &str) -> Command {
+fn create_tenant_command(id: &str) -> Command {
     let days = |number: u64| Some(Span(number * Span::DAY.0));
     let retention = match id {
         "acme" => Retention {
@@ -113,13 +113,13 @@ fn tenant_as_played(id: &str) -> Command {
         },
         _ => Retention::default(),
     };
-    samples::tenant_keeping(id, "r1", retention)
+    samples::tenant_with_retention(id, "r1", retention)
 }
 
-impl Game {
+impl CommandGenerator {
     fn new() -> Self {
-        let mut game = Self {
-            world: World::new(),
+        let mut generator = Self {
+            machine: TestMachine::new(),
             applied: Vec::new(),
             gathered: Vec::new(),
             attempts: Vec::new(),
@@ -130,49 +130,51 @@ impl Game {
         };
         // Create some initial objects, so that most operations refer to something that exists.
         for tenant in &TENANTS[..2] {
-            game.gathered.push(tenant_as_played(tenant));
+            generator.gathered.push(create_tenant_command(tenant));
             for destination in &DESTINATIONS[..2] {
-                game.gathered
+                generator
+                    .gathered
                     .push(samples::destination(tenant, destination, "r1"));
-                game.gathered
+                generator
+                    .gathered
                     .push(samples::route(tenant, destination, "**", destination, "r1"));
             }
         }
-        game.send();
-        game
+        generator.flush_batch();
+        generator
     }
 
-    fn step(&mut self, op: Op) {
+    fn apply_op(&mut self, op: RandomOp) {
         if !op.joined {
-            self.send();
+            self.flush_batch();
         }
-        match op.what % 56 {
+        match op.kind % 56 {
             0..=9 => self.publish(op),
-            10..=19 => self.attempt(op),
-            20 if op.d.is_multiple_of(2) => self.again(op),
-            20 => self.ask_again(op),
+            10..=19 => self.record_attempt(op),
+            20 if op.d.is_multiple_of(2) => self.repeat_attempt(op),
+            20 => self.repeat_request(op),
             21 | 22 => self.set_state(op),
             23 => self.replay(op),
             24..=26 => self.move_shard(op),
-            27 => self.put(op),
-            28 | 29 => self.tick(op),
+            27 => self.create_object(op),
+            28 | 29 => self.advance_time(op),
             30 if op.d.is_multiple_of(2) => self.run_upkeep(op),
             30 => self.repeat_batch(op),
-            31 => self.boot(op),
+            31 => self.restart_node(op),
             32 | 33 => self.discard(op),
             34 | 35 => self.start_job(op),
             36..=39 => self.advance_job(op),
             40 => self.cancel_job(op),
             41 if op.d.is_multiple_of(2) => self.count_causes(op),
-            41 => self.index(op),
-            42 => self.ask_again(op),
+            41 => self.advance_indexing(op),
+            42 => self.repeat_request(op),
             43 => self.replay(op),
-            _ => self.settings(op),
+            _ => self.change_settings(op),
         }
     }
 
     /// Applies the gathered commands as one batch, in its own entry.
-    fn send(&mut self) {
+    fn flush_batch(&mut self) {
         if self.gathered.is_empty() {
             return;
         }
@@ -191,27 +193,27 @@ impl Game {
     }
 
     fn apply(&mut self, batches: Vec<Batch>) {
-        let applied = self.world.apply(batches);
+        let applied = self.machine.apply(batches);
         self.applied.push(applied);
     }
 
-    fn tenant(&self, chance: u8) -> Option<Tenant> {
-        let id = of(&TENANTS, chance).parse().unwrap();
-        query::config::tenant(&self.world.store, &id).unwrap()
+    fn pick_tenant(&self, random: u8) -> Option<Tenant> {
+        let id = pick(&TENANTS, random).parse().unwrap();
+        query::config::tenant(&self.machine.store, &id).unwrap()
     }
 
-    fn destination(&self, tenant: u8, destination: u8) -> Option<Destination> {
-        let id = of(&DESTINATIONS, destination).parse().unwrap();
-        query::config::destination(&self.world.store, &self.tenant(tenant)?, &id).unwrap()
+    fn pick_destination(&self, tenant: u8, destination: u8) -> Option<Destination> {
+        let id = pick(&DESTINATIONS, destination).parse().unwrap();
+        query::config::destination(&self.machine.store, &self.pick_tenant(tenant)?, &id).unwrap()
     }
 
     /// Picks a delivery of one of the newest events.
-    fn delivery(&self, event: u8, place: u8) -> Option<DeliveryKey> {
-        let back = usize::from(event) % self.world.events.len().clamp(1, 12);
-        let (tenant, id) = *self.world.events.iter().rev().nth(back)?;
-        let event = query::event::event(&self.world.store, tenant, id).unwrap()?;
+    fn pick_delivery(&self, event: u8, index: u8) -> Option<DeliveryKey> {
+        let back = usize::from(event) % self.machine.events.len().clamp(1, 12);
+        let (tenant, id) = *self.machine.events.iter().rev().nth(back)?;
+        let event = query::event::event(&self.machine.store, tenant, id).unwrap()?;
         let count = event.new.destinations.len();
-        let destination = *event.new.destinations.get(usize::from(place) % count.max(1))?;
+        let destination = *event.new.destinations.get(usize::from(index) % count.max(1))?;
         Some(DeliveryKey {
             partition: id.partition,
             tenant,
@@ -220,18 +222,18 @@ impl Game {
         })
     }
 
-    fn publish(&mut self, op: Op) {
-        let Some(tenant) = self.tenant(op.a) else {
+    fn publish(&mut self, op: RandomOp) {
+        let Some(tenant) = self.pick_tenant(op.a) else {
             return;
         };
         let key = [None, None, None, Some("k1"), Some("k2")][usize::from(op.c) % 5];
-        let event_type = of(&TYPES, op.b).parse().unwrap();
-        let body = of(&["one", "two"], op.d);
-        let mut event = samples::event(&self.world.store, &tenant, &event_type, body, key);
+        let event_type = pick(&TYPES, op.b).parse().unwrap();
+        let body = pick(&["one", "two"], op.d);
+        let mut event = samples::event(&self.machine.store, &tenant, &event_type, body, key);
         if op.b > 128 {
-            of(&["", "o1", "o2"], op.c).clone_into(&mut event.details.ordering_key);
+            pick(&["", "o1", "o2"], op.c).clone_into(&mut event.details.ordering_key);
         }
-        if query::format(&self.world.store).unwrap() >= FORMAT_V2 {
+        if query::format(&self.machine.store).unwrap() >= FORMAT_V2 {
             let order = ("order".to_owned(), (op.d % 4).to_string());
             event.details.attributes.extend((op.a > 99).then_some(order));
         }
@@ -242,11 +244,11 @@ impl Game {
             event.destinations.reverse();
             event.destinations.extend(event.destinations.first().copied());
         }
-        self.gathered.push(samples::accept(&tenant, vec![event]));
+        self.gathered.push(samples::accept_events(&tenant, vec![event]));
     }
 
-    fn attempt(&mut self, op: Op) {
-        let Some(key) = self.delivery(op.a, op.b) else {
+    fn record_attempt(&mut self, op: RandomOp) {
+        let Some(key) = self.pick_delivery(op.a, op.b) else {
             return;
         };
         let retry = |after, window| Verdict::Retry {
@@ -254,11 +256,11 @@ impl Game {
             window,
             retries_max: 10,
         };
-        let transient = || samples::failed(FailureClass::Transient, Cause::Server);
-        let permanent = || samples::failed(FailureClass::Permanent, Cause::Auth);
+        let transient = || samples::failed_outcome(FailureClass::Transient, Cause::Server);
+        let permanent = || samples::failed_outcome(FailureClass::Permanent, Cause::Auth);
         let (outcome, verdict) = match op.c % 8 {
             0 | 1 => (Outcome::Delivered, Verdict::Settle),
-            3 | 5 if op.d > 160 && query::format(&self.world.store).unwrap() >= FORMAT_V3 => {
+            3 | 5 if op.d > 160 && query::format(&self.machine.store).unwrap() >= FORMAT_V3 => {
                 (permanent(), Verdict::Exclude)
             }
             2 | 3 => (transient(), retry(Span::from_secs(5), Span::DAY)),
@@ -273,8 +275,8 @@ impl Game {
                 (outcome, Verdict::DeadLetter(DeathReason::Permanent))
             }
         };
-        let now = self.world.time;
-        let mut attempt = samples::attempt(&self.world.store, key, now, outcome, verdict);
+        let now = self.machine.time;
+        let mut attempt = samples::attempt(&self.machine.store, key, now, outcome, verdict);
         // Make some of the generated attempts late, with an earlier epoch, run or number. Give others values that no
         // shard owner could have reported.
         match op.d % 16 {
@@ -287,35 +289,36 @@ impl Game {
             _ => {}
         }
         self.attempts.push(attempt.clone());
-        self.gathered.push(samples::record(vec![attempt]));
+        self.gathered.push(samples::record_attempts(vec![attempt]));
     }
 
     /// Repeats an attempt that was already recorded.
-    fn again(&mut self, op: Op) {
+    fn repeat_attempt(&mut self, op: RandomOp) {
         let back = usize::from(op.a) % 8;
         if let Some(attempt) = self.attempts.iter().rev().nth(back) {
-            self.gathered.push(samples::record(vec![attempt.clone()]));
+            self.gathered
+                .push(samples::record_attempts(vec![attempt.clone()]));
         }
     }
 
     /// Repeats an earlier settings request, regardless of what has happened since.
-    fn ask_again(&mut self, op: Op) {
-        let batches = self.world.entries.iter().flat_map(|entry| &entry.batches);
+    fn repeat_request(&mut self, op: RandomOp) {
+        let batches = self.machine.entries.iter().flat_map(|entry| &entry.batches);
         let commands = batches.flat_map(|batch| &batch.commands);
         let requests: Vec<_> = commands
-            .filter(|command| samples::request(command).is_some())
+            .filter(|command| samples::request_identity(command).is_some())
             .collect();
         let back = usize::from(op.a) % requests.len();
         self.gathered.push(requests[requests.len() - 1 - back].clone());
     }
 
-    fn set_state(&mut self, op: Op) {
+    fn set_state(&mut self, op: RandomOp) {
         self.gathered
             .push(Command::SetDestinationState(SetDestinationState {
-                tenant: of(&TENANTS, op.a).parse().unwrap(),
-                destination: of(&DESTINATIONS, op.b).parse().unwrap(),
-                wanted: of(
-                    &[WantedState::Active, WantedState::Active, WantedState::Paused],
+                tenant: pick(&TENANTS, op.a).parse().unwrap(),
+                destination: pick(&DESTINATIONS, op.b).parse().unwrap(),
+                desired: pick(
+                    &[DesiredState::Active, DesiredState::Active, DesiredState::Paused],
                     op.c,
                 ),
                 request_id: format!("s{}", op.d % 8),
@@ -323,18 +326,18 @@ impl Game {
             }));
     }
 
-    fn replay(&mut self, op: Op) {
+    fn replay(&mut self, op: RandomOp) {
         let deliveries = (0..6)
-            .filter_map(|more| self.delivery(op.a.wrapping_add(more), op.b))
+            .filter_map(|more| self.pick_delivery(op.a.wrapping_add(more), op.b))
             .collect();
         let command = StartReplay {
-            tenant: of(&TENANTS, op.c).parse().unwrap(),
+            tenant: pick(&TENANTS, op.c).parse().unwrap(),
             request_id: [format!("p{}", op.d % 32), String::new()][usize::from(op.d % 2)].clone(),
             deliveries,
             content_hash: u128::from(op.d % 64 / 32),
             actor: None,
             by_destination: op.d.is_multiple_of(3),
-            of: of(
+            scope: pick(
                 &[ReplayScope::DeadLetters, ReplayScope::Ended, ReplayScope::Waiting],
                 op.b,
             ),
@@ -342,22 +345,22 @@ impl Game {
             refilter: false,
             working_key: None,
         };
-        self.signed(Command::StartReplay(command), op);
+        self.push_with_actor(Command::StartReplay(command), op);
     }
 
-    fn discard(&mut self, op: Op) {
-        let deliveries = (0..4).filter_map(|more| self.delivery(op.a.wrapping_add(more), op.b));
+    fn discard(&mut self, op: RandomOp) {
+        let deliveries = (0..4).filter_map(|more| self.pick_delivery(op.a.wrapping_add(more), op.b));
         let command = DiscardDeadLetters {
-            tenant: of(&TENANTS, op.c).parse().unwrap(),
-            former_actor: of(&["", "ann"], op.d).to_owned(),
+            tenant: pick(&TENANTS, op.c).parse().unwrap(),
+            legacy_actor: pick(&["", "ann"], op.d).to_owned(),
             deliveries: deliveries.collect(),
             request_id: String::new(),
             actor: None,
         };
-        self.signed(Command::DiscardDeadLetters(command), op);
+        self.push_with_actor(Command::DiscardDeadLetters(command), op);
     }
 
-    fn start_job(&mut self, op: Op) {
+    fn start_job(&mut self, op: RandomOp) {
         let window = JobWindow {
             since: Timestamp::ZERO,
             until: Timestamp::MAX,
@@ -373,11 +376,11 @@ impl Game {
         // Some replay jobs cover the whole tenant.
         let whole = op.b % 5 == 1 && op.c.is_multiple_of(3);
         let command = StartJob {
-            tenant: of(&TENANTS, op.a).parse().unwrap(),
-            kind: of(&[JobKind::Replay, JobKind::Discard, JobKind::Retry], op.c),
-            destination: (!whole).then(|| of(&DESTINATIONS, op.b).parse().unwrap()),
-            cause: of(&[None, Some(Cause::Auth), Some(Cause::Server)], op.d),
-            former_actor: String::new(),
+            tenant: pick(&TENANTS, op.a).parse().unwrap(),
+            kind: pick(&[JobKind::Replay, JobKind::Discard, JobKind::Retry], op.c),
+            destination: (!whole).then(|| pick(&DESTINATIONS, op.b).parse().unwrap()),
+            cause: pick(&[None, Some(Cause::Auth), Some(Cause::Server)], op.d),
+            legacy_actor: String::new(),
             request_id: [format!("j{}", op.d % 16), String::new()][usize::from(op.c / 2 % 2)].clone(),
             actor: None,
             window: (whole || op.b.is_multiple_of(5) && op.c.is_multiple_of(3)).then_some(window),
@@ -387,21 +390,21 @@ impl Game {
             refilter: false,
             follow: false,
         };
-        self.signed(Command::StartJob(command), op);
+        self.push_with_actor(Command::StartJob(command), op);
     }
 
     /// Adds the command to the next batch. Half of the commands get an actor, and the rest have none, like commands
     /// from older versions.
-    fn signed(&mut self, command: Command, op: Op) {
+    fn push_with_actor(&mut self, command: Command, op: RandomOp) {
         self.gathered.push(match op.d.is_multiple_of(2) {
-            true => samples::by(command, "ann"),
+            true => samples::with_actor(command, "ann"),
             false => command,
         });
     }
 
     /// Advances one of the running jobs, sometimes from a stale cursor.
-    fn advance_job(&mut self, op: Op) {
-        let running = query::jobs::running(&self.world.store, None, 8).unwrap();
+    fn advance_job(&mut self, op: RandomOp) {
+        let running = query::jobs::list_running(&self.machine.store, None, 8).unwrap();
         let Some((partition, tenant, job)) = running.get(usize::from(op.a) % running.len().max(1)) else {
             return;
         };
@@ -413,15 +416,15 @@ impl Game {
             from: if stale { JobCursor::default() } else { job.cursor },
             taken_max: u32::from(op.b % 4),
             read_max: u32::from(op.c % 6) + 1,
-            passed_by: None,
+            skipped_range: None,
         }));
     }
 
-    fn cancel_job(&mut self, op: Op) {
+    fn cancel_job(&mut self, op: RandomOp) {
         // Prefer an unfinished job, if there is one.
-        let jobs = self.tenant(op.a).map(|tenant| {
+        let jobs = self.pick_tenant(op.a).map(|tenant| {
             query::jobs::list(
-                &self.world.store,
+                &self.machine.store,
                 Partition::for_tenant(&tenant.id),
                 tenant.number,
             )
@@ -431,26 +434,26 @@ impl Game {
         let running = jobs.find(|job| !job.state.is_finished());
         if op.d.is_multiple_of(3) {
             let command = SetJobState {
-                tenant: of(&TENANTS, op.a).parse().unwrap(),
+                tenant: pick(&TENANTS, op.a).parse().unwrap(),
                 job: running.map_or(JobNo(u64::from(op.b % 6)), |job| job.number),
-                wanted: of(&[WantedState::Paused, WantedState::Active], op.c),
+                desired: pick(&[DesiredState::Paused, DesiredState::Active], op.c),
                 request_id: String::new(),
                 actor: None,
             };
-            return self.signed(Command::SetJobState(command), op);
+            return self.push_with_actor(Command::SetJobState(command), op);
         }
         let command = CancelJob {
-            tenant: of(&TENANTS, op.a).parse().unwrap(),
+            tenant: pick(&TENANTS, op.a).parse().unwrap(),
             job: running.map_or(JobNo(u64::from(op.b % 6)), |job| job.number),
-            former_actor: "ann".to_owned(),
+            legacy_actor: "ann".to_owned(),
             request_id: String::new(),
             actor: None,
         };
-        self.signed(Command::CancelJob(command), op);
+        self.push_with_actor(Command::CancelJob(command), op);
     }
 
-    fn count_causes(&mut self, op: Op) {
-        let from = query::dead_letters::counted_to(&self.world.store).unwrap();
+    fn count_causes(&mut self, op: RandomOp) {
+        let from = query::dead_letters::counting_cursor(&self.machine.store).unwrap();
         self.gathered.push(Command::CountCauses(CountCauses {
             from: from.unwrap_or_default(),
             read_max: u32::from(op.a % 3) + 1,
@@ -458,24 +461,24 @@ impl Game {
     }
 
     /// Raises the data format, or runs one step of the index backfill.
-    fn index(&mut self, op: Op) {
-        match index::next_step(&self.world.store).unwrap() {
-            Indexing::Step(step) => self.gathered.push(Command::IndexAttempts(IndexAttempts {
+    fn advance_indexing(&mut self, op: RandomOp) {
+        match index::next_step(&self.machine.store).unwrap() {
+            IndexingState::Step(step) => self.gathered.push(Command::IndexAttempts(IndexAttempts {
                 read_max: u32::from(op.a % 5) + 1,
                 ..step
             })),
-            Indexing::NotYet | Indexing::Done => {
+            IndexingState::NotYet | IndexingState::Done => {
                 self.gathered
                     .push(Command::RaiseFormat(RaiseFormat { format: FORMAT_V2 }));
             }
         }
     }
 
-    fn move_shard(&mut self, op: Op) {
-        let Some(destination) = self.destination(op.a, op.b) else {
+    fn move_shard(&mut self, op: RandomOp) {
+        let Some(destination) = self.pick_destination(op.a, op.b) else {
             return;
         };
-        let ownership = query::assignment::of(&self.world.store, destination.shard).unwrap();
+        let ownership = query::assignment::for_shard(&self.machine.store, destination.shard).unwrap();
         let epoch = ownership.map_or(0, |ownership| ownership.epoch.0);
         let epoch = if op.d > 230 {
             epoch.saturating_sub(1)
@@ -493,68 +496,69 @@ impl Game {
         });
     }
 
-    fn put(&mut self, op: Op) {
-        let (tenant, destination) = (of(&TENANTS, op.a), of(&DESTINATIONS, op.b));
-        let request = of(&REQUESTS, op.d);
+    fn create_object(&mut self, op: RandomOp) {
+        let (tenant, destination) = (pick(&TENANTS, op.a), pick(&DESTINATIONS, op.b));
+        let request = pick(&REQUESTS, op.d);
         let command = match op.c % 3 {
-            0 if request == "r1" => tenant_as_played(tenant),
+            0 if request == "r1" => create_tenant_command(tenant),
             0 => samples::tenant(tenant, request),
             1 if op.d % 4 == 3 => {
-                samples::subscribed(tenant, destination, "route-1", "order.*,*.paid", request)
+                samples::destination_with_route(tenant, destination, "route-1", "order.*,*.paid", request)
             }
             1 => samples::destination(tenant, destination, request),
             _ => {
                 let route = format!("route-{}", op.d % 5);
-                samples::route(tenant, &route, of(&PATTERNS, op.d), destination, request)
+                samples::route(tenant, &route, pick(&PATTERNS, op.d), destination, request)
             }
         };
-        self.signed(command, op);
+        self.push_with_actor(command, op);
     }
 
     /// Applies some of the maintenance commands that a leader would propose now. Sometimes it also applies commands
     /// that a leader would not propose: leftovers from the previous round, or commands for rows that have not expired.
-    fn run_upkeep(&mut self, op: Op) {
-        self.send();
-        let found = upkeep::proposals(&self.world);
-        let wanted = 1 + usize::from(op.a % 8);
+    fn run_upkeep(&mut self, op: RandomOp) {
+        self.flush_batch();
+        let found = upkeep::proposed_commands(&self.machine);
+        let limit = 1 + usize::from(op.a % 8);
         let mut commands: Vec<_> = found
             .into_iter()
             .skip(usize::from(op.b % 3))
-            .take(wanted)
+            .take(limit)
             .collect();
         if op.c.is_multiple_of(4) {
             commands.append(&mut self.proposed.clone());
         }
         if op.c.is_multiple_of(5)
-            && let Some(key) = self.delivery(op.a, op.b)
+            && let Some(key) = self.pick_delivery(op.a, op.b)
         {
-            let again = retained::again(&self.world.store, key.partition, key.tenant, vec![key.seq]);
+            let again =
+                retained::build_drop_command(&self.machine.store, key.partition, key.tenant, vec![key.seq]);
             commands.push(Command::DropRetained(again.unwrap()));
             commands.push(Command::DropBuckets(DropBuckets {
                 partition: key.partition,
-                rows: of(&[Bucketed::Attempts, Bucketed::IdempotencyKeys], op.b),
-                bucket: self.world.time.day() - u32::from(op.b % 4),
+                rows: pick(&[BucketKind::Attempts, BucketKind::IdempotencyKeys], op.b),
+                bucket: self.machine.time.day() - u32::from(op.b % 4),
                 tenants: vec![key.tenant],
             }));
             commands.push(Command::DropBuckets(DropBuckets {
                 partition: key.partition,
-                rows: Bucketed::Requests,
-                bucket: self.world.time.hour() + u32::from(op.b % 26),
+                rows: BucketKind::Requests,
+                bucket: self.machine.time.hour() + u32::from(op.b % 26),
                 tenants: Vec::new(),
             }));
         }
         if op.d.is_multiple_of(2) {
             commands = commands
                 .into_iter()
-                .map(|command| samples::by(command, "retention"))
+                .map(|command| samples::with_actor(command, "retention"))
                 .collect();
         }
         self.proposed.clone_from(&commands);
         self.gathered.append(&mut commands);
-        self.send();
+        self.flush_batch();
     }
 
-    fn tick(&mut self, op: Op) {
+    fn advance_time(&mut self, op: RandomOp) {
         let span = match op.a % 6 {
             4 => Span(Span::DAY.0 / 8 * u64::from(op.b % 32)),
             5 => Span(Span::DAY.0 * u64::from(op.b % 8)),
@@ -563,20 +567,20 @@ impl Game {
             2 => Span::from_secs(900 * u64::from(op.b)),
             _ => {
                 // Move the clock backwards, because a new leader's clock may be behind the cluster time.
-                self.world.time = self.world.time.minus(Span::from_secs(u64::from(op.b)));
+                self.machine.time = self.machine.time.minus(Span::from_secs(u64::from(op.b)));
                 return;
             }
         };
-        self.world.time = self.world.time.plus(span);
+        self.machine.time = self.machine.time.plus(span);
     }
 
     /// Applies an earlier batch again, once or twice in one entry.
-    fn repeat_batch(&mut self, op: Op) {
+    fn repeat_batch(&mut self, op: RandomOp) {
         let back = usize::from(op.a) % 10;
         let Some(batch) = self.sent.iter().rev().nth(back).cloned() else {
             return;
         };
-        self.send();
+        self.flush_batch();
         if op.b.is_multiple_of(2) {
             self.apply(vec![batch]);
         } else {
@@ -584,7 +588,7 @@ impl Game {
         }
     }
 
-    fn boot(&mut self, op: Op) {
+    fn restart_node(&mut self, op: RandomOp) {
         let received_by = usize::from(op.a) % 3;
         self.boots[received_by] += 1;
         self.numbers[received_by] = 1;

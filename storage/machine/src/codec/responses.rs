@@ -4,10 +4,10 @@ use pushrail_model::ids::{DestinationNo, JobNo, LogIndex, RouteNo, TenantNo};
 use pushrail_model::replay::{DiscardOutcome, ReplayOutcome};
 use pushrail_model::response::{AcceptResult, RecordResult, Rejection, Response};
 
-use crate::answers::Answers;
 use crate::codec::error::DecodeError;
 use crate::codec::proto;
-use crate::codec::wire::{Field, Wire, choice, chosen, message, message_fields};
+use crate::codec::wire::{WireField, WireMessage, choice, message, message_fields, require_oneof};
+use crate::responses::BatchResponses;
 
 choice!(
     RecordResult = AttemptAnswer {
@@ -40,9 +40,9 @@ choice!(
     }
 );
 
-message!(Answers = Answers { index, responses });
+message!(BatchResponses = Answers { index, responses });
 
-impl Wire for Response {
+impl WireMessage for Response {
     type Message = proto::Response;
 
     fn to_wire(&self) -> proto::Response {
@@ -50,11 +50,11 @@ impl Wire for Response {
         proto::Response {
             response: Some(match self {
                 Self::Done => Kind::Done(proto::Done {}),
-                Self::Events(answers) => Kind::Events(proto::EventAnswers {
-                    answers: answers.to_field(),
+                Self::Events(responses) => Kind::Events(proto::EventAnswers {
+                    answers: responses.to_field(),
                 }),
-                Self::Attempts(answers) => Kind::Attempts(proto::AttemptAnswers {
-                    answers: answers.to_field(),
+                Self::Attempts(responses) => Kind::Attempts(proto::AttemptAnswers {
+                    answers: responses.to_field(),
                 }),
                 Self::Tenant { number, version } => Kind::Tenant(proto::TenantStands {
                     number: number.0,
@@ -73,11 +73,11 @@ impl Wire for Response {
                     version: *version,
                     number: number.0,
                 }),
-                Self::Replay(answers) => Kind::Replay(proto::ReplayAnswers {
-                    answers: answers.to_field(),
+                Self::Replay(responses) => Kind::Replay(proto::ReplayAnswers {
+                    answers: responses.to_field(),
                 }),
-                Self::Discards(answers) => Kind::Discards(proto::DiscardAnswers {
-                    answers: answers.to_field(),
+                Self::Discards(responses) => Kind::Discards(proto::DiscardAnswers {
+                    answers: responses.to_field(),
                 }),
                 Self::Job { number, state } => Kind::Job(proto::JobStands {
                     number: number.0,
@@ -104,10 +104,10 @@ impl Wire for Response {
 
     fn from_wire(message: proto::Response) -> Result<Self, DecodeError> {
         use proto::response::Response as Kind;
-        Ok(match chosen(message.response, "response")? {
+        Ok(match require_oneof(message.response, "response")? {
             Kind::Done(proto::Done {}) => Self::Done,
-            Kind::Events(events) => Self::Events(Field::from_field(events.answers, "answers")?),
-            Kind::Attempts(attempts) => Self::Attempts(Field::from_field(attempts.answers, "answers")?),
+            Kind::Events(events) => Self::Events(WireField::from_field(events.answers, "answers")?),
+            Kind::Attempts(attempts) => Self::Attempts(WireField::from_field(attempts.answers, "answers")?),
             Kind::Tenant(tenant) => Self::Tenant {
                 number: TenantNo(tenant.number),
                 version: tenant.version,
@@ -115,17 +115,17 @@ impl Wire for Response {
             Kind::Destination(destination) => Self::Destination {
                 number: DestinationNo(destination.number),
                 version: destination.version,
-                shard: Field::from_field(destination.shard, "shard")?,
+                shard: WireField::from_field(destination.shard, "shard")?,
             },
             Kind::Route(route) => Self::Route {
                 number: RouteNo(route.number),
                 version: route.version,
             },
-            Kind::Replay(replay) => Self::Replay(Field::from_field(replay.answers, "answers")?),
-            Kind::Discards(discards) => Self::Discards(Field::from_field(discards.answers, "answers")?),
+            Kind::Replay(replay) => Self::Replay(WireField::from_field(replay.answers, "answers")?),
+            Kind::Discards(discards) => Self::Discards(WireField::from_field(discards.answers, "answers")?),
             Kind::Job(job) => Self::Job {
                 number: JobNo(job.number),
-                state: Field::from_field(job.state, "job state")?,
+                state: WireField::from_field(job.state, "job state")?,
             },
             Kind::Shards(count) => Self::Shards(count),
             Kind::Swept(swept) => Self::Swept {
@@ -139,7 +139,7 @@ impl Wire for Response {
     }
 }
 
-impl Wire for AcceptResult {
+impl WireMessage for AcceptResult {
     type Message = proto::EventAnswer;
 
     fn to_wire(&self) -> proto::EventAnswer {
@@ -164,14 +164,14 @@ impl Wire for AcceptResult {
 
     fn from_wire(message: proto::EventAnswer) -> Result<Self, DecodeError> {
         use proto::event_answer::Answer;
-        Ok(match chosen(message.answer, "event answer")? {
+        Ok(match require_oneof(message.answer, "event answer")? {
             Answer::Accepted(accepted) => Self::Accepted {
-                event: Field::from_field(accepted.event, "event")?,
+                event: WireField::from_field(accepted.event, "event")?,
                 deliveries: accepted.deliveries,
                 duplicate: accepted.duplicate,
             },
             Answer::KeyConflict(event) => Self::KeyConflict {
-                event: Wire::from_wire(event)?,
+                event: WireMessage::from_wire(event)?,
             },
             Answer::RoutingMoved(index) => Self::RoutingChanged(LogIndex(index)),
             Answer::UnknownTenant(proto::UnknownTenant {}) => Self::UnknownTenant,
@@ -179,7 +179,7 @@ impl Wire for AcceptResult {
     }
 }
 
-impl Wire for Rejection {
+impl WireMessage for Rejection {
     type Message = proto::Rejection;
 
     fn to_wire(&self) -> proto::Rejection {
@@ -195,22 +195,15 @@ impl Wire for Rejection {
                 Self::NotFound { kind, id } => Kind::NotFound(named(kind, id)),
                 Self::RemovedSince { kind, id } => Kind::RemovedSince(named(kind, id)),
                 Self::TenantDeleting { id } => Kind::TenantDeleting(id.clone()),
-                Self::LimitReached {
-                    resource: what,
-                    limit,
-                } => Kind::LimitReached(proto::LimitReached {
-                    what: what.clone(),
+                Self::LimitReached { resource, limit } => Kind::LimitReached(proto::LimitReached {
+                    what: resource.clone(),
                     limit: *limit,
                 }),
-                Self::VersionMoved { current: present } => Kind::VersionMoved(*present),
-                Self::NotEmpty {
-                    kind,
-                    id,
-                    contents: holds,
-                } => Kind::NotEmpty(proto::NotEmpty {
+                Self::VersionMoved { current } => Kind::VersionMoved(*current),
+                Self::NotEmpty { kind, id, contents } => Kind::NotEmpty(proto::NotEmpty {
                     kind: kind.clone(),
                     id: id.clone(),
-                    holds: holds.clone(),
+                    holds: contents.clone(),
                 }),
             }),
         }
@@ -218,22 +211,22 @@ impl Wire for Rejection {
 
     fn from_wire(message: proto::Rejection) -> Result<Self, DecodeError> {
         use proto::rejection::Rejection as Kind;
-        Ok(match chosen(message.rejection, "rejection")? {
+        Ok(match require_oneof(message.rejection, "rejection")? {
             Kind::AlreadyInitialised(proto::AlreadyInitialised {}) => Self::AlreadyInitialised,
             Kind::AlreadyExists(proto::NamedObject { kind, id }) => Self::AlreadyExists { kind, id },
             Kind::NotFound(proto::NamedObject { kind, id }) => Self::NotFound { kind, id },
             Kind::RemovedSince(proto::NamedObject { kind, id }) => Self::RemovedSince { kind, id },
             Kind::TenantDeleting(id) => Self::TenantDeleting { id },
-            Kind::LimitReached(proto::LimitReached { what, limit }) => Self::LimitReached {
-                resource: what,
+            Kind::LimitReached(proto::LimitReached {
+                what: resource,
                 limit,
-            },
-            Kind::VersionMoved(present) => Self::VersionMoved { current: present },
-            Kind::NotEmpty(proto::NotEmpty { kind, id, holds }) => Self::NotEmpty {
+            }) => Self::LimitReached { resource, limit },
+            Kind::VersionMoved(current) => Self::VersionMoved { current },
+            Kind::NotEmpty(proto::NotEmpty {
                 kind,
                 id,
-                contents: holds,
-            },
+                holds: contents,
+            }) => Self::NotEmpty { kind, id, contents },
         })
     }
 }

@@ -4,8 +4,8 @@
 use bytes::Bytes;
 
 use pushrail_machine::command::{
-    Command, RemoveDestination, RemoveRoute, RemoveTenant, Rewrap, RewrapCredentials, RotateCredential,
-    StartTenantRemoval, UpdateDestination, UpdatePortal, UpdateRoute, UpdateTenant,
+    Command, RemoveDestination, RemoveRoute, RemoveTenant, RewrapCredentials, RewrappedCredential,
+    RotateCredential, StartTenantRemoval, UpdateDestination, UpdatePortal, UpdateRoute, UpdateTenant,
 };
 use pushrail_machine::query;
 use pushrail_model::destination::Destination;
@@ -13,121 +13,123 @@ use pushrail_model::shard::Partition;
 use pushrail_model::time::Span;
 
 use crate::event_types;
-use crate::properties::chance::{DESTINATIONS, Game, Op, PATTERNS, TENANTS, of};
+use crate::properties::generator::{CommandGenerator, DESTINATIONS, PATTERNS, RandomOp, TENANTS, pick};
 use crate::samples;
 
-impl Game {
-    pub(super) fn settings(&mut self, op: Op) {
-        match op.what % 12 {
-            0 | 1 => self.update(op),
-            2..=4 => self.remove(op),
-            5..=7 => self.rotate(op),
+impl CommandGenerator {
+    pub(super) fn change_settings(&mut self, op: RandomOp) {
+        match op.kind % 12 {
+            0 | 1 => self.update_object(op),
+            2..=4 => self.remove_object(op),
+            5..=7 => self.rotate_credential(op),
             8 if op.b.is_multiple_of(3) => self.update_portal(op),
-            8 => self.rewrap(op),
+            8 => self.rewrap_credentials(op),
             9 if op.a.is_multiple_of(2) => self.change_event_type(op),
-            _ => self.cancel(op),
+            _ => self.advance_removals(op),
         }
     }
 
     /// Picks the expected version for a command: usually the object's current version, and sometimes an outdated one.
-    fn version(present: Option<u64>, op: Op) -> u64 {
-        let present = present.unwrap_or(1);
+    fn pick_version(current: Option<u64>, op: RandomOp) -> u64 {
+        let current = current.unwrap_or(1);
         if op.d > 200 {
-            present.saturating_sub(1)
+            current.saturating_sub(1)
         } else {
-            present
+            current
         }
     }
 
-    fn by(&mut self, command: Command, op: Op) {
+    fn push_settings_command(&mut self, command: Command, op: RandomOp) {
         let command = match op.c.is_multiple_of(3) {
             true => command,
-            false => samples::by(command, of(&["ann", "bob"], op.c)),
+            false => samples::with_actor(command, pick(&["ann", "bob"], op.c)),
         };
         self.gathered.push(command);
     }
 
-    fn request(op: Op) -> String {
+    fn pick_request_id(op: RandomOp) -> String {
         format!("u{}", op.d % 12)
     }
 
-    fn update_portal(&mut self, op: Op) {
+    fn update_portal(&mut self, op: RandomOp) {
         let update = match op.a.is_multiple_of(2) {
-            true => crate::portal::branding(),
+            true => crate::portal::full_portal_update(),
             false => UpdatePortal {
                 logo_reset: true,
                 ..UpdatePortal::default()
             },
         };
-        let current = query::portal::settings(&self.world.store).unwrap();
+        let current = query::portal::settings(&self.machine.store).unwrap();
         let update = UpdatePortal {
-            version: Self::version(Some(current.version), op),
-            request_id: Self::request(op),
+            version: Self::pick_version(Some(current.version), op),
+            request_id: Self::pick_request_id(op),
             ..update
         };
-        self.by(Command::UpdatePortal(update), op);
+        self.push_settings_command(Command::UpdatePortal(update), op);
     }
 
-    fn update(&mut self, op: Op) {
-        let id = of(&TENANTS, op.a).parse().unwrap();
+    fn update_object(&mut self, op: RandomOp) {
+        let id = pick(&TENANTS, op.a).parse().unwrap();
         let command = match op.c % 3 {
             0 => Command::UpdateTenant(UpdateTenant {
-                version: Self::version(self.tenant(op.a).map(|tenant| tenant.version), op),
+                version: Self::pick_version(self.pick_tenant(op.a).map(|tenant| tenant.version), op),
                 id,
                 description: format!("words {}", op.d % 4),
                 retention: self
-                    .tenant(op.a)
+                    .pick_tenant(op.a)
                     .map(|tenant| tenant.retention)
                     .unwrap_or_default(),
                 quota: Default::default(),
-                request_id: Self::request(op),
+                request_id: Self::pick_request_id(op),
                 content_hash: u128::from(op.d % 4),
                 actor: None,
                 recipients: Vec::new(),
                 profile: Default::default(),
             }),
             1 => {
-                let present = self.destination(op.a, op.b);
-                let Some(mut spec) = present.as_ref().map(|present| present.spec.clone()) else {
+                let current = self.pick_destination(op.a, op.b);
+                let Some(mut spec) = current.as_ref().map(|current| current.spec.clone()) else {
                     return;
                 };
                 spec.concurrency = u32::from(op.d % 4) + 1;
                 Command::UpdateDestination(UpdateDestination {
-                    version: Self::version(present.map(|present| present.version), op),
+                    version: Self::pick_version(current.map(|current| current.version), op),
                     tenant: id,
-                    id: of(&DESTINATIONS, op.b).parse().unwrap(),
+                    id: pick(&DESTINATIONS, op.b).parse().unwrap(),
                     spec,
-                    request_id: Self::request(op),
+                    request_id: Self::pick_request_id(op),
                     content_hash: u128::from(op.d % 4),
                     actor: None,
                 })
             }
             _ => {
-                let route = of(&["hook", "bill", "route-1", "route-2"], op.b).parse().unwrap();
-                let present = self
-                    .tenant(op.a)
-                    .and_then(|tenant| query::config::route(&self.world.store, &tenant, &route).unwrap());
+                let route = pick(&["hook", "bill", "route-1", "route-2"], op.b)
+                    .parse()
+                    .unwrap();
+                let current = self
+                    .pick_tenant(op.a)
+                    .and_then(|tenant| query::config::route(&self.machine.store, &tenant, &route).unwrap());
                 Command::UpdateRoute(UpdateRoute {
-                    version: Self::version(present.map(|present| present.version), op),
+                    version: Self::pick_version(current.map(|current| current.version), op),
                     tenant: id,
                     id: route,
-                    patterns: of(&PATTERNS, op.d).parse().unwrap(),
+                    patterns: pick(&PATTERNS, op.d).parse().unwrap(),
                     disabled: op.d % 4 == 1,
-                    destination: of(&DESTINATIONS, op.d).parse().unwrap(),
-                    request_id: Self::request(op),
+                    destination: pick(&DESTINATIONS, op.d).parse().unwrap(),
+                    request_id: Self::pick_request_id(op),
                     content_hash: u128::from(op.d % 4),
                     actor: None,
                     filter: String::new(),
                 })
             }
         };
-        self.by(command, op);
+        self.push_settings_command(command, op);
     }
 
-    fn remove(&mut self, op: Op) {
-        let tenant = of(&TENANTS, op.a).parse().unwrap();
+    fn remove_object(&mut self, op: RandomOp) {
+        let tenant = pick(&TENANTS, op.a).parse().unwrap();
         let version = u64::from(op.d % 5).saturating_sub(3);
-        let request_id = Self::request(op);
+        let request_id = Self::pick_request_id(op);
         let command = match op.c % 5 {
             0 if op.b.is_multiple_of(3) => Command::StartTenantRemoval(StartTenantRemoval {
                 id: tenant,
@@ -144,50 +146,52 @@ impl Game {
             }),
             1..=3 => Command::RemoveDestination(RemoveDestination {
                 tenant,
-                id: of(&DESTINATIONS, op.b).parse().unwrap(),
+                id: pick(&DESTINATIONS, op.b).parse().unwrap(),
                 version,
                 request_id,
                 actor: None,
             }),
             _ => Command::RemoveRoute(RemoveRoute {
                 tenant,
-                id: of(&["hook", "bill", "route-1", "route-2"], op.b).parse().unwrap(),
+                id: pick(&["hook", "bill", "route-1", "route-2"], op.b)
+                    .parse()
+                    .unwrap(),
                 version,
                 request_id,
                 actor: None,
             }),
         };
-        self.by(command, op);
+        self.push_settings_command(command, op);
     }
 
-    fn rotate(&mut self, op: Op) {
+    fn rotate_credential(&mut self, op: RandomOp) {
         let command = Command::RotateCredential(RotateCredential {
-            tenant: of(&TENANTS, op.a).parse().unwrap(),
-            id: of(&DESTINATIONS, op.b).parse().unwrap(),
+            tenant: pick(&TENANTS, op.a).parse().unwrap(),
+            id: pick(&DESTINATIONS, op.b).parse().unwrap(),
             credential: Bytes::from(format!("secret {}", op.d)),
             certificate_expires: None,
-            overlap: of(&[Span::ZERO, Span::HOUR, Span::DAY, Span::DAY, Span::DAY], op.d),
+            overlap: pick(&[Span::ZERO, Span::HOUR, Span::DAY, Span::DAY, Span::DAY], op.d),
             version: u64::from(op.c % 7).saturating_sub(5),
-            request_id: Self::request(op),
+            request_id: Self::pick_request_id(op),
             actor: None,
         });
-        self.by(command, op);
+        self.push_settings_command(command, op);
     }
 
-    fn change_event_type(&mut self, op: Op) {
-        let (name, request_id) = (of(&["order.paid", "order"], op.b), Self::request(op));
-        let version = of(&[None, Some(0), Some(0), Some(1), Some(2)], op.c);
+    fn change_event_type(&mut self, op: RandomOp) {
+        let (name, request_id) = (pick(&["order.paid", "order"], op.b), Self::pick_request_id(op));
+        let version = pick(&[None, Some(0), Some(0), Some(1), Some(2)], op.c);
         self.gathered.push(match op.a % 3 {
-            0 => event_types::remove(name, version.unwrap_or_default(), &request_id),
-            _ => event_types::put(name, of(&["", "1", "2"], op.d), version, &request_id),
+            0 => event_types::remove_command(name, version.unwrap_or_default(), &request_id),
+            _ => event_types::put_command(name, pick(&["", "1", "2"], op.d), version, &request_id),
         });
     }
 
-    fn rewrap(&mut self, op: Op) {
-        let Some(destination) = self.destination(op.a, op.b) else {
+    fn rewrap_credentials(&mut self, op: RandomOp) {
+        let Some(destination) = self.pick_destination(op.a, op.b) else {
             return;
         };
-        let tenant = self.tenant(op.a).unwrap();
+        let tenant = self.pick_tenant(op.a).unwrap();
         let Destination {
             number,
             credential_revision,
@@ -196,7 +200,7 @@ impl Game {
         } = destination;
         previous.truncate(1);
         self.gathered.push(Command::RewrapCredentials(RewrapCredentials {
-            credentials: vec![Rewrap {
+            credentials: vec![RewrappedCredential {
                 partition: Partition::for_tenant(&tenant.id),
                 tenant: tenant.number,
                 destination: number,
@@ -208,10 +212,10 @@ impl Game {
     }
 
     /// Continues the removal of a tenant and cancels the next deliveries of a removed destination, as the leader does.
-    fn cancel(&mut self, op: Op) {
-        let removal = query::removals::tenant_step(&self.world.store).unwrap();
+    fn advance_removals(&mut self, op: RandomOp) {
+        let removal = query::removals::next_tenant_step(&self.machine.store).unwrap();
         self.gathered.extend(removal.map(Command::AdvanceTenantRemoval));
-        let steps = query::removals::steps(&self.world.store, 8).unwrap();
+        let steps = query::removals::next_destination_steps(&self.machine.store, 8).unwrap();
         if steps.is_empty() {
             return;
         }

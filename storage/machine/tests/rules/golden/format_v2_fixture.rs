@@ -3,15 +3,15 @@
 use pushrail_machine::command::{Command, InitCluster};
 use pushrail_model::format;
 
-use crate::golden::asking_world::dead;
+use crate::golden::jobs_fixture::create_dead_letter;
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
 /// Returns a test state with failed attempts, and with a tenant, destination and route whose creation is in the change
 /// log.
-pub(super) fn second_world() -> World {
-    let mut world = World::new();
-    world.run(Command::InitCluster(InitCluster {
+pub(super) fn format_v2_machine() -> TestMachine {
+    let mut machine = TestMachine::new();
+    machine.run(Command::InitCluster(InitCluster {
         cluster: 7,
         hash_key: 8,
         format: format::FORMAT_V2,
@@ -21,10 +21,10 @@ pub(super) fn second_world() -> World {
         samples::destination("acme", "hook", "r1"),
         samples::route("acme", "all", "**", "hook", "r1"),
     ] {
-        world.run(samples::by(command, "ann"));
+        machine.run(samples::with_actor(command, "ann"));
     }
     for number in 0..2 {
-        dead(&mut world, number);
+        create_dead_letter(&mut machine, number);
     }
-    world
+    machine
 }

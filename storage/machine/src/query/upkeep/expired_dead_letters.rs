@@ -7,11 +7,11 @@ use pushrail_model::limits;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::command::{ExpireDeadLetters, LetterRef};
-use crate::keys::{DeadLetterExpiryKey, Key, prefix};
-use crate::query::upkeep::Keeper;
+use crate::command::{DeadLetterRef, ExpireDeadLetters};
+use crate::keys::{DeadLetterExpiryKey, TableKey, prefix};
+use crate::query::upkeep::TenantRetention;
 use crate::retention;
-use crate::store::{KeyRange, Read, StoreError, prefix_end};
+use crate::store::{KeyRange, StoreError, StoreReader, prefix_end};
 use crate::tables;
 
 /// Scans the expiry index and returns commands that expire dead letters, one per partition. The commands cover at most
@@ -20,45 +20,48 @@ use crate::tables;
 /// The index is keyed by the day on which the default retention would end. The scan therefore also reaches unexpired
 /// rows of tenants with a longer retention, and every call skips those rows with one seek per tenant and day. On a day
 /// on which only some dead letters have expired, the scan needs one seek for each destination that has unexpired ones.
-pub fn over(
-    read: &dyn Read,
-    keepers: &[Keeper],
+pub fn find_expired(
+    read: &dyn StoreReader,
+    retentions: &[TenantRetention],
     now: Timestamp,
 ) -> Result<Vec<ExpireDeadLetters>, StoreError> {
-    let mut found: BTreeMap<Partition, Vec<LetterRef>> = BTreeMap::new();
+    let mut found: BTreeMap<Partition, Vec<DeadLetterRef>> = BTreeMap::new();
     let mut count = 0;
-    let shortest = keepers.iter().map(|keeper| keeper.retention.dead_letters()).min();
-    let last = last_day(shortest.unwrap_or(limits::DEAD_LETTER_RETENTION), now);
-    let mut next = first_from(read, prefix(&[&0u32]))?;
+    let shortest = retentions
+        .iter()
+        .map(|tenant_retention| tenant_retention.retention.dead_letters())
+        .min();
+    let last = last_expired_day(shortest.unwrap_or(limits::DEAD_LETTER_RETENTION), now);
+    let mut next = first_expiry_from(read, prefix(&[&0u32]))?;
     while let Some(row) = next.take().filter(|row| row.day <= last) {
-        let place = keepers.binary_search_by_key(&(row.partition, row.tenant), |keeper| {
-            (keeper.partition, keeper.tenant)
+        let index = retentions.binary_search_by_key(&(row.partition, row.tenant), |tenant_retention| {
+            (tenant_retention.partition, tenant_retention.tenant)
         });
-        let retention = place.map(|place| keepers[place].retention).unwrap_or_default();
-        let of_tenant = prefix(&[&row.day, &row.partition, &row.tenant]);
-        if row.day <= last_day(retention.dead_letters(), now) {
+        let retention = index.map(|index| retentions[index].retention).unwrap_or_default();
+        let tenant_prefix = prefix(&[&row.day, &row.partition, &row.tenant]);
+        if row.day <= last_expired_day(retention.dead_letters(), now) {
             let letters = found.entry(row.partition).or_default();
-            let mut range = Some(KeyRange::prefix(&of_tenant));
+            let mut range = Some(KeyRange::prefix(&tenant_prefix));
             while let Some(part) = range.take() {
                 let end = part.end.clone();
                 tables::scan_keys(read, part, |key: DeadLetterExpiryKey| {
-                    if !retention::letter_over(key.died, &retention, now) {
+                    if !retention::is_dead_letter_expired(key.died, &retention, now) {
                         // This dead letter has not expired, and the destination's remaining dead letters are even
                         // newer. Skip to the next destination.
-                        range = behind_destination(&key, end.clone());
-                        return Ok(tables::more(false));
+                        range = range_after_destination(&key, end.clone());
+                        return Ok(tables::continue_if(false));
                     }
-                    letters.push(letter(&key));
+                    letters.push(dead_letter_ref(&key));
                     count += 1;
-                    Ok(tables::more(count < limits::UPKEEP_DEAD_LETTERS_MAX))
+                    Ok(tables::continue_if(count < limits::UPKEEP_DEAD_LETTERS_MAX))
                 })?;
             }
             if count >= limits::UPKEEP_DEAD_LETTERS_MAX {
                 break;
             }
         }
-        next = match prefix_end(&of_tenant) {
-            Some(behind) => first_from(read, behind)?,
+        next = match prefix_end(&tenant_prefix) {
+            Some(after) => first_expiry_from(read, after)?,
             None => None,
         };
     }
@@ -73,26 +76,29 @@ pub fn over(
 }
 
 /// Returns the last day in the expiry index that can contain a dead letter that has expired under `retention`.
-fn last_day(retention: Span, now: Timestamp) -> u32 {
+fn last_expired_day(retention: Span, now: Timestamp) -> u32 {
     now.minus(retention).plus(limits::DEAD_LETTER_RETENTION).day()
 }
 
-fn first_from(read: &dyn Read, start: Vec<u8>) -> Result<Option<DeadLetterExpiryKey>, StoreError> {
+fn first_expiry_from(
+    read: &dyn StoreReader,
+    start: Vec<u8>,
+) -> Result<Option<DeadLetterExpiryKey>, StoreError> {
     let mut found = None;
     let range = KeyRange {
         start,
         ..KeyRange::prefix(&[])
     };
     read.scan(DeadLetterExpiryKey::TABLE, range, &mut |key, _| {
-        found = Some(tables::key_of(key)?);
-        Ok(tables::more(false))
+        found = Some(tables::decode_key(key)?);
+        Ok(tables::continue_if(false))
     })?;
     Ok(found)
 }
 
 /// Returns the key range that starts after all rows of `key`'s destination and stops at `end`, which is the end of the
 /// tenant's rows for that day.
-fn behind_destination(key: &DeadLetterExpiryKey, end: Option<Vec<u8>>) -> Option<KeyRange> {
+fn range_after_destination(key: &DeadLetterExpiryKey, end: Option<Vec<u8>>) -> Option<KeyRange> {
     let start = prefix_end(&prefix(&[
         &key.day,
         &key.partition,
@@ -106,8 +112,8 @@ fn behind_destination(key: &DeadLetterExpiryKey, end: Option<Vec<u8>>) -> Option
     })
 }
 
-fn letter(key: &DeadLetterExpiryKey) -> LetterRef {
-    LetterRef {
+fn dead_letter_ref(key: &DeadLetterExpiryKey) -> DeadLetterRef {
+    DeadLetterRef {
         delivery: DeliveryKey {
             partition: key.partition,
             tenant: key.tenant,
@@ -127,64 +133,66 @@ mod tests {
 
     use super::*;
     use crate::memory::MemoryStore;
-    use crate::store::{Change, Changes, Table, Visit};
+    use crate::store::{RowVisitor, Table, WriteOp, WriteSet};
 
     /// A store that counts the scanned rows.
-    struct Counting {
+    struct CountingStore {
         store: MemoryStore,
         seen: Cell<usize>,
     }
 
-    impl Read for Counting {
+    impl StoreReader for CountingStore {
         fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
             self.store.get(table, key)
         }
 
-        fn scan(&self, table: Table, range: KeyRange, visit: &mut Visit<'_>) -> Result<(), StoreError> {
+        fn scan(
+            &self,
+            table: Table,
+            range: KeyRange,
+            visitor: &mut RowVisitor<'_>,
+        ) -> Result<(), StoreError> {
             self.store.scan(table, range, &mut |key, value| {
                 self.seen.set(self.seen.get() + 1);
-                visit(key, value)
+                visitor(key, value)
             })
         }
     }
 
     #[test]
-    fn letters_that_are_not_over_are_leapt_over_with_all_behind_them() {
+    fn scan_skips_unexpired_dead_letters() {
         // On the partly expired day, each of ten destinations has 3 expired dead letters and 500 unexpired ones.
         let now = Timestamp(20_000 * Span::DAY.0 + Span::HOUR.0).plus(limits::DEAD_LETTER_RETENTION);
-        let over_at = now.minus(limits::DEAD_LETTER_RETENTION);
+        let cutoff = now.minus(limits::DEAD_LETTER_RETENTION);
         let letters = (0..10).flat_map(|destination| {
-            (0..503).map(move |place| DeadLetterExpiryKey {
+            (0..503).map(move |index| DeadLetterExpiryKey {
                 day: now.day(),
                 partition: Partition::default(),
                 tenant: TenantNo(1),
                 destination: DestinationNo(destination),
-                died: match place {
-                    0..3 => over_at.minus(Span(place)),
-                    _ => over_at.plus(Span(place)),
+                died: match index {
+                    0..3 => cutoff.minus(Span(index)),
+                    _ => cutoff.plus(Span(index)),
                 },
-                seq: EventSeq {
-                    index: place,
-                    position: 0,
-                },
+                seq: EventSeq { index, position: 0 },
             })
         });
-        let rows = letters.map(|key| Change::Put {
+        let rows = letters.map(|key| WriteOp::Put {
             table: Table::DeadLetterExpiry,
             key: key.encode(),
             value: Bytes::new(),
         });
         let mut store = MemoryStore::default();
-        store.commit(&Changes(rows.collect()));
-        let read = Counting {
+        store.commit(&WriteSet(rows.collect()));
+        let read = CountingStore {
             store,
             seen: Cell::new(0),
         };
 
-        let commands = over(&read, &[], now).unwrap();
+        let commands = find_expired(&read, &[], now).unwrap();
 
         assert_eq!(commands[0].letters.len(), 30);
-        assert!(commands[0].letters.iter().all(|letter| letter.died <= over_at));
+        assert!(commands[0].letters.iter().all(|letter| letter.died <= cutoff));
         assert!(read.seen.get() <= 50, "{} rows", read.seen.get());
     }
 }

@@ -1,13 +1,13 @@
 //! Golden tests for replays and retries of deliveries other than dead letters: their commands, responses and jobs.
 
-use pushrail_machine::codec::{decode_answers, decode_batch, encode_answers, encode_batch};
+use pushrail_machine::codec::{decode_batch, decode_responses, encode_batch, encode_responses};
 use pushrail_machine::command::{
-    AdvanceJob, Command, DisableDestination, PassedBy, SetJobState, StartJob, StartReplay, WantedState,
+    AdvanceJob, Command, DesiredState, DisableDestination, SetJobState, SkippedRange, StartJob, StartReplay,
 };
 use pushrail_machine::digest::digest;
 use pushrail_machine::memory::MemoryStore;
-use pushrail_machine::store::{Changes, Table};
-use pushrail_machine::{Answers, query};
+use pushrail_machine::store::{Table, WriteSet};
+use pushrail_machine::{BatchResponses, query};
 use pushrail_model::format;
 use pushrail_model::ids::{DestinationNo, EventSeq, JobNo, LogIndex};
 use pushrail_model::job::{JobCursor, JobKind, JobState, JobWindow};
@@ -16,18 +16,23 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::golden::asking_world::{acme, asking_world, dead};
-use crate::golden::{batch_of, golden, name_of, puts, rows_of};
+use crate::golden::jobs_fixture::{acme_tenant, create_dead_letter, machine_with_jobs};
+use crate::golden::{assert_golden, command_name, parse_table_writes, serialize_table, single_command_batch};
 use crate::samples;
-use crate::world::World;
+use crate::test_machine::TestMachine;
 
-fn job(world: &World, kind: JobKind, window: Option<JobWindow>, request: &str) -> Command {
+fn start_job_command(
+    machine: &TestMachine,
+    kind: JobKind,
+    window: Option<JobWindow>,
+    request: &str,
+) -> Command {
     Command::StartJob(StartJob {
-        tenant: acme(world).id,
+        tenant: acme_tenant(machine).id,
         kind,
         destination: window.is_none().then(|| "hook".parse().unwrap()),
         cause: None,
-        former_actor: String::new(),
+        legacy_actor: String::new(),
         request_id: request.to_owned(),
         actor: None,
         window,
@@ -39,9 +44,9 @@ fn job(world: &World, kind: JobKind, window: Option<JobWindow>, request: &str) -
     })
 }
 
-fn commands(world: &mut World) -> Vec<Command> {
-    let key = dead(world, 9);
-    let chosen = |of, request: &str| {
+fn redelivery_commands(machine: &mut TestMachine) -> Vec<Command> {
+    let key = create_dead_letter(machine, 9);
+    let chosen = |scope, request: &str| {
         Command::StartReplay(StartReplay {
             tenant: "acme".parse().unwrap(),
             request_id: request.to_owned(),
@@ -49,14 +54,14 @@ fn commands(world: &mut World) -> Vec<Command> {
             content_hash: 5,
             actor: None,
             by_destination: true,
-            of,
+            scope,
             retransform: false,
             refilter: false,
             working_key: None,
         })
     };
     let window = JobWindow {
-        since: world.time.minus(Span::HOUR),
+        since: machine.time.minus(Span::HOUR),
         until: Timestamp::MAX,
         failed_only: true,
         first: EventSeq {
@@ -73,24 +78,24 @@ fn commands(world: &mut World) -> Vec<Command> {
     let paused = Command::SetJobState(SetJobState {
         tenant: "acme".parse().unwrap(),
         job: JobNo(5),
-        wanted: WantedState::Paused,
+        desired: DesiredState::Paused,
         request_id: "hold".to_owned(),
         actor: None,
     });
     vec![
         chosen(ReplayScope::Ended, "again"),
         chosen(ReplayScope::Waiting, "now"),
-        job(world, JobKind::Replay, Some(window), "span"),
-        job(world, JobKind::Retry, None, "all"),
+        start_job_command(machine, JobKind::Replay, Some(window), "span"),
+        start_job_command(machine, JobKind::Retry, None, "all"),
         paused,
         Command::AdvanceJob(AdvanceJob {
-            partition: Partition::for_tenant(&acme(world).id),
-            tenant: acme(world).number,
+            partition: Partition::for_tenant(&acme_tenant(machine).id),
+            tenant: acme_tenant(machine).number,
             job: JobNo(6),
             from: JobCursor::default(),
             taken_max: 5,
             read_max: 9,
-            passed_by: Some(PassedBy {
+            skipped_range: Some(SkippedRange {
                 to: JobCursor {
                     destination: DestinationNo(1),
                     ..JobCursor::default()
@@ -98,56 +103,56 @@ fn commands(world: &mut World) -> Vec<Command> {
                 deliveries: 4000,
             }),
         }),
-        disabled(world),
+        disable_command(machine),
     ]
 }
 
-fn disabled(world: &World) -> Command {
+fn disable_command(machine: &TestMachine) -> Command {
     Command::DisableDestination(DisableDestination {
-        partition: Partition::for_tenant(&acme(world).id),
-        tenant: acme(world).number,
+        partition: Partition::for_tenant(&acme_tenant(machine).id),
+        tenant: acme_tenant(machine).number,
         destination: DestinationNo(1),
         failing_since: Timestamp(7),
-        why: "nothing arrived for 5d".to_owned(),
+        reason: "nothing arrived for 5d".to_owned(),
         actor: None,
     })
 }
 
 #[test]
-fn what_is_sent_again_is_asked_for_and_kept_as_it_was() {
-    let mut world = asking_world();
-    for (place, command) in commands(&mut world).into_iter().enumerate() {
-        let command = samples::by(command, "eve");
-        assert_eq!(command.format(), format::FORMAT_V2, "{command:?}");
-        let batch = batch_of(command.clone());
-        let name = format!("again-{}-{place}.bin", name_of(&command));
+fn redelivery_command_and_row_encoding_is_stable() {
+    let mut machine = machine_with_jobs();
+    for (index, command) in redelivery_commands(&mut machine).into_iter().enumerate() {
+        let command = samples::with_actor(command, "eve");
+        assert_eq!(command.required_format(), format::FORMAT_V2, "{command:?}");
+        let batch = single_command_batch(command.clone());
+        let name = format!("again-{}-{index}.bin", command_name(&command));
 
-        let kept = golden(&name, &encode_batch(&batch));
+        let kept = assert_golden(&name, &encode_batch(&batch));
 
         assert_eq!(decode_batch(kept).unwrap(), batch);
-        let answer = world.run(command);
-        assert!(!matches!(answer, Response::Rejected(_)), "{answer:?}");
+        let response = machine.run(command);
+        assert!(!matches!(response, Response::Rejected(_)), "{response:?}");
     }
 
     let mut changes = Vec::new();
     for table in Table::ALL {
-        let comes = rows_of(&world.store, table);
+        let actual = serialize_table(&machine.store, table);
         let kept = if [Table::Jobs, Table::Changes].contains(&table) {
-            golden(&format!("again-table-{table:?}.bin").to_lowercase(), &comes)
+            assert_golden(&format!("again-table-{table:?}.bin").to_lowercase(), &actual)
         } else {
-            comes.into()
+            actual.into()
         };
-        changes.extend(puts(table, kept));
+        changes.extend(parse_table_writes(table, kept));
     }
     let mut read_back = MemoryStore::default();
-    read_back.commit(&Changes(changes));
-    assert_eq!(digest(&read_back).unwrap(), digest(&world.store).unwrap());
-    assert_eq!(query::clock(&read_back).unwrap(), world.clock());
+    read_back.commit(&WriteSet(changes));
+    assert_eq!(digest(&read_back).unwrap(), digest(&machine.store).unwrap());
+    assert_eq!(query::clock(&read_back).unwrap(), machine.clock());
 }
 
 #[test]
-fn every_answer_about_what_is_sent_again_is_written_as_it_was() {
-    let answers = Answers {
+fn redelivery_response_encoding_is_stable() {
+    let responses = BatchResponses {
         index: LogIndex(9),
         responses: vec![
             Response::Replay(vec![
@@ -164,7 +169,7 @@ fn every_answer_about_what_is_sent_again_is_written_as_it_was() {
         ],
     };
 
-    let kept = golden("again-answers.bin", &encode_answers(&answers));
+    let kept = assert_golden("again-answers.bin", &encode_responses(&responses));
 
-    assert_eq!(decode_answers(kept).unwrap(), answers);
+    assert_eq!(decode_responses(kept).unwrap(), responses);
 }
