@@ -14,7 +14,7 @@ use pushrail_machine::store::StoreError;
 use pushrail_model::ids::{BootId, LogIndex, NodeId};
 use pushrail_model::response::{Rejection, Response};
 use pushrail_model::shard::ShardId;
-pub use pushrail_rocks::Properties;
+pub use pushrail_rocks::RocksProperties;
 use tokio::time::Instant;
 
 use crate::config::{PROPOSE_DEADLINE, ReplicaConfig};
@@ -431,7 +431,7 @@ impl Replica {
 
     /// Returns the database's metrics. This also detects failed background writes, and then stops the replica. Call it
     /// periodically, so that even an idle replica notices such a failure.
-    pub fn store_properties(&self) -> Result<Properties, StoreError> {
+    pub fn store_properties(&self) -> Result<RocksProperties, StoreError> {
         self.parts.state.properties()
     }
 

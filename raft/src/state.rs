@@ -20,7 +20,7 @@ use arc_swap::ArcSwap;
 use bytes::Bytes;
 use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::ids::LogIndex;
-use pushrail_rocks::{Properties, RocksOptions, RocksStore};
+use pushrail_rocks::{RocksOptions, RocksProperties, RocksStore};
 use tokio::sync::{Notify, watch};
 
 use crate::error::{Failure, io_error};
@@ -79,7 +79,7 @@ struct Shared {
     progress: watch::Sender<Progress>,
     failure: watch::Sender<Option<Failure>>,
     /// The view whose digest is to be computed. It is stored here until the verifier takes it.
-    to_verify: Mutex<Option<pushrail_rocks::View>>,
+    to_verify: Mutex<Option<pushrail_rocks::StateView>>,
     verify: Notify,
     hints: HintSender,
 }
@@ -162,15 +162,19 @@ impl State {
     }
 
     /// Returns the database's metrics. Also detects failed background flushes and compactions, which no writer sees.
-    pub(crate) fn properties(&self) -> Result<Properties, StoreError> {
+    pub(crate) fn properties(&self) -> Result<RocksProperties, StoreError> {
         let properties = self.current().store.properties()?;
         self.look_at(&properties);
         Ok(properties)
     }
 
     /// Stops the node if these metrics show a background error.
-    pub(crate) fn look_at(&self, properties: &Properties) {
-        if let Err(error) = self.current().store.check(properties.background_errors) {
+    pub(crate) fn look_at(&self, properties: &RocksProperties) {
+        if let Err(error) = self
+            .current()
+            .store
+            .check_background_errors(properties.background_errors)
+        {
             self.fail(Failure::of_store(&error));
         }
     }
@@ -202,7 +206,7 @@ impl State {
     }
 
     /// Waits for the next view that [`State::verify_now`] saves.
-    pub(crate) async fn next_to_verify(&self) -> pushrail_rocks::View {
+    pub(crate) async fn next_to_verify(&self) -> pushrail_rocks::StateView {
         loop {
             self.shared.verify.notified().await;
             if let Some(view) = self
@@ -277,7 +281,7 @@ impl State {
         let mut retired = self.retired();
         let (used, unused) = std::mem::take(&mut *retired)
             .into_iter()
-            .partition(|old| Arc::strong_count(old) > 1 || old.store.in_use());
+            .partition(|old| Arc::strong_count(old) > 1 || old.store.is_in_use());
         *retired = used;
         drop(retired);
         for old in unused {
@@ -327,7 +331,7 @@ impl State {
 
 /// A view that stops the node on any read error, in addition to returning the error.
 struct Watched {
-    rows: pushrail_rocks::View,
+    rows: pushrail_rocks::StateView,
     state: State,
 }
 

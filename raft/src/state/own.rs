@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::ids::LogIndex;
-use pushrail_rocks::Properties;
+use pushrail_rocks::RocksProperties;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
@@ -74,7 +74,7 @@ impl OwnState {
     }
 
     /// Returns the database's metrics.
-    pub(crate) fn properties(&self) -> Result<Properties, StoreError> {
+    pub(crate) fn properties(&self) -> Result<RocksProperties, StoreError> {
         self.state.properties()
     }
 

@@ -6,7 +6,7 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use pushrail_machine::store::StoreError;
-use pushrail_rocks::ScrubPlace;
+use pushrail_rocks::ScrubCursor;
 
 use crate::config::ScrubPolicy;
 use crate::metrics;
@@ -56,7 +56,7 @@ impl Drop for Scrubber {
 /// The progress of one scan of the whole state.
 struct Round {
     generation: u64,
-    place: ScrubPlace,
+    place: ScrubCursor,
     began: Instant,
     bytes: u64,
 }
@@ -65,7 +65,7 @@ impl Round {
     fn begin(state: &State) -> Self {
         Self {
             generation: state.current().number,
-            place: ScrubPlace::default(),
+            place: ScrubCursor::default(),
             began: Instant::now(),
             bytes: 0,
         }

@@ -173,7 +173,7 @@ impl Eraser {
         }
         // Rewrite only if there is enough free space. All nodes rewrite at about the same time, so filling the disk
         // would stop them all.
-        let (needed_bytes, free_bytes) = (store.rewrite_bytes(tables)?, free_bytes(&store));
+        let (needed_bytes, free_bytes) = (store.estimate_rewrite_bytes(tables)?, free_bytes(&store));
         if free_bytes < needed_bytes {
             tracing::error!(what = ?self.what, needed_bytes, free_bytes, "erasure is waiting for free disk space, which it needs to rewrite the files that contain the \
                  erased data");

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use pushrail_machine::store::StoreError;
-use pushrail_rocks::{Family, Reclaimed, RocksStore};
+use pushrail_rocks::{ReclaimOutcome, RocksStore, TableFamily};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
@@ -21,7 +21,7 @@ const POLL: Duration = Duration::from_secs(1);
 /// The interval between checks of the blob files, and the delay before retrying a step that lacked disk space.
 const RETRY: Duration = Duration::from_secs(60);
 /// The column families that hold data with a retention period.
-const FAMILIES: [Family; 3] = [Family::Events, Family::Attempts, Family::Queue];
+const FAMILIES: [TableFamily; 3] = [TableFamily::Events, TableFamily::Attempts, TableFamily::Queue];
 
 /// Limits on the compaction work that a node spends on reclaiming the disk space of deleted rows.
 #[derive(Clone, Copy)]
@@ -71,28 +71,28 @@ impl Reclaimer {
             sleep(POLL).await;
             for (family, since) in FAMILIES.into_iter().zip(&mut resting_since) {
                 match self.compact(family, since.elapsed()).await? {
-                    Reclaimed::Done => (*since, collect_at) = (Instant::now(), Instant::now()),
-                    Reclaimed::NoRoom => *since = Instant::now() + RETRY,
-                    Reclaimed::Skipped => {}
+                    ReclaimOutcome::Done => (*since, collect_at) = (Instant::now(), Instant::now()),
+                    ReclaimOutcome::InsufficientSpace => *since = Instant::now() + RETRY,
+                    ReclaimOutcome::Skipped => {}
                 }
             }
-            if Instant::now() >= collect_at && self.collect_blobs().await? != Reclaimed::Done {
+            if Instant::now() >= collect_at && self.collect_blobs().await? != ReclaimOutcome::Done {
                 collect_at = Instant::now() + RETRY;
             }
         }
     }
 
-    async fn compact(&self, family: Family, rested: Duration) -> Result<Reclaimed, StoreError> {
+    async fn compact(&self, family: TableFamily, rested: Duration) -> Result<ReclaimOutcome, StoreError> {
         let store = self.state.current().store.clone();
         if !store.has_deletions(family) {
-            return Ok(Reclaimed::Skipped);
+            return Ok(ReclaimOutcome::Skipped);
         }
         let Some((effort, _)) = self.allowance(&store).await else {
-            return Ok(Reclaimed::Skipped);
+            return Ok(ReclaimOutcome::Skipped);
         };
         let paced = Duration::from_secs(store.table_bytes(family)? / effort.bytes_per_second);
         if rested < paced.max(effort.interval_min) {
-            return Ok(Reclaimed::Skipped);
+            return Ok(ReclaimOutcome::Skipped);
         }
         let sequence = store.sequence();
         while store.has_view_before(sequence)? {
@@ -104,10 +104,10 @@ impl Reclaimer {
         .await
     }
 
-    async fn collect_blobs(&self) -> Result<Reclaimed, StoreError> {
+    async fn collect_blobs(&self) -> Result<ReclaimOutcome, StoreError> {
         let store = self.state.current().store.clone();
         self.step(store, |store, effort, room_bytes| {
-            store.collect_blobs(effort.blob_cost_max, room_bytes)
+            store.collect_blob_garbage(effort.blob_cost_max, room_bytes)
         })
         .await
     }
@@ -115,14 +115,14 @@ impl Reclaimer {
     async fn step(
         &self,
         store: RocksStore,
-        work: impl FnOnce(&RocksStore, Effort, u64) -> Result<Reclaimed, StoreError> + Send + 'static,
-    ) -> Result<Reclaimed, StoreError> {
+        work: impl FnOnce(&RocksStore, Effort, u64) -> Result<ReclaimOutcome, StoreError> + Send + 'static,
+    ) -> Result<ReclaimOutcome, StoreError> {
         let Some((effort, free_bytes)) = self.allowance(&store).await else {
-            return Ok(Reclaimed::Skipped);
+            return Ok(ReclaimOutcome::Skipped);
         };
         // Leave an eighth of the free space for the log and for flushes.
         let reclaimed = blocking(move || work(&store, effort, free_bytes - free_bytes / 8)).await?;
-        if reclaimed == Reclaimed::NoRoom {
+        if reclaimed == ReclaimOutcome::InsufficientSpace {
             tracing::warn!(
                 free_bytes,
                 "not enough free disk space to compact deleted data, so its space cannot be reclaimed yet"

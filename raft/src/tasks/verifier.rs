@@ -16,7 +16,7 @@ use metrics::gauge;
 use pushrail_machine::digest::{StateDigest, digest};
 use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Table};
 use pushrail_model::ids::{LogIndex, NodeId};
-use pushrail_rocks::View;
+use pushrail_rocks::StateView;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -110,7 +110,7 @@ impl Verifier {
         }
     }
 
-    async fn compare(&self, view: View) -> Result<(), StoreError> {
+    async fn compare(&self, view: StateView) -> Result<(), StoreError> {
         let me = self.peers.me();
         let index = LogIndex(state::applied(|key| view.meta(key))?.map_or(0, |id| id.index));
         let membership = state::membership(|key| view.meta(key))?;
@@ -224,7 +224,7 @@ impl Verifier {
 
 /// A view whose scans pause regularly, and end early if their result is no longer needed.
 struct Paced {
-    view: View,
+    view: StateView,
     bytes: Cell<usize>,
     abandoned: CancellationToken,
 }

@@ -11,8 +11,8 @@ use bytes::Bytes;
 use pushrail_machine::store::{Table, WriteOp};
 use smallvec::SmallVec;
 
-use crate::layout::{META, place};
-use crate::store::Meta;
+use crate::layout::{META, family_and_prefix};
+use crate::store::MetadataRows;
 use crate::view::stored_key;
 
 /// A row's key, including its table's prefix. Almost all keys are short enough to need no heap allocation.
@@ -28,7 +28,7 @@ const DESTINATION_BYTES: usize = 3 * 1024;
 const ENTRY_BYTES: usize = 192;
 
 /// Whether the rows of this table are cached. The store's metadata rows are cached too.
-pub(crate) fn holds(table: Table) -> bool {
+pub(crate) fn is_cached_table(table: Table) -> bool {
     matches!(
         table,
         Table::Meta
@@ -46,27 +46,27 @@ pub(crate) fn holds(table: Table) -> bool {
 /// The cached rows, in two halves. New and recently used rows go into the newer half. When that half is full, it
 /// becomes the older half, and the previous older half is dropped.
 #[derive(Default)]
-pub(crate) struct Cache {
+pub(crate) struct RowCache {
     /// The number of the latest commit since the store was opened.
     commit: u64,
-    newer: HashMap<StoredKey, Entry>,
+    newer: HashMap<StoredKey, CacheEntry>,
     newer_bytes: usize,
     /// The number of rows of the `Destinations` table in `newer`.
     newer_destinations: usize,
-    older: HashMap<StoredKey, Entry>,
+    older: HashMap<StoredKey, CacheEntry>,
 }
 
-struct Entry {
+struct CacheEntry {
     /// The row's value, or `None` if the row is known not to exist.
     value: Option<Bytes>,
     since_commit: u64,
 }
 
-impl Cache {
+impl RowCache {
     /// Returns a row's value as of `commit`. Returns `None` on a cache miss, and `Some(None)` if the row is known not
     /// to exist.
     pub(crate) fn get(&mut self, commit: u64, key: &[u8]) -> Option<Option<Bytes>> {
-        let valid = |entry: &Entry| (entry.since_commit <= commit).then(|| entry.value.clone());
+        let valid = |entry: &CacheEntry| (entry.since_commit <= commit).then(|| entry.value.clone());
         if let Some(entry) = self.newer.get(key) {
             return valid(entry);
         }
@@ -82,23 +82,27 @@ impl Cache {
         if commit == self.commit {
             self.older.remove(&key);
             let since_commit = commit;
-            self.insert(key, Entry { value, since_commit });
+            self.insert(key, CacheEntry { value, since_commit });
         }
     }
 
     /// Updates the cache with the changes of the next commit, and returns that commit's number.
-    pub(crate) fn commit(&mut self, changes: &[WriteOp], meta: &Meta) -> u64 {
+    pub(crate) fn commit(&mut self, changes: &[WriteOp], meta: &MetadataRows) -> u64 {
         self.commit += 1;
         let commit = self.commit;
         for change in changes {
             match change {
-                WriteOp::Put { table, key, value } if holds(*table) => {
-                    self.put(commit, stored_key(place(*table).1, key), Some(value.clone()));
+                WriteOp::Put { table, key, value } if is_cached_table(*table) => {
+                    self.put(
+                        commit,
+                        stored_key(family_and_prefix(*table).1, key),
+                        Some(value.clone()),
+                    );
                 }
-                WriteOp::Delete { table, key } if holds(*table) => {
-                    self.put(commit, stored_key(place(*table).1, key), None);
+                WriteOp::Delete { table, key } if is_cached_table(*table) => {
+                    self.put(commit, stored_key(family_and_prefix(*table).1, key), None);
                 }
-                WriteOp::DeleteRange { table, .. } if holds(*table) => {
+                WriteOp::DeleteRange { table, .. } if is_cached_table(*table) => {
                     *self = Self {
                         commit,
                         ..Self::default()
@@ -113,10 +117,10 @@ impl Cache {
         commit
     }
 
-    fn insert(&mut self, key: StoredKey, entry: Entry) {
-        let bytes = |entry: &Entry| ENTRY_BYTES + entry.value.as_ref().map_or(0, Bytes::len);
+    fn insert(&mut self, key: StoredKey, entry: CacheEntry) {
+        let bytes = |entry: &CacheEntry| ENTRY_BYTES + entry.value.as_ref().map_or(0, Bytes::len);
         self.newer_bytes += bytes(&entry);
-        let is_destination = key.first() == Some(&place(Table::Destinations).1);
+        let is_destination = key.first() == Some(&family_and_prefix(Table::Destinations).1);
         match self.newer.insert(key, entry) {
             Some(replaced) => self.newer_bytes -= bytes(&replaced),
             None => self.newer_destinations += usize::from(is_destination),
@@ -135,8 +139,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_cache_keeps_the_rows_in_use_and_stays_within_its_size() {
-        let mut cache = Cache::default();
+    fn full_cache_keeps_hot_rows_within_size_limit() {
+        let mut cache = RowCache::default();
         let value = Some(Bytes::from(vec![7; 1024]));
         let key = |number: u32| stored_key(1, &number.to_be_bytes());
 
@@ -150,13 +154,14 @@ mod tests {
     }
 
     #[test]
-    fn the_cache_grows_to_hold_the_rows_of_20_000_active_destinations() {
-        let mut cache = Cache::default();
+    fn cache_grows_for_20_000_active_destinations() {
+        let mut cache = RowCache::default();
         let value = Some(Bytes::from(vec![7; 256]));
         let tables = [Table::Tenants, Table::Destinations, Table::DestinationCounts];
         let keys = || {
-            (0..20_000_u32)
-                .flat_map(|number| tables.map(|table| stored_key(place(table).1, &number.to_be_bytes())))
+            (0..20_000_u32).flat_map(|number| {
+                tables.map(|table| stored_key(family_and_prefix(table).1, &number.to_be_bytes()))
+            })
         };
 
         keys().for_each(|key| cache.put(0, key, value.clone()));

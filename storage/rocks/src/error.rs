@@ -9,44 +9,47 @@ use crate::blobs;
 
 /// Like [`store_error`], but for a read of the database in `dir`. If RocksDB reports corruption without naming a file,
 /// the conversion searches for the corrupt blob file and adds its name to the error.
-pub(crate) fn read_error(dir: &Path, what: impl Into<String>) -> impl FnOnce(rocksdb::Error) -> StoreError {
-    let what = what.into();
+pub(crate) fn read_error(
+    dir: &Path,
+    operation: impl Into<String>,
+) -> impl FnOnce(rocksdb::Error) -> StoreError {
+    let operation = operation.into();
     move |error| {
         let text = error.as_ref();
         let named = text.contains(".sst") || text.contains(".blob");
         let damaged = error.kind() == rocksdb::ErrorKind::Corruption && !named;
-        let what = match (damaged, damaged.then(|| blobs::first_damage(dir)).flatten()) {
+        let operation = match (damaged, damaged.then(|| blobs::find_corrupt_file(dir)).flatten()) {
             (true, Some((path, offset))) => {
-                format!("{what} ({} is damaged at byte {offset})", path.display())
+                format!("{operation} ({} is damaged at byte {offset})", path.display())
             }
             // Every blob file passes its own checksums, yet RocksDB reports corruption. One of the files must have been
             // replaced by a different, intact file.
-            (true, None) => match blobs::names(dir) {
-                Some(names) => format!("{what} (one of {names} was replaced by a different file)"),
-                None => what,
+            (true, None) => match blobs::format_file_names(dir) {
+                Some(names) => format!("{operation} (one of {names} was replaced by a different file)"),
+                None => operation,
             },
-            (false, _) => what,
+            (false, _) => operation,
         };
-        store_error(what)(error)
+        store_error(operation)(error)
     }
 }
 
-/// Returns a function that converts a RocksDB error, with `what` as the operation that failed.
-pub(crate) fn store_error(what: impl Into<String>) -> impl FnOnce(rocksdb::Error) -> StoreError {
-    let what = what.into();
+/// Returns a function that converts a RocksDB error, with `operation` as the operation that failed.
+pub(crate) fn store_error(operation: impl Into<String>) -> impl FnOnce(rocksdb::Error) -> StoreError {
+    let operation = operation.into();
     move |error| {
         let text = error.as_ref();
         // All column families are created with the database, so a missing family means that the MANIFEST file is
         // truncated.
-        let cut = text.contains("Column family not found");
-        let gone = cut || text.contains("No such file") || text.contains("does not exist");
-        let what = match cut {
-            true => format!("{what} (its MANIFEST is truncated)"),
-            false => what,
+        let is_truncated = text.contains("Column family not found");
+        let is_missing = is_truncated || text.contains("No such file") || text.contains("does not exist");
+        let operation = match is_truncated {
+            true => format!("{operation} (its MANIFEST is truncated)"),
+            false => operation,
         };
         let kind = match error.kind() {
             // The store never removes a file that it still needs, so a missing file counts as corruption.
-            _ if gone => io::ErrorKind::InvalidData,
+            _ if is_missing => io::ErrorKind::InvalidData,
             rocksdb::ErrorKind::Corruption => io::ErrorKind::InvalidData,
             rocksdb::ErrorKind::NotFound
             | rocksdb::ErrorKind::NotSupported
@@ -65,7 +68,7 @@ pub(crate) fn store_error(what: impl Into<String>) -> impl FnOnce(rocksdb::Error
             | rocksdb::ErrorKind::Unknown => io::ErrorKind::Other,
         };
         StoreError::Io {
-            operation: what,
+            operation,
             source: io::Error::new(kind, error),
         }
     }

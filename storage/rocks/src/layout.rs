@@ -12,7 +12,7 @@ use rustix::process::{Resource, getrlimit};
 
 const MIB: usize = 1024 * 1024;
 /// The minimum size of one shard of the block cache.
-const CACHE_PART_BYTES: usize = 16 * MIB;
+const CACHE_SHARD_BYTES: usize = 16 * MIB;
 /// The most table and blob files that a database keeps open. It reopens the others when it reads them.
 const OPEN_FILES_MAX: i32 = 1024;
 /// The lowest limit on open files that RocksDB accepts.
@@ -48,7 +48,7 @@ impl Default for RocksOptions {
 
 /// A column family, which groups tables whose rows have a similar lifetime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Family {
+pub enum TableFamily {
     /// Configuration: few rows, which are rarely written.
     Config,
     /// Rows that are written and deleted with every delivery. Most tombstones are created here.
@@ -59,7 +59,7 @@ pub enum Family {
     Attempts,
 }
 
-impl Family {
+impl TableFamily {
     pub(crate) const ALL: [Self; 4] = [Self::Config, Self::Queue, Self::Events, Self::Attempts];
 
     pub(crate) fn name(self) -> &'static str {
@@ -72,54 +72,54 @@ impl Family {
     }
 }
 
-/// The key prefix of the store's metadata rows in [`Family::Config`], such as the applied index and the membership.
+/// The key prefix of the store's metadata rows in [`TableFamily::Config`], such as the applied index and the membership.
 pub(crate) const META: u8 = 0;
 
 /// Returns a table's column family and key prefix.
-pub(crate) fn place(table: Table) -> (Family, u8) {
+pub(crate) fn family_and_prefix(table: Table) -> (TableFamily, u8) {
     match table {
-        Table::Meta => (Family::Config, 1),
-        Table::Tenants => (Family::Config, 2),
-        Table::TenantNames => (Family::Config, 3),
-        Table::Destinations => (Family::Config, 4),
-        Table::DestinationNames => (Family::Config, 5),
-        Table::Routes => (Family::Config, 6),
-        Table::Assignment => (Family::Config, 7),
-        Table::Replays => (Family::Config, 8),
-        Table::Sessions => (Family::Queue, 9),
-        Table::SessionBatches => (Family::Queue, 10),
-        Table::Idempotency => (Family::Queue, 11),
-        Table::IdempotencyExpiry => (Family::Queue, 12),
-        Table::Events => (Family::Events, 13),
-        Table::Deliveries => (Family::Queue, 14),
-        Table::Due => (Family::Queue, 15),
-        Table::DeadLetters => (Family::Queue, 16),
-        Table::DeadLetterExpiry => (Family::Queue, 17),
-        Table::DestinationCounts => (Family::Queue, 18),
-        Table::ShardCounts => (Family::Queue, 19),
-        Table::Attempts => (Family::Attempts, 20),
-        Table::AttemptsByTenant => (Family::Attempts, 21),
-        Table::EventCursors => (Family::Queue, 40),
-        Table::RetainedEvents => (Family::Queue, 41),
-        Table::CauseCounts => (Family::Queue, 30),
-        Table::Jobs => (Family::Config, 31),
-        Table::RunningJobs => (Family::Config, 32),
-        Table::FormerRoutes => (Family::Config, 22),
+        Table::Meta => (TableFamily::Config, 1),
+        Table::Tenants => (TableFamily::Config, 2),
+        Table::TenantNames => (TableFamily::Config, 3),
+        Table::Destinations => (TableFamily::Config, 4),
+        Table::DestinationNames => (TableFamily::Config, 5),
+        Table::Routes => (TableFamily::Config, 6),
+        Table::Assignment => (TableFamily::Config, 7),
+        Table::Replays => (TableFamily::Config, 8),
+        Table::Sessions => (TableFamily::Queue, 9),
+        Table::SessionBatches => (TableFamily::Queue, 10),
+        Table::Idempotency => (TableFamily::Queue, 11),
+        Table::IdempotencyExpiry => (TableFamily::Queue, 12),
+        Table::Events => (TableFamily::Events, 13),
+        Table::Deliveries => (TableFamily::Queue, 14),
+        Table::Due => (TableFamily::Queue, 15),
+        Table::DeadLetters => (TableFamily::Queue, 16),
+        Table::DeadLetterExpiry => (TableFamily::Queue, 17),
+        Table::DestinationCounts => (TableFamily::Queue, 18),
+        Table::ShardCounts => (TableFamily::Queue, 19),
+        Table::Attempts => (TableFamily::Attempts, 20),
+        Table::AttemptsByTenant => (TableFamily::Attempts, 21),
+        Table::EventCursors => (TableFamily::Queue, 40),
+        Table::RetainedEvents => (TableFamily::Queue, 41),
+        Table::CauseCounts => (TableFamily::Queue, 30),
+        Table::Jobs => (TableFamily::Config, 31),
+        Table::RunningJobs => (TableFamily::Config, 32),
+        Table::FormerRoutes => (TableFamily::Config, 22),
         // Do not reuse prefix 23. It was once used for rows that marked removed objects.
-        Table::Removals => (Family::Config, 24),
-        Table::Changes => (Family::Config, 25),
-        Table::ChangesByTime => (Family::Config, 26),
-        Table::FormerDestinations => (Family::Config, 33),
+        Table::Removals => (TableFamily::Config, 24),
+        Table::Changes => (TableFamily::Config, 25),
+        Table::ChangesByTime => (TableFamily::Config, 26),
+        Table::FormerDestinations => (TableFamily::Config, 33),
         // These tables belong in the queue family because their rows expire over time, as idempotency keys do.
-        Table::Requests => (Family::Queue, 27),
-        Table::RequestExpiry => (Family::Queue, 28),
-        Table::MinuteCounts => (Family::Queue, 42),
-        Table::Ordered => (Family::Queue, 43),
-        Table::EventIndex => (Family::Queue, 60),
-        Table::FailedAttempts => (Family::Attempts, 61),
-        Table::AttemptsByRecord => (Family::Attempts, 70),
-        Table::Transformed => (Family::Events, 71),
-        Table::WorkingKeys => (Family::Queue, 72),
+        Table::Requests => (TableFamily::Queue, 27),
+        Table::RequestExpiry => (TableFamily::Queue, 28),
+        Table::MinuteCounts => (TableFamily::Queue, 42),
+        Table::Ordered => (TableFamily::Queue, 43),
+        Table::EventIndex => (TableFamily::Queue, 60),
+        Table::FailedAttempts => (TableFamily::Attempts, 61),
+        Table::AttemptsByRecord => (TableFamily::Attempts, 70),
+        Table::Transformed => (TableFamily::Events, 71),
+        Table::WorkingKeys => (TableFamily::Queue, 72),
     }
 }
 
@@ -128,20 +128,20 @@ pub(crate) const QUEUE_DYNAMIC: [(&str, &str); 1] = [
     // When a scan skips this many consecutive tombstones, RocksDB replaces them with one range tombstone, which speeds
     // up later scans. This matters when a shard moves. The new owner scans each queue from its start, and every
     // delivery since the last compaction has left a tombstone there. The test
-    // `a_second_scan_does_not_walk_what_was_consumed_again` measures the effect.
+    // `second_scan_skips_tombstones` measures the effect.
     ("min_tombstones_for_range_conversion", "64"),
 ];
 
 /// The resources that a database's column families share.
-pub(crate) struct Shared {
+pub(crate) struct SharedResources {
     pub(crate) cache: Cache,
     pub(crate) memtables: WriteBufferManager,
 }
 
-impl Shared {
+impl SharedResources {
     pub(crate) fn new(options: &RocksOptions) -> Self {
         Self {
-            cache: Cache::new_lru_cache_opts(&cache(options.cache_bytes)),
+            cache: Cache::new_lru_cache_opts(&block_cache_options(options.cache_bytes)),
             // `true` stalls writers when the memtables are full. Otherwise, memory use would double while flushes lag
             // behind.
             memtables: WriteBufferManager::new_write_buffer_manager(options.memtable_bytes, true),
@@ -152,8 +152,8 @@ impl Shared {
 /// Configures a block cache with a few large cache shards. By default, RocksDB splits the cache into up to 64 cache
 /// shards of about a megabyte each. A block of nearly that size would evict everything else in its cache shard, and a
 /// larger block would be read from disk again on every use.
-fn cache(bytes: usize) -> LruCacheOptions {
-    let parts = (bytes / CACHE_PART_BYTES).clamp(1, 64);
+fn block_cache_options(bytes: usize) -> LruCacheOptions {
+    let parts = (bytes / CACHE_SHARD_BYTES).clamp(1, 64);
     let mut cache = LruCacheOptions::default();
     cache.set_capacity(bytes);
     cache.set_num_shard_bits(i32::try_from(parts.ilog2()).unwrap_or_default());
@@ -161,7 +161,7 @@ fn cache(bytes: usize) -> LruCacheOptions {
 }
 
 /// Returns the database-wide options.
-pub(crate) fn database(options: &RocksOptions, shared: &Shared) -> Options {
+pub(crate) fn database_options(options: &RocksOptions, shared: &SharedResources) -> Options {
     let mut db = with_open_file_limit();
     db.create_if_missing(true);
     db.create_missing_column_families(true);
@@ -195,23 +195,26 @@ pub(crate) fn with_open_file_limit() -> Options {
 }
 
 /// Returns all column families with their options. RocksDB's `default` family stays empty.
-pub(crate) fn families(options: &RocksOptions, shared: &Shared) -> Vec<ColumnFamilyDescriptor> {
-    let default = ColumnFamilyDescriptor::new("default", base(options, shared, 4 * 1024));
-    let ours = Family::ALL
+pub(crate) fn family_descriptors(
+    options: &RocksOptions,
+    shared: &SharedResources,
+) -> Vec<ColumnFamilyDescriptor> {
+    let default = ColumnFamilyDescriptor::new("default", base_options(options, shared, 4 * 1024));
+    let ours = TableFamily::ALL
         .into_iter()
-        .map(|family| ColumnFamilyDescriptor::new(family.name(), tuned(family, options, shared)));
+        .map(|family| ColumnFamilyDescriptor::new(family.name(), family_options(family, options, shared)));
     std::iter::once(default).chain(ours).collect()
 }
 
-fn tuned(family: Family, options: &RocksOptions, shared: &Shared) -> Options {
+fn family_options(family: TableFamily, options: &RocksOptions, shared: &SharedResources) -> Options {
     match family {
-        Family::Config => base(options, shared, 4 * 1024),
+        TableFamily::Config => base_options(options, shared, 4 * 1024),
         // Ordinary compactions, which writes trigger, are enough to remove this family's tombstones. Periodic
         // compaction stays off, because it would rewrite a month of deliveries only to save a few milliseconds when a
         // shard moves.
-        Family::Queue => base(options, shared, 8 * 1024),
-        Family::Events => {
-            let mut events = base(options, shared, 16 * 1024);
+        TableFamily::Queue => base_options(options, shared, 8 * 1024),
+        TableFamily::Events => {
+            let mut events = base_options(options, shared, 16 * 1024);
             events.set_enable_blob_files(true);
             events.set_min_blob_size(BLOB_BYTES_MIN);
             events.set_blob_file_size(64 * MIB as u64);
@@ -225,11 +228,11 @@ fn tuned(family: Family, options: &RocksOptions, shared: &Shared) -> Options {
         }
         // The block size is a compromise. Larger blocks compress better, but the `explain` query reads a whole block
         // for each delivery.
-        Family::Attempts => base(options, shared, 16 * 1024),
+        TableFamily::Attempts => base_options(options, shared, 16 * 1024),
     }
 }
 
-fn base(options: &RocksOptions, shared: &Shared, block_bytes: usize) -> Options {
+fn base_options(options: &RocksOptions, shared: &SharedResources, block_bytes: usize) -> Options {
     let mut blocks = BlockBasedOptions::default();
     blocks.set_block_cache(&shared.cache);
     blocks.set_block_size(block_bytes);
@@ -277,8 +280,11 @@ mod tests {
     use crate::store::RocksStore;
 
     #[test]
-    fn no_two_tables_share_their_first_byte_and_none_takes_the_stores_own() {
-        let mut bytes: BTreeSet<u8> = Table::ALL.into_iter().map(|table| place(table).1).collect();
+    fn table_prefixes_are_unique() {
+        let mut bytes: BTreeSet<u8> = Table::ALL
+            .into_iter()
+            .map(|table| family_and_prefix(table).1)
+            .collect();
 
         assert_eq!(bytes.len(), Table::ALL.len());
         assert!(bytes.insert(META));
@@ -287,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn no_file_is_rewritten_because_it_is_old() {
+    fn age_based_compaction_is_disabled() {
         let dir = tempfile::tempdir().unwrap();
         let store = RocksStore::open(dir.path(), &RocksOptions::default()).unwrap();
 

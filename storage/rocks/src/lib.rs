@@ -14,9 +14,9 @@ mod store;
 mod view;
 
 pub use checkpoint::Checkpoint;
-pub use layout::{Family, RocksOptions};
-pub use reclaim::Reclaimed;
-pub use rewrite::Sequence;
-pub use scrub::{ScrubPlace, Scrubbed};
-pub use store::{Meta, Properties, RocksStore};
-pub use view::View;
+pub use layout::{RocksOptions, TableFamily};
+pub use reclaim::ReclaimOutcome;
+pub use rewrite::SequenceNumber;
+pub use scrub::{ScrubCursor, ScrubProgress};
+pub use store::{MetadataRows, RocksProperties, RocksStore};
+pub use view::StateView;

@@ -12,10 +12,10 @@ use pushrail_machine::store::{StoreError, Table, WriteOp};
 use rocksdb::{BottommostLevelCompaction, properties};
 
 use crate::error::{read_error, store_error};
-use crate::layout::{BLOB_BYTES_MIN, BLOB_GC_AGE_CUTOFF, Family, place};
-use crate::rewrite::Sequence;
+use crate::layout::{BLOB_BYTES_MIN, BLOB_GC_AGE_CUTOFF, TableFamily, family_and_prefix};
+use crate::rewrite::SequenceNumber;
 use crate::store::RocksStore;
-use crate::view::{family, read_options};
+use crate::view::{family_handle, read_options};
 
 const MIB: u64 = 1024 * 1024;
 /// Limits on the input bytes of one compaction. `PIECE_BYTES_DEFAULT` is RocksDB's default, and `PIECE_BYTES` is the
@@ -30,101 +30,111 @@ const BLOB_REFERENCE_BYTES: usize = 32;
 
 /// The result of one step of reclaiming disk space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Reclaimed {
+pub enum ReclaimOutcome {
     /// Files were rewritten.
     Done,
     /// Nothing is worth rewriting, or the same files are already being rewritten to erase data.
     Skipped,
     /// The step needs more free space than the caller allowed.
-    NoRoom,
+    InsufficientSpace,
 }
 
 /// Tracks which column families may still contain deleted rows. Each family has two sequence numbers: the last commit
 /// that deleted rows, and the last commit whose deleted rows a compaction has removed.
 #[derive(Default)]
-pub(crate) struct Deletions {
-    last: [AtomicU64; Family::ALL.len()],
-    compacted: [AtomicU64; Family::ALL.len()],
+pub(crate) struct DeletionTracker {
+    last: [AtomicU64; TableFamily::ALL.len()],
+    compacted: [AtomicU64; TableFamily::ALL.len()],
 }
 
 impl RocksStore {
     /// Whether rows of this family may have been deleted since [`RocksStore::compact_deleted`] last ran.
-    pub fn has_deletions(&self, of: Family) -> bool {
-        let Deletions { last, compacted } = self.deletions();
-        last[of as usize].load(Ordering::Relaxed) > compacted[of as usize].load(Ordering::Relaxed)
+    pub fn has_deletions(&self, column_family: TableFamily) -> bool {
+        let DeletionTracker { last, compacted } = self.deletions();
+        last[column_family as usize].load(Ordering::Relaxed)
+            > compacted[column_family as usize].load(Ordering::Relaxed)
     }
 
     /// Returns the size of a column family's table files. Compacting the family rewrites up to this many bytes.
-    pub fn table_bytes(&self, of: Family) -> Result<u64, StoreError> {
-        self.number(Some(of), properties::LIVE_SST_FILES_SIZE)
+    pub fn table_bytes(&self, column_family: TableFamily) -> Result<u64, StoreError> {
+        self.int_property(Some(column_family), properties::LIVE_SST_FILES_SIZE)
     }
 
-    /// Compacts a column family to drop the rows that were deleted up to `sequence`, using at most `room_bytes` of free
+    /// Compacts a column family to drop the rows that were deleted up to `sequence`, using at most `available_bytes` of free
     /// disk space. The caller must first wait until all views from before `sequence` are closed, because a compaction
     /// keeps the rows that an open view can see.
     pub fn compact_deleted(
         &self,
-        of: Family,
-        sequence: Sequence,
-        room_bytes: u64,
-    ) -> Result<Reclaimed, StoreError> {
-        self.cancellable(|| {
-            let Some(_alone) = self.unless_erasing() else {
-                return Ok(Reclaimed::Skipped);
+        column_family: TableFamily,
+        sequence: SequenceNumber,
+        available_bytes: u64,
+    ) -> Result<ReclaimOutcome, StoreError> {
+        self.run_cancellable(|| {
+            let Some(_alone) = self.try_lock_blob_cutoff() else {
+                return Ok(ReclaimOutcome::Skipped);
             };
-            let before = self.table_bytes(of)?;
+            let before = self.table_bytes(column_family)?;
             self.flush_unless_cancelled()?;
-            let room_bytes = room_bytes.saturating_sub(self.table_bytes(of)?.saturating_sub(before));
-            if self.output_bytes(of, room_bytes)? > room_bytes {
-                return Ok(Reclaimed::NoRoom);
+            let available_bytes =
+                available_bytes.saturating_sub(self.table_bytes(column_family)?.saturating_sub(before));
+            if self.estimate_output_bytes(column_family, available_bytes)? > available_bytes {
+                return Ok(ReclaimOutcome::InsufficientSpace);
             }
-            self.compact_in_pieces(of, 0.0)?;
-            self.deletions().compacted[of as usize].store(sequence.0, Ordering::Relaxed);
-            Ok(Reclaimed::Done)
+            self.compact_in_pieces(column_family, 0.0)?;
+            self.deletions().compacted[column_family as usize].store(sequence.0, Ordering::Relaxed);
+            Ok(ReclaimOutcome::Done)
         })
     }
 
     /// Rewrites the oldest blob files, if doing so frees at least one byte for every `cost_max` bytes written. The
-    /// caller repeats the call as long as it returns [`Reclaimed::Done`].
-    pub fn collect_blobs(&self, cost_max: u64, room_bytes: u64) -> Result<Reclaimed, StoreError> {
-        self.cancellable(|| {
-            let Some(_alone) = self.unless_erasing() else {
-                return Ok(Reclaimed::Skipped);
+    /// caller repeats the call as long as it returns [`ReclaimOutcome::Done`].
+    pub fn collect_blob_garbage(
+        &self,
+        cost_max: u64,
+        available_bytes: u64,
+    ) -> Result<ReclaimOutcome, StoreError> {
+        self.run_cancellable(|| {
+            let Some(_alone) = self.try_lock_blob_cutoff() else {
+                return Ok(ReclaimOutcome::Skipped);
             };
             let files = self.blob_files()?;
-            let worthwhile = worthwhile(&files, self.table_bytes(Family::Events)?, cost_max);
+            let worthwhile = files_worth_rewriting(&files, self.table_bytes(TableFamily::Events)?, cost_max);
             if worthwhile.is_empty() {
-                return Ok(Reclaimed::Skipped);
+                return Ok(ReclaimOutcome::Skipped);
             }
-            let room_bytes = room_bytes.saturating_sub(self.output_bytes(Family::Events, room_bytes)?);
-            let count = fitting(worthwhile, room_bytes);
+            let available_bytes = available_bytes
+                .saturating_sub(self.estimate_output_bytes(TableFamily::Events, available_bytes)?);
+            let count = count_fitting_files(worthwhile, available_bytes);
             if count == 0 {
-                return Ok(Reclaimed::NoRoom);
+                return Ok(ReclaimOutcome::InsufficientSpace);
             }
             // RocksDB multiplies the share by the number of files and rounds down. Add half a file so that the result
             // is exactly `count`.
             let share = (count as f64 + 0.5) / files.len() as f64;
-            self.compact_in_pieces(Family::Events, share.min(1.0))?;
-            Ok(Reclaimed::Done)
+            self.compact_in_pieces(TableFamily::Events, share.min(1.0))?;
+            Ok(ReclaimOutcome::Done)
         })
     }
 
     /// Records which column families a commit deleted rows from.
-    pub(crate) fn note_deletions(&self, changes: &[WriteOp]) {
-        let mut deleted = [false; Family::ALL.len()];
-        for of in changes.iter().filter_map(frees_space_in) {
-            deleted[of as usize] = true;
+    pub(crate) fn record_deletions(&self, changes: &[WriteOp]) {
+        let mut deleted = [false; TableFamily::ALL.len()];
+        for column_family in changes.iter().filter_map(family_to_reclaim) {
+            deleted[column_family as usize] = true;
         }
-        for of in Family::ALL.into_iter().filter(|of| deleted[*of as usize]) {
-            self.note_deletion(of);
+        for column_family in TableFamily::ALL
+            .into_iter()
+            .filter(|column_family| deleted[*column_family as usize])
+        {
+            self.record_deletion(column_family);
         }
     }
 
-    pub(crate) fn note_deletion(&self, of: Family) {
-        self.deletions().last[of as usize].store(self.sequence().0, Ordering::Relaxed);
+    pub(crate) fn record_deletion(&self, column_family: TableFamily) {
+        self.deletions().last[column_family as usize].store(self.sequence().0, Ordering::Relaxed);
     }
 
-    fn unless_erasing(&self) -> Option<MutexGuard<'_, ()>> {
+    fn try_lock_blob_cutoff(&self) -> Option<MutexGuard<'_, ()>> {
         match self.rewrites().blob_cutoff.try_lock() {
             Ok(guard) => Some(guard),
             Err(TryLockError::Poisoned(poisoned)) => Some(poisoned.into_inner()),
@@ -134,37 +144,46 @@ impl RocksStore {
 
     /// Compacts a whole column family in small pieces. Also moves the live values out of the oldest blob files;
     /// `blob_share` is the fraction of blob files to rewrite.
-    fn compact_in_pieces(&self, of: Family, blob_share: f64) -> Result<(), StoreError> {
+    fn compact_in_pieces(&self, column_family: TableFamily, blob_share: f64) -> Result<(), StoreError> {
         let tune = |piece_bytes: u64, blob_share| {
-            if of == Family::Events {
+            if column_family == TableFamily::Events {
                 self.set_blob_cutoff(blob_share)?;
             }
             let bytes = piece_bytes.to_string();
             self.db()
-                .set_options_cf(family(self.db(), of), &[("max_compaction_bytes", bytes.as_str())])
+                .set_options_cf(
+                    family_handle(self.db(), column_family),
+                    &[("max_compaction_bytes", bytes.as_str())],
+                )
                 .map_err(store_error("set RocksDB's maximum compaction size"))
         };
         tune(PIECE_BYTES, blob_share)?;
-        self.compact(of, None, BottommostLevelCompaction::ForceOptimized)?;
+        self.compact(column_family, None, BottommostLevelCompaction::ForceOptimized)?;
         tune(PIECE_BYTES_DEFAULT, BLOB_GC_AGE_CUTOFF)
     }
 
     /// Estimates how many bytes of table files a compaction writes before it frees any space. The estimate is normally
-    /// the files' current size. If that exceeds `room_bytes`, the function measures the live rows instead, which gives
+    /// the files' current size. If that exceeds `available_bytes`, the function measures the live rows instead, which gives
     /// a lower estimate when most rows have been deleted.
-    fn output_bytes(&self, of: Family, room_bytes: u64) -> Result<u64, StoreError> {
+    fn estimate_output_bytes(
+        &self,
+        column_family: TableFamily,
+        available_bytes: u64,
+    ) -> Result<u64, StoreError> {
         // Add a megabyte for RocksDB's manifest and options files.
-        let at_most = MIB + self.table_bytes(of)?.min(PIECE_OUTPUT_BYTES);
-        if at_most <= room_bytes {
+        let at_most = MIB + self.table_bytes(column_family)?.min(PIECE_OUTPUT_BYTES);
+        if at_most <= available_bytes {
             return Ok(at_most);
         }
         let mut options = read_options();
         options.fill_cache(false);
-        let mut rows = self.db().raw_iterator_cf_opt(family(self.db(), of), options);
+        let mut rows = self
+            .db()
+            .raw_iterator_cf_opt(family_handle(self.db(), column_family), options);
         rows.seek_to_first();
         let mut bytes = MIB;
-        while let Some((key, value)) = rows.item().filter(|_| bytes <= room_bytes) {
-            let is_blob = of == Family::Events && value.len() as u64 >= BLOB_BYTES_MIN;
+        while let Some((key, value)) = rows.item().filter(|_| bytes <= available_bytes) {
+            let is_blob = column_family == TableFamily::Events && value.len() as u64 >= BLOB_BYTES_MIN;
             bytes += (key.len()
                 + if is_blob {
                     BLOB_REFERENCE_BYTES
@@ -183,7 +202,10 @@ impl RocksStore {
     fn blob_files(&self) -> Result<Vec<BlobFile>, StoreError> {
         let text = self
             .db()
-            .property_value_cf(family(self.db(), Family::Events), properties::SSTABLES)
+            .property_value_cf(
+                family_handle(self.db(), TableFamily::Events),
+                properties::SSTABLES,
+            )
             .map_err(store_error("list the blob files"))?
             .unwrap_or_default();
         let lines = text.lines().filter(|line| line.starts_with("blob_file_number: "));
@@ -202,16 +224,16 @@ impl RocksStore {
 /// Returns the column family in which `change` frees enough space to justify a compaction, if any. Deleting the
 /// short-lived rows of each delivery or batch does not count: those rows are small, and the traffic that writes them
 /// also triggers their compaction.
-fn frees_space_in(change: &WriteOp) -> Option<Family> {
+fn family_to_reclaim(change: &WriteOp) -> Option<TableFamily> {
     match change {
         // A `RetainedEvents` row is written when an event's payload is removed. The removal overwrites the event's row,
         // so it frees space although no row is deleted.
-        WriteOp::Put { table, .. } => (*table == Table::RetainedEvents).then_some(Family::Events),
+        WriteOp::Put { table, .. } => (*table == Table::RetainedEvents).then_some(TableFamily::Events),
         WriteOp::Delete { table, .. } | WriteOp::DeleteRange { table, .. } => {
-            let (of, _) = place(*table);
-            let is_retained = matches!(of, Family::Events | Family::Attempts)
+            let (column_family, _) = family_and_prefix(*table);
+            let is_retained = matches!(column_family, TableFamily::Events | TableFamily::Attempts)
                 || matches!(table, Table::Deliveries | Table::DeadLetters | Table::Idempotency);
-            is_retained.then_some(of)
+            is_retained.then_some(column_family)
         }
     }
 }
@@ -225,7 +247,7 @@ struct BlobFile {
 /// Returns the oldest `files` that are worth rewriting. The result is the longest prefix of the list that frees enough
 /// space to justify rewriting both those blob files and the table files. It must be a prefix because RocksDB selects
 /// blob files only by age, and cannot rewrite one without rewriting all older ones.
-fn worthwhile(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile] {
+fn files_worth_rewriting(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile] {
     let (mut written, mut freed, mut count) = (table_bytes, 0, 0);
     for (index, file) in files.iter().enumerate() {
         written += file.live_bytes;
@@ -237,14 +259,19 @@ fn worthwhile(files: &[BlobFile], table_bytes: u64, cost_max: u64) -> &[BlobFile
     &files[..count]
 }
 
-/// Returns how many of `files` one step can rewrite within `room_bytes`. A step with more than one file may use only
+/// Returns how many of `files` one step can rewrite within `available_bytes`. A step with more than one file may use only
 /// half of that space, because it may rewrite more files than planned. RocksDB is told to rewrite a fraction of all
 /// files, not a fixed number, and the step itself adds files.
-fn fitting(files: &[BlobFile], room_bytes: u64) -> usize {
+fn count_fitting_files(files: &[BlobFile], available_bytes: u64) -> usize {
     let mut written = 0;
     let fits = |(index, file): &(usize, &BlobFile)| {
         written += file.live_bytes;
-        written <= if *index == 0 { room_bytes } else { room_bytes / 2 }
+        written
+            <= if *index == 0 {
+                available_bytes
+            } else {
+                available_bytes / 2
+            }
     };
     files.iter().enumerate().take_while(fits).count()
 }

@@ -13,9 +13,9 @@ use rocksdb::{BottommostLevelCompaction, CompactOptions};
 
 use crate::blobs;
 use crate::error::store_error;
-use crate::layout::{BLOB_GC_AGE_CUTOFF, Family, place};
+use crate::layout::{BLOB_GC_AGE_CUTOFF, TableFamily, family_and_prefix};
 use crate::store::RocksStore;
-use crate::view::family;
+use crate::view::family_handle;
 
 /// The most bytes of table files that one compaction writes before it frees any space. This is RocksDB's own limit,
 /// rounded up.
@@ -23,11 +23,11 @@ const COMPACTION_BYTES: u64 = 2 << 30;
 
 /// A RocksDB sequence number, which orders the commits of one store.
 #[derive(Clone, Copy, Debug)]
-pub struct Sequence(pub(crate) u64);
+pub struct SequenceNumber(pub(crate) u64);
 
 /// Tracks a store's running rewrites and their cancellation.
 #[derive(Default)]
-pub(crate) struct Rewrites {
+pub(crate) struct RewriteTracker {
     running: AtomicUsize,
     cancelled: AtomicBool,
     /// Locked while an operation overrides RocksDB's blob age cutoff, the fraction of blob files that a compaction
@@ -37,19 +37,19 @@ pub(crate) struct Rewrites {
 
 impl RocksStore {
     /// Returns the sequence number of the last commit.
-    pub fn sequence(&self) -> Sequence {
-        Sequence(self.view().sequence())
+    pub fn sequence(&self) -> SequenceNumber {
+        SequenceNumber(self.view().sequence())
     }
 
     /// Whether a view from before `sequence` is still open.
-    pub fn has_view_before(&self, sequence: Sequence) -> Result<bool, StoreError> {
+    pub fn has_view_before(&self, sequence: SequenceNumber) -> Result<bool, StoreError> {
         // The store itself holds a view of the latest commit, so RocksDB always has an oldest snapshot to report.
-        Ok(self.number(None, c"rocksdb.oldest-snapshot-sequence")? < sequence.0)
+        Ok(self.int_property(None, c"rocksdb.oldest-snapshot-sequence")? < sequence.0)
     }
 
     /// Estimates the free disk space that a rewrite of `tables` needs. The estimate includes all blob files, because
     /// most of them are freed only when the rewrite ends.
-    pub fn rewrite_bytes(&self, tables: &[Table]) -> Result<u64, StoreError> {
+    pub fn estimate_rewrite_bytes(&self, tables: &[Table]) -> Result<u64, StoreError> {
         let sizes = self.properties()?;
         let blob_bytes = if has_blobs(tables) { sizes.blob_bytes } else { 0 };
         Ok(blob_bytes + blob_bytes / 4 + sizes.table_bytes.min(COMPACTION_BYTES))
@@ -63,7 +63,7 @@ impl RocksStore {
     pub fn rewrite(&self, tables: &[Table]) -> Result<Vec<PathBuf>, StoreError> {
         let cutoff = &self.rewrites().blob_cutoff;
         let _alone = has_blobs(tables).then(|| cutoff.lock().unwrap_or_else(PoisonError::into_inner));
-        self.cancellable(|| self.replace_files(tables))
+        self.run_cancellable(|| self.replace_files(tables))
     }
 
     /// Makes running and future rewrites fail immediately. Call it only at shutdown, because the store may be unable to
@@ -76,7 +76,7 @@ impl RocksStore {
     }
 
     /// Runs `work`, which performs compactions, so that [`RocksStore::cancel_rewrites`] can cancel it.
-    pub(crate) fn cancellable<T>(
+    pub(crate) fn run_cancellable<T>(
         &self,
         work: impl FnOnce() -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
@@ -98,34 +98,38 @@ impl RocksStore {
             self.set_blob_cutoff(0.0)?;
         }
         for table in tables {
-            let (lies, first) = place(*table);
-            self.compact(lies, Some(first), BottommostLevelCompaction::Force)?;
+            let (column_family, prefix) = family_and_prefix(*table);
+            self.compact(column_family, Some(prefix), BottommostLevelCompaction::Force)?;
         }
         if has_blobs(tables) {
             // RocksDB selects blob files by age alone, so the only way to cover the affected files is to rewrite all of
             // them.
-            replaced = blobs::files(self.db().path());
+            replaced = blobs::list_blob_files(self.db().path());
             self.set_blob_cutoff(1.0)?;
-            self.compact(Family::Events, None, BottommostLevelCompaction::ForceOptimized)?;
+            self.compact(
+                TableFamily::Events,
+                None,
+                BottommostLevelCompaction::ForceOptimized,
+            )?;
             self.set_blob_cutoff(BLOB_GC_AGE_CUTOFF)?;
         }
         replaced.extend(before.difference(&self.table_files()?).cloned());
         Ok(replaced)
     }
 
-    /// Compacts the keys of a column family that begin with the byte `first`, or the whole family if `first` is `None`.
+    /// Compacts the keys of a column family that begin with the byte `prefix`, or the whole family if `prefix` is `None`.
     pub(crate) fn compact(
         &self,
-        lies: Family,
-        first: Option<u8>,
+        column_family: TableFamily,
+        prefix: Option<u8>,
         bottom: BottommostLevelCompaction,
     ) -> Result<(), StoreError> {
         let mut options = CompactOptions::default();
         options.set_exclusive_manual_compaction(false);
         options.set_bottommost_level_compaction(bottom);
-        let (start, end) = (first.map(|first| [first]), first.map(|first| [first + 1]));
+        let (start, end) = (prefix.map(|prefix| [prefix]), prefix.map(|prefix| [prefix + 1]));
         self.db()
-            .compact_range_cf_opt(family(self.db(), lies), start, end, &options);
+            .compact_range_cf_opt(family_handle(self.db(), column_family), start, end, &options);
         // `compact_range_cf_opt` returns no status. Flush afterwards, because the flush fails if the compaction failed.
         self.flush_unless_cancelled()
     }
@@ -149,7 +153,7 @@ impl RocksStore {
         let cutoff = cutoff.to_string();
         let options = [("blob_garbage_collection_age_cutoff", cutoff.as_str())];
         self.db()
-            .set_options_cf(family(self.db(), Family::Events), &options)
+            .set_options_cf(family_handle(self.db(), TableFamily::Events), &options)
             .map_err(store_error("configure the garbage collection of blob files"))
     }
 
@@ -164,5 +168,7 @@ impl RocksStore {
 }
 
 fn has_blobs(tables: &[Table]) -> bool {
-    tables.iter().any(|table| place(*table).0 == Family::Events)
+    tables
+        .iter()
+        .any(|table| family_and_prefix(*table).0 == TableFamily::Events)
 }

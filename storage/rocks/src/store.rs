@@ -11,28 +11,30 @@ use pushrail_machine::store::{KeyRange, RowVisitor, StoreError, StoreReader, Tab
 use rocksdb::properties as names;
 use rocksdb::{DB, FlushOptions, Options, WriteBatch, WriteOptions};
 
-use crate::cache::Cache;
+use crate::cache::RowCache;
 use crate::checkpoint::Checkpoint;
 use crate::error::store_error;
-use crate::layout::{self, Family, META, QUEUE_DYNAMIC, RocksOptions, Shared, place};
-use crate::reclaim::Deletions;
-use crate::rewrite::Rewrites;
-use crate::view::{View, family, stored_key};
+use crate::layout::{
+    self, META, QUEUE_DYNAMIC, RocksOptions, SharedResources, TableFamily, family_and_prefix,
+};
+use crate::reclaim::DeletionTracker;
+use crate::rewrite::RewriteTracker;
+use crate::view::{StateView, family_handle, stored_key};
 
 /// The metadata rows of one commit, such as the applied index and the membership. They are opaque to the store, and are
 /// written atomically with the changes.
-pub type Meta = [(&'static [u8], Vec<u8>)];
+pub type MetadataRows = [(&'static [u8], Vec<u8>)];
 
 /// The state on disk. It is cheap to clone, and the database closes when the last clone and the last view are dropped.
 #[derive(Clone)]
 pub struct RocksStore {
     db: Arc<DB>,
-    shared: Arc<Shared>,
-    rewrites: Arc<Rewrites>,
-    deletions: Arc<Deletions>,
-    cache: Arc<Mutex<Cache>>,
+    shared: Arc<SharedResources>,
+    rewrites: Arc<RewriteTracker>,
+    deletions: Arc<DeletionTracker>,
+    cache: Arc<Mutex<RowCache>>,
     /// The view of the latest commit, which all readers share.
-    latest: Arc<Mutex<View>>,
+    latest: Arc<Mutex<StateView>>,
 }
 
 /// The number of levels in a column family, which is RocksDB's default.
@@ -40,7 +42,7 @@ const LEVELS: usize = 7;
 
 /// RocksDB's memory use, file sizes and write stalls, for metrics.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Properties {
+pub struct RocksProperties {
     /// Bytes in memtables, including those being flushed.
     pub memtable_bytes: u64,
     /// Bytes in the block cache.
@@ -68,59 +70,61 @@ pub struct Properties {
 impl RocksStore {
     /// Opens the database in `path`, or creates it if there is none.
     pub fn open(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
-        let shared = Shared::new(options);
-        Self::open_as(path, options, shared, |_| {})
+        let shared = SharedResources::new(options);
+        Self::open_with(path, options, shared, |_| {})
     }
 
     /// Opens the existing database in `path`. If RocksDB's `CURRENT` file is missing, this fails instead of creating a
     /// new database.
     pub fn open_existing(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
-        let shared = Shared::new(options);
-        Self::open_as(path, options, shared, |database| {
+        let shared = SharedResources::new(options);
+        Self::open_with(path, options, shared, |database| {
             database.create_if_missing(false);
             database.create_missing_column_families(false);
         })
     }
 
-    fn open_as(
+    fn open_with(
         path: &Path,
         options: &RocksOptions,
-        shared: Shared,
+        shared: SharedResources,
         change: impl FnOnce(&mut Options),
     ) -> Result<Self, StoreError> {
-        let mut database = layout::database(options, &shared);
+        let mut database = layout::database_options(options, &shared);
         change(&mut database);
-        let db = DB::open_cf_descriptors(&database, path, layout::families(options, &shared))
+        let db = DB::open_cf_descriptors(&database, path, layout::family_descriptors(options, &shared))
             .map_err(store_error(format!("open the state in {}", path.display())))?;
-        db.set_options_cf(family(&db, Family::Queue), &QUEUE_DYNAMIC)
+        db.set_options_cf(family_handle(&db, TableFamily::Queue), &QUEUE_DYNAMIC)
             .map_err(store_error("set the options of the queue's column family"))?;
-        let store = Self::of(db, shared);
+        let store = Self::from_db(db, shared);
         // Commits from before the store was opened may have deleted rows, so assume that every family has space to
         // reclaim.
-        Family::ALL.into_iter().for_each(|of| store.note_deletion(of));
+        TableFamily::ALL
+            .into_iter()
+            .for_each(|column_family| store.record_deletion(column_family));
         Ok(store)
     }
 
     /// Opens an existing database read-only, such as a checkpoint.
     pub fn open_read_only(path: &Path, options: &RocksOptions) -> Result<Self, StoreError> {
-        let shared = Shared::new(options);
+        let shared = SharedResources::new(options);
         let db = DB::open_cf_descriptors_read_only(
             &layout::with_open_file_limit(),
             path,
-            layout::families(options, &shared),
+            layout::family_descriptors(options, &shared),
             false,
         )
         .map_err(store_error(format!(
             "open the state in {} for reading",
             path.display()
         )))?;
-        Ok(Self::of(db, shared))
+        Ok(Self::from_db(db, shared))
     }
 
-    fn of(db: DB, shared: Shared) -> Self {
+    fn from_db(db: DB, shared: SharedResources) -> Self {
         let (db, cache) = (Arc::new(db), Arc::default());
         Self {
-            latest: Arc::new(Mutex::new(View::new(&db, &cache, 0))),
+            latest: Arc::new(Mutex::new(StateView::new(&db, &cache, 0))),
             db,
             shared: Arc::new(shared),
             rewrites: Arc::default(),
@@ -129,7 +133,7 @@ impl RocksStore {
         }
     }
 
-    fn latest(&self) -> MutexGuard<'_, View> {
+    fn lock_latest_view(&self) -> MutexGuard<'_, StateView> {
         self.latest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -137,11 +141,11 @@ impl RocksStore {
         &self.db
     }
 
-    pub(crate) fn rewrites(&self) -> &Rewrites {
+    pub(crate) fn rewrites(&self) -> &RewriteTracker {
         &self.rewrites
     }
 
-    pub(crate) fn deletions(&self) -> &Deletions {
+    pub(crate) fn deletions(&self) -> &DeletionTracker {
         &self.deletions
     }
 
@@ -151,32 +155,36 @@ impl RocksStore {
     }
 
     /// Whether a view or another clone of this `RocksStore` still keeps the database open.
-    pub fn in_use(&self) -> bool {
+    pub fn is_in_use(&self) -> bool {
         // Two references to the database are expected: one from this handle and one from the store's own view of the
         // latest commit.
-        Arc::strong_count(&self.db) > 2 || self.latest().is_shared()
+        Arc::strong_count(&self.db) > 2 || self.lock_latest_view().is_shared()
     }
 
     /// Commits `changes` and `meta` atomically. The commit is visible to reads when this returns, but is durable only
     /// after a flush. Only one thread may commit at a time.
-    pub fn commit(&self, changes: &WriteSet, meta: &Meta) -> Result<(), StoreError> {
+    pub fn commit(&self, changes: &WriteSet, meta: &MetadataRows) -> Result<(), StoreError> {
         let mut batch = WriteBatch::default();
         for change in &changes.0 {
             match change {
                 WriteOp::Put { table, key, value } => {
-                    let (lies, first) = place(*table);
-                    batch.put_cf(family(&self.db, lies), stored_key(first, key), value);
+                    let (column_family, first) = family_and_prefix(*table);
+                    batch.put_cf(
+                        family_handle(&self.db, column_family),
+                        stored_key(first, key),
+                        value,
+                    );
                 }
                 WriteOp::Delete { table, key } => {
-                    let (lies, first) = place(*table);
-                    batch.delete_cf(family(&self.db, lies), stored_key(first, key));
+                    let (column_family, first) = family_and_prefix(*table);
+                    batch.delete_cf(family_handle(&self.db, column_family), stored_key(first, key));
                 }
                 WriteOp::DeleteRange { table, start, end } => {
                     // RocksDB rejects a range that ends before it starts. Such a range is empty, so skip it.
                     if start < end {
-                        let (lies, first) = place(*table);
+                        let (column_family, first) = family_and_prefix(*table);
                         batch.delete_range_cf(
-                            family(&self.db, lies),
+                            family_handle(&self.db, column_family),
                             stored_key(first, start),
                             stored_key(first, end),
                         );
@@ -185,7 +193,11 @@ impl RocksStore {
             }
         }
         for (key, value) in meta {
-            batch.put_cf(family(&self.db, Family::Config), stored_key(META, key), value);
+            batch.put_cf(
+                family_handle(&self.db, TableFamily::Config),
+                stored_key(META, key),
+                value,
+            );
         }
         let mut options = WriteOptions::default();
         options.disable_wal(true);
@@ -197,9 +209,9 @@ impl RocksStore {
         let mut cache = self.cache.lock().unwrap_or_else(PoisonError::into_inner);
         let number = cache.commit(&changes.0, meta);
         drop(cache);
-        let view = View::new(&self.db, &self.cache, number);
-        let _previous = std::mem::replace(&mut *self.latest(), view);
-        self.note_deletions(&changes.0);
+        let view = StateView::new(&self.db, &self.cache, number);
+        let _previous = std::mem::replace(&mut *self.lock_latest_view(), view);
+        self.record_deletions(&changes.0);
         Ok(())
     }
 
@@ -209,41 +221,41 @@ impl RocksStore {
     }
 
     /// Returns a consistent view of everything committed so far.
-    pub fn view(&self) -> View {
-        self.latest().clone()
+    pub fn view(&self) -> StateView {
+        self.lock_latest_view().clone()
     }
 
     /// Atomically flushes everything committed so far to disk, and waits for the flush to finish.
     ///
-    /// Like [`RocksStore::check`], this also fails if an earlier background flush or compaction has failed.
+    /// Like [`RocksStore::check_background_errors`], this also fails if an earlier background flush or compaction has failed.
     pub fn flush(&self) -> Result<(), StoreError> {
-        let families: Vec<_> = Family::ALL
+        let families: Vec<_> = TableFamily::ALL
             .into_iter()
-            .map(|each| family(&self.db, each))
+            .map(|each| family_handle(&self.db, each))
             .collect();
         let mut options = FlushOptions::default();
         options.set_wait(true);
         self.db
             .flush_cfs_opt(&families, &options)
             .map_err(store_error("flush the state"))?;
-        self.check(self.number(None, names::BACKGROUND_ERRORS)?)
+        self.check_background_errors(self.int_property(None, names::BACKGROUND_ERRORS)?)
     }
 
-    /// Fails if `background_errors`, the count from [`Properties`], is not zero. RocksDB would retry a failed flush or
+    /// Fails if `background_errors`, the count from [`RocksProperties`], is not zero. RocksDB would retry a failed flush or
     /// compaction, but a node must not continue on a disk that has lost a write.
-    pub fn check(&self, background_errors: u64) -> Result<(), StoreError> {
+    pub fn check_background_errors(&self, background_errors: u64) -> Result<(), StoreError> {
         if background_errors == 0 {
             return Ok(());
         }
-        let what = "flush or compact the state in the background";
+        let operation = "flush or compact the state in the background";
         let mut options = WriteOptions::default();
         options.disable_wal(true);
         // An empty write returns RocksDB's stored error, which distinguishes corrupt files from a failing disk.
         self.db
             .write_opt(WriteBatch::default(), &options)
-            .map_err(store_error(what))?;
+            .map_err(store_error(operation))?;
         Err(StoreError::Io {
-            operation: what.into(),
+            operation: operation.into(),
             source: std::io::Error::other(format!("{background_errors} flushes or compactions have failed")),
         })
     }
@@ -251,44 +263,48 @@ impl RocksStore {
     /// Creates a checkpoint in `dir`, which must not exist yet. This flushes the database, and then hard-links its
     /// files.
     pub fn checkpoint(&self, dir: &Path) -> Result<Checkpoint, StoreError> {
-        let what = || format!("create a checkpoint in {}", dir.display());
+        let operation = || format!("create a checkpoint in {}", dir.display());
         rocksdb::checkpoint::Checkpoint::new(&self.db)
             .and_then(|maker| maker.create_checkpoint(dir))
-            .map_err(store_error(what()))?;
+            .map_err(store_error(operation()))?;
         Ok(Checkpoint::new(dir))
     }
 
     /// Returns values for metrics. They are all read from memory.
-    pub fn properties(&self) -> Result<Properties, StoreError> {
-        let mut found = Properties {
+    pub fn properties(&self) -> Result<RocksProperties, StoreError> {
+        let mut found = RocksProperties {
             cache_bytes: self.shared.cache.get_usage() as u64,
             memtable_bytes: self.shared.memtables.get_usage() as u64,
-            delayed_write_rate: self.number(None, names::ACTUAL_DELAYED_WRITE_RATE)?,
-            write_stopped: self.number(None, names::IS_WRITE_STOPPED)? != 0,
-            background_errors: self.number(None, names::BACKGROUND_ERRORS)?,
-            background_jobs: self.number(None, names::NUM_RUNNING_FLUSHES)?
-                + self.number(None, names::NUM_RUNNING_COMPACTIONS)?,
-            ..Properties::default()
+            delayed_write_rate: self.int_property(None, names::ACTUAL_DELAYED_WRITE_RATE)?,
+            write_stopped: self.int_property(None, names::IS_WRITE_STOPPED)? != 0,
+            background_errors: self.int_property(None, names::BACKGROUND_ERRORS)?,
+            background_jobs: self.int_property(None, names::NUM_RUNNING_FLUSHES)?
+                + self.int_property(None, names::NUM_RUNNING_COMPACTIONS)?,
+            ..RocksProperties::default()
         };
-        for each in Family::ALL {
+        for each in TableFamily::ALL {
             found.compaction_pending_bytes +=
-                self.number(Some(each), names::ESTIMATE_PENDING_COMPACTION_BYTES)?;
-            found.table_bytes += self.number(Some(each), names::LIVE_SST_FILES_SIZE)?;
-            found.blob_bytes += self.number(Some(each), c"rocksdb.live-blob-file-size")?;
+                self.int_property(Some(each), names::ESTIMATE_PENDING_COMPACTION_BYTES)?;
+            found.table_bytes += self.int_property(Some(each), names::LIVE_SST_FILES_SIZE)?;
+            found.blob_bytes += self.int_property(Some(each), c"rocksdb.live-blob-file-size")?;
             for (level, files) in found.level_files.iter_mut().enumerate() {
-                let of_family = self.number(Some(each), names::num_files_at_level(level))?;
-                *files += of_family;
+                let family_files = self.int_property(Some(each), names::num_files_at_level(level))?;
+                *files += family_files;
                 if level == 0 {
-                    found.level0_files = found.level0_files.max(of_family);
+                    found.level0_files = found.level0_files.max(family_files);
                 }
             }
         }
         Ok(found)
     }
 
-    pub(crate) fn number(&self, of: Option<Family>, name: impl rocksdb::CStrLike) -> Result<u64, StoreError> {
-        let found = match of {
-            Some(each) => self.db.property_int_value_cf(family(&self.db, each), name),
+    pub(crate) fn int_property(
+        &self,
+        column_family: Option<TableFamily>,
+        name: impl rocksdb::CStrLike,
+    ) -> Result<u64, StoreError> {
+        let found = match column_family {
+            Some(each) => self.db.property_int_value_cf(family_handle(&self.db, each), name),
             None => self.db.property_int_value(name),
         };
         Ok(found
@@ -312,8 +328,8 @@ impl StoreReader for RocksStore {
         self.view().get(table, key)
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
-        self.view().scan(table, range, visit)
+    fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+        self.view().scan(table, range, visitor)
     }
 }
 

@@ -10,9 +10,9 @@ use pushrail_machine::store::{Direction, KeyRange, RowVisitor, StoreError, Store
 use rocksdb::{ColumnFamily, DB, ReadOptions};
 use self_cell::self_cell;
 
-use crate::cache::{self, Cache, StoredKey};
+use crate::cache::{self, RowCache, StoredKey};
 use crate::error::read_error;
-use crate::layout::{Family, META, place};
+use crate::layout::{META, TableFamily, family_and_prefix};
 
 type Snapshot<'a> = rocksdb::Snapshot<'a>;
 
@@ -26,23 +26,23 @@ self_cell!(
 
 /// The state at the time when the view was created. It is cheap to clone.
 #[derive(Clone)]
-pub struct View(Arc<Commit>);
+pub struct StateView(Arc<CommitSnapshot>);
 
 /// The state after one commit.
-struct Commit {
+struct CommitSnapshot {
     number: u64,
-    cache: Arc<Mutex<Cache>>,
+    cache: Arc<Mutex<RowCache>>,
     // Order: declare `options` before `pinned`, so that it is dropped first. `options` points to the snapshot that
     // `pinned` owns.
     options: ReadOptions,
     pinned: Pinned,
 }
 
-impl View {
+impl StateView {
     /// Returns a view of the latest commit. `number` is the number that the row cache assigned to that commit.
-    pub(crate) fn new(db: &Arc<DB>, cache: &Arc<Mutex<Cache>>, number: u64) -> Self {
+    pub(crate) fn new(db: &Arc<DB>, cache: &Arc<Mutex<RowCache>>, number: u64) -> Self {
         let pinned = Pinned::new(Arc::clone(db), |db| db.snapshot());
-        Self(Arc::new(Commit {
+        Self(Arc::new(CommitSnapshot {
             number,
             cache: Arc::clone(cache),
             options: pinned_options(pinned.borrow_dependent()),
@@ -52,8 +52,8 @@ impl View {
 
     /// Reads a metadata row from this view.
     pub fn meta(&self, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        self.cached(stored_key(META, key), |key| {
-            self.stored(Family::Config, key, || "read a metadata row".to_owned())
+        self.get_cached(stored_key(META, key), |key| {
+            self.get_from_db(TableFamily::Config, key, || "read a metadata row".to_owned())
         })
     }
 
@@ -67,7 +67,7 @@ impl View {
         Arc::strong_count(&self.0) > 1
     }
 
-    fn cached(
+    fn get_cached(
         &self,
         key: StoredKey,
         read: impl FnOnce(&[u8]) -> Result<Option<Bytes>, StoreError>,
@@ -81,21 +81,21 @@ impl View {
         Ok(value)
     }
 
-    fn stored(
+    fn get_from_db(
         &self,
-        of: Family,
+        column_family: TableFamily,
         key: &[u8],
-        what: impl FnOnce() -> String,
+        describe: impl FnOnce() -> String,
     ) -> Result<Option<Bytes>, StoreError> {
         let db = self.0.pinned.borrow_owner();
         let found = db
-            .get_pinned_cf_opt(family(db, of), key, &self.0.options)
-            .map_err(|error| read_error(db.path(), what())(error))?;
+            .get_pinned_cf_opt(family_handle(db, column_family), key, &self.0.options)
+            .map_err(|error| read_error(db.path(), describe())(error))?;
         Ok(found.map(|value| Bytes::copy_from_slice(&value)))
     }
 }
 
-impl std::fmt::Debug for View {
+impl std::fmt::Debug for StateView {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("View")
             .field("sequence", &self.sequence())
@@ -103,31 +103,31 @@ impl std::fmt::Debug for View {
     }
 }
 
-impl StoreReader for View {
+impl StoreReader for StateView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
-        let (of, first) = place(table);
-        let read = |key: &[u8]| self.stored(of, key, || format!("read a row of {table:?}"));
-        match cache::holds(table) {
-            true => self.cached(stored_key(first, key), read),
+        let (column_family, first) = family_and_prefix(table);
+        let read = |key: &[u8]| self.get_from_db(column_family, key, || format!("read a row of {table:?}"));
+        match cache::is_cached_table(table) {
+            true => self.get_cached(stored_key(first, key), read),
             false => read(&stored_key(first, key)),
         }
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+    fn scan(&self, table: Table, range: KeyRange, visitor: &mut RowVisitor<'_>) -> Result<(), StoreError> {
         self.0
             .pinned
-            .with_dependent(|db, snapshot| scan(db, table, range, pinned_options(snapshot), visit))
+            .with_dependent(|db, snapshot| scan(db, table, range, pinned_options(snapshot), visitor))
     }
 
     fn scan_ranges(
         &self,
         table: Table,
         ranges: &[KeyRange],
-        visit: &mut RowVisitor<'_>,
+        visitor: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
         self.0
             .pinned
-            .with_dependent(|db, snapshot| scan_ranges(db, table, ranges, pinned_options(snapshot), visit))
+            .with_dependent(|db, snapshot| scan_ranges(db, table, ranges, pinned_options(snapshot), visitor))
     }
 }
 
@@ -144,7 +144,7 @@ pub(crate) fn read_options() -> ReadOptions {
     options
 }
 
-pub(crate) fn family(db: &DB, family: Family) -> &ColumnFamily {
+pub(crate) fn family_handle(db: &DB, family: TableFamily) -> &ColumnFamily {
     db.cf_handle(family.name())
         .expect("every family is created or found when the database is opened")
 }
@@ -171,9 +171,9 @@ fn scan(
     table: Table,
     range: KeyRange,
     mut options: ReadOptions,
-    visit: &mut RowVisitor<'_>,
+    visitor: &mut RowVisitor<'_>,
 ) -> Result<(), StoreError> {
-    let (lies, first) = place(table);
+    let (column_family, first) = family_and_prefix(table);
     let (start, end) = stored_bounds(first, &range);
     if start >= end {
         return Ok(());
@@ -181,7 +181,7 @@ fn scan(
     // Always set both bounds, so that a scan never iterates over tombstones outside its range.
     options.set_iterate_lower_bound(start);
     options.set_iterate_upper_bound(end);
-    let mut rows = db.raw_iterator_cf_opt(family(db, lies), options);
+    let mut rows = db.raw_iterator_cf_opt(family_handle(db, column_family), options);
     match range.direction {
         Direction::Ascending => rows.seek_to_first(),
         Direction::Descending => rows.seek_to_last(),
@@ -190,7 +190,7 @@ fn scan(
         let (_, key) = key
             .split_first()
             .expect("every key within the scan's bounds begins with the table's prefix");
-        if visit(key, value)?.is_break() {
+        if visitor(key, value)?.is_break() {
             return Ok(());
         }
         match range.direction {
@@ -209,10 +209,10 @@ fn scan_ranges(
     table: Table,
     ranges: &[KeyRange],
     mut options: ReadOptions,
-    visit: &mut RowVisitor<'_>,
+    visitor: &mut RowVisitor<'_>,
 ) -> Result<(), StoreError> {
     debug_assert!(ranges.iter().all(|range| range.direction == Direction::Ascending));
-    let (lies, first) = place(table);
+    let (column_family, first) = family_and_prefix(table);
     let bounds = ranges.iter().map(|range| stored_bounds(first, range));
     let bounds: Vec<_> = bounds.filter(|(start, end)| start < end).collect();
     debug_assert!(bounds.windows(2).all(|pair| pair[0].1 <= pair[1].0));
@@ -221,14 +221,14 @@ fn scan_ranges(
     };
     options.set_iterate_lower_bound(lowest.clone());
     options.set_iterate_upper_bound(highest.clone());
-    let mut rows = db.raw_iterator_cf_opt(family(db, lies), options);
+    let mut rows = db.raw_iterator_cf_opt(family_handle(db, column_family), options);
     rows.seek_to_first();
     for (start, end) in &bounds {
         if rows.key().is_some_and(|key| key < start.as_slice()) {
             rows.seek(start);
         }
         while let Some((key, value)) = rows.item().filter(|(key, _)| *key < end.as_slice()) {
-            if visit(&key[1..], value)?.is_break() {
+            if visitor(&key[1..], value)?.is_break() {
                 return Ok(());
             }
             rows.next();

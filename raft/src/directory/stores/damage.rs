@@ -12,7 +12,7 @@ use openraft::type_config::TypeConfigExt;
 use pushrail_machine::codec::encode_entry_payload;
 use pushrail_machine::store::{KeyRange, StoreReader, Table, WriteOp, WriteSet};
 use pushrail_model::time::Timestamp;
-use pushrail_rocks::ScrubPlace;
+use pushrail_rocks::ScrubCursor;
 
 use super::*;
 use crate::types::{LeaderId, LogEntry, LogId, Payload, TypeConfig, Vote};
@@ -153,7 +153,7 @@ fn start(root: &Path, whole: &Rows) -> Found {
         Err(error) => return Found::AtStart(in_full(&error)),
     };
     let store = &stores.state.current().store;
-    let mut place = Some(ScrubPlace::default());
+    let mut place = Some(ScrubCursor::default());
     while let Some(from) = place {
         match store.scrub(&from, 1024 * 1024) {
             Ok(read) => place = read.next,

@@ -13,7 +13,7 @@ use pushrail_machine::codec::{encode_batch, encode_entry_payload};
 use pushrail_machine::command::{Batch, Command, InitCluster};
 use pushrail_model::ids::{BatchNumber, BootId, LogIndex, NodeId};
 use pushrail_model::time::Timestamp;
-use pushrail_rocks::Properties;
+use pushrail_rocks::RocksProperties;
 
 use super::*;
 use crate::config::ScrubPolicy;
@@ -237,7 +237,7 @@ async fn a_write_that_failed_in_the_background_stops_the_node_when_the_figures_a
     let sound = state.properties().unwrap();
     assert_eq!(*state.failure().borrow(), None);
 
-    state.look_at(&Properties {
+    state.look_at(&RocksProperties {
         background_errors: 1,
         ..sound
     });

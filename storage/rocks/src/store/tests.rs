@@ -21,7 +21,7 @@ fn open(path: &Path) -> RocksStore {
     RocksStore::open(path, &RocksOptions::default()).unwrap()
 }
 
-fn fresh() -> (tempfile::TempDir, RocksStore) {
+fn temp_store() -> (tempfile::TempDir, RocksStore) {
     let dir = tempfile::tempdir().unwrap();
     let store = open(&dir.path().join("db"));
     (dir, store)
@@ -35,7 +35,7 @@ fn put(table: Table, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> WriteOp 
     }
 }
 
-fn rows(read: &dyn StoreReader, table: Table, range: KeyRange) -> Vec<Row> {
+fn scan_rows(read: &dyn StoreReader, table: Table, range: KeyRange) -> Vec<Row> {
     let mut found = Vec::new();
     read.scan(table, range, &mut |key, value| {
         found.push((key.to_vec(), value.to_vec()));
@@ -45,7 +45,7 @@ fn rows(read: &dyn StoreReader, table: Table, range: KeyRange) -> Vec<Row> {
     found
 }
 
-fn rows_of_ranges(read: &dyn StoreReader, table: Table, ranges: &[KeyRange], limit: usize) -> Vec<Row> {
+fn scan_range_rows(read: &dyn StoreReader, table: Table, ranges: &[KeyRange], limit: usize) -> Vec<Row> {
     let mut found = Vec::new();
     read.scan_ranges(table, ranges, &mut |key, value| {
         found.push((key.to_vec(), value.to_vec()));
@@ -58,48 +58,48 @@ fn rows_of_ranges(read: &dyn StoreReader, table: Table, ranges: &[KeyRange], lim
     found
 }
 
-fn all(read: &dyn StoreReader, table: Table) -> Vec<Row> {
-    rows(read, table, KeyRange::prefix(&[]))
+fn all_rows(read: &dyn StoreReader, table: Table) -> Vec<Row> {
+    scan_rows(read, table, KeyRange::prefix(&[]))
 }
 
 /// A deterministic pseudo-random number generator.
-struct Dice(u64);
+struct TestRng(u64);
 
-impl Dice {
-    fn below(&mut self, bound: usize) -> usize {
+impl TestRng {
+    fn next_below(&mut self, bound: usize) -> usize {
         self.0 ^= self.0 << 13;
         self.0 ^= self.0 >> 7;
         self.0 ^= self.0 << 17;
         usize::try_from(self.0 % bound as u64).unwrap()
     }
 
-    fn key(&mut self) -> Vec<u8> {
-        let length = 1 + self.below(3);
+    fn random_key(&mut self) -> Vec<u8> {
+        let length = 1 + self.next_below(3);
         (0..length)
-            .map(|_| [0, 1, 2, 127, 254, 255][self.below(6)])
+            .map(|_| [0, 1, 2, 127, 254, 255][self.next_below(6)])
             .collect()
     }
 
-    fn table(&mut self) -> Table {
-        Table::ALL[self.below(Table::ALL.len())]
+    fn random_table(&mut self) -> Table {
+        Table::ALL[self.next_below(Table::ALL.len())]
     }
 
-    fn change(&mut self) -> WriteOp {
-        let (table, key) = (self.table(), self.key());
-        match self.below(10) {
-            0..=5 => put(table, key, self.below(1000).to_string()),
+    fn random_change(&mut self) -> WriteOp {
+        let (table, key) = (self.random_table(), self.random_key());
+        match self.next_below(10) {
+            0..=5 => put(table, key, self.next_below(1000).to_string()),
             6..=8 => WriteOp::Delete { table, key },
             _ => WriteOp::DeleteRange {
                 table,
                 start: key,
-                end: self.key(),
+                end: self.random_key(),
             },
         }
     }
 
     /// Generates sorted, disjoint ranges. Some are empty, some are adjacent, and the last may be unbounded.
-    fn ranges(&mut self) -> Vec<KeyRange> {
-        let mut bounds: Vec<_> = (0..self.below(10)).map(|_| self.key()).collect();
+    fn random_ranges(&mut self) -> Vec<KeyRange> {
+        let mut bounds: Vec<_> = (0..self.next_below(10)).map(|_| self.random_key()).collect();
         bounds.sort();
         let range = |pair: &[Vec<u8>]| KeyRange {
             end: pair.get(1).cloned(),
@@ -108,17 +108,17 @@ impl Dice {
         bounds.chunks(2).map(range).collect()
     }
 
-    fn range(&mut self) -> KeyRange {
+    fn random_range(&mut self) -> KeyRange {
         let range = KeyRange {
-            start: if self.below(4) == 0 {
+            start: if self.next_below(4) == 0 {
                 Vec::new()
             } else {
-                self.key()
+                self.random_key()
             },
-            end: (self.below(3) > 0).then(|| self.key()),
+            end: (self.next_below(3) > 0).then(|| self.random_key()),
             direction: pushrail_machine::store::Direction::Ascending,
         };
-        if self.below(2) == 0 {
+        if self.next_below(2) == 0 {
             range.descending()
         } else {
             range
@@ -128,7 +128,7 @@ impl Dice {
 
 /// Copies all files of the directory `from` as they are at one moment, like the files that a killed process leaves
 /// behind. Starts over if a compaction created or removed files during the copy.
-fn object(from: &Path, to: &Path) {
+fn copy_crash_image(from: &Path, to: &Path) {
     let listed = || -> BTreeMap<PathBuf, u64> {
         let files = fs::read_dir(from).unwrap().map(|entry| entry.unwrap().path());
         files
@@ -152,8 +152,8 @@ fn object(from: &Path, to: &Path) {
 }
 
 #[test]
-fn every_table_keeps_its_own_rows() {
-    let (_dir, store) = fresh();
+fn tables_are_isolated() {
+    let (_dir, store) = temp_store();
     let changes = Table::ALL.map(|table| put(table, b"same key", format!("{table:?}")));
 
     store.commit(&WriteSet(changes.to_vec()), &[]).unwrap();
@@ -164,18 +164,18 @@ fn every_table_keeps_its_own_rows() {
             store.get(table, b"same key").unwrap().as_deref(),
             Some(&*expected)
         );
-        assert_eq!(all(&store, table), [(b"same key".to_vec(), expected)]);
+        assert_eq!(all_rows(&store, table), [(b"same key".to_vec(), expected)]);
     }
 }
 
 #[test]
-fn it_shows_what_a_map_shows_whatever_is_done_to_both() {
-    let (dir, mut store) = fresh();
+fn random_operations_match_memory_store() {
+    let (dir, mut store) = temp_store();
     let mut map = MemoryStore::default();
-    let mut dice = Dice(0x5eed);
+    let mut rng = TestRng(0x5eed);
 
     for round in 0..400 {
-        let changes = WriteSet((0..=dice.below(20)).map(|_| dice.change()).collect());
+        let changes = WriteSet((0..=rng.next_below(20)).map(|_| rng.random_change()).collect());
         store.commit(&changes, &[]).unwrap();
         map.commit(&changes);
         match round % 40 {
@@ -190,17 +190,17 @@ fn it_shows_what_a_map_shows_whatever_is_done_to_both() {
         }
         let view = store.view();
         for _ in 0..20 {
-            let (table, range, key) = (dice.table(), dice.range(), dice.key());
+            let (table, range, key) = (rng.random_table(), rng.random_range(), rng.random_key());
             assert_eq!(
-                rows(&view, table, range.clone()),
-                rows(&map, table, range),
+                scan_rows(&view, table, range.clone()),
+                scan_rows(&map, table, range),
                 "round {round}"
             );
             assert_eq!(view.get(table, &key).unwrap(), map.get(table, &key).unwrap());
-            let (ranges, limit) = (dice.ranges(), 1 + dice.below(30));
+            let (ranges, limit) = (rng.random_ranges(), 1 + rng.next_below(30));
             assert_eq!(
-                rows_of_ranges(&view, table, &ranges, limit),
-                rows_of_ranges(&map, table, &ranges, limit),
+                scan_range_rows(&view, table, &ranges, limit),
+                scan_range_rows(&map, table, &ranges, limit),
                 "round {round}: {ranges:?}"
             );
         }
@@ -209,44 +209,45 @@ fn it_shows_what_a_map_shows_whatever_is_done_to_both() {
 }
 
 #[test]
-fn a_queue_that_is_consumed_and_refilled_shows_what_a_map_shows() {
-    let (_dir, store) = fresh();
+fn refilled_queue_matches_memory_store() {
+    let (_dir, store) = temp_store();
     let mut map = MemoryStore::default();
-    let mut dice = Dice(0x9e37);
+    let mut rng = TestRng(0x9e37);
     let key = |n: usize| u32::try_from(n).unwrap().to_be_bytes();
 
     for round in 0..300 {
         // Delete a range of rows one by one, as deliveries do, and then insert a few rows again.
-        let from = dice.below(3000);
-        let deleted = (from..from + dice.below(400)).map(|n| WriteOp::Delete {
+        let from = rng.next_below(3000);
+        let deleted = (from..from + rng.next_below(400)).map(|n| WriteOp::Delete {
             table: Table::Due,
             key: key(n).to_vec(),
         });
         let mut changes: Vec<_> = deleted.collect();
-        for _ in 0..dice.below(100) {
-            changes.push(put(Table::Due, key(dice.below(3400)), round.to_string()));
+        for _ in 0..rng.next_below(100) {
+            changes.push(put(Table::Due, key(rng.next_below(3400)), round.to_string()));
         }
         let before = store.view();
         let earlier = map.clone();
         let changes = WriteSet(changes);
         store.commit(&changes, &[]).unwrap();
         map.commit(&changes);
-        if dice.below(10) == 0 {
+        if rng.next_below(10) == 0 {
             store.flush().unwrap();
         }
         // Scan the newer view first. A scan can create range tombstones, and this checks that they do not hide rows
         // from the older view.
         for (read, expected) in [(store.view(), &map), (before, &earlier)] {
             for _ in 0..3 {
-                let start = dice.below(3400);
+                let start = rng.next_below(3400);
                 let range = KeyRange {
                     start: key(start).to_vec(),
-                    end: (dice.below(2) == 0).then(|| key(start + dice.below(1000)).to_vec()),
+                    end: (rng.next_below(2) == 0).then(|| key(start + rng.next_below(1000)).to_vec()),
                     direction: pushrail_machine::store::Direction::Ascending,
                 };
                 for range in [range.clone(), range.descending()] {
                     assert!(
-                        rows(&read, Table::Due, range.clone()) == rows(expected, Table::Due, range.clone()),
+                        scan_rows(&read, Table::Due, range.clone())
+                            == scan_rows(expected, Table::Due, range.clone()),
                         "round {round}, {range:?}"
                     );
                 }
@@ -256,8 +257,8 @@ fn a_queue_that_is_consumed_and_refilled_shows_what_a_map_shows() {
 }
 
 #[test]
-fn a_scan_ends_where_its_visitor_says() {
-    let (_dir, store) = fresh();
+fn scan_stops_when_visitor_breaks() {
+    let (_dir, store) = temp_store();
     let changes = (0..10u8).map(|n| put(Table::Due, [n], "")).collect();
     store.commit(&WriteSet(changes), &[]).unwrap();
 
@@ -277,8 +278,8 @@ fn a_scan_ends_where_its_visitor_says() {
 }
 
 #[test]
-fn a_view_does_not_move_and_outlives_the_handle() {
-    let (_dir, store) = fresh();
+fn view_is_stable_and_outlives_store() {
+    let (_dir, store) = temp_store();
     let first = WriteSet(vec![put(Table::Events, "k", "old")]);
     store.commit(&first, &[(b"applied", vec![1])]).unwrap();
     let view = store.view();
@@ -288,18 +289,18 @@ fn a_view_does_not_move_and_outlives_the_handle() {
         put(Table::Events, "l", "new"),
     ]);
     store.commit(&second, &[(b"applied", vec![2])]).unwrap();
-    assert!(store.in_use());
+    assert!(store.is_in_use());
     drop(store);
 
-    let seen = std::thread::spawn(move || (all(&view, Table::Events), view.meta(b"applied").unwrap()));
+    let seen = std::thread::spawn(move || (all_rows(&view, Table::Events), view.meta(b"applied").unwrap()));
     let (events, applied) = seen.join().unwrap();
     assert_eq!(events, [(b"k".to_vec(), b"old".to_vec())]);
     assert_eq!(applied.as_deref(), Some(&[1][..]));
 }
 
 #[test]
-fn a_killed_process_leaves_whole_commits_in_order_and_all_that_was_flushed() {
-    let (dir, store) = fresh();
+fn crash_keeps_flushed_commits_atomic_and_ordered() {
+    let (dir, store) = temp_store();
     let mut flushed = 0;
 
     for n in 1..=300u32 {
@@ -318,7 +319,7 @@ fn a_killed_process_leaves_whole_commits_in_order_and_all_that_was_flushed() {
         }
         if n % 23 == 0 {
             let copy = dir.path().join(format!("image-{n}"));
-            object(&store.path(), &copy);
+            copy_crash_image(&store.path(), &copy);
             let found = open(&copy);
             let applied = found
                 .meta(b"applied")
@@ -326,7 +327,7 @@ fn a_killed_process_leaves_whole_commits_in_order_and_all_that_was_flushed() {
                 .map_or(0, |bytes| u32::from_be_bytes(bytes.as_ref().try_into().unwrap()));
             assert!(applied >= flushed, "{applied} of {flushed}");
             for table in tables {
-                let keys: Vec<_> = all(&found, table).into_iter().map(|(key, _)| key).collect();
+                let keys: Vec<_> = all_rows(&found, table).into_iter().map(|(key, _)| key).collect();
                 let expected: Vec<_> = (1..=applied).map(|n| n.to_be_bytes().to_vec()).collect();
                 assert_eq!(keys, expected, "{table:?} at {n}");
             }
@@ -335,8 +336,8 @@ fn a_killed_process_leaves_whole_commits_in_order_and_all_that_was_flushed() {
 }
 
 #[test]
-fn a_checkpoint_says_of_itself_how_far_it_goes() {
-    let (dir, store) = fresh();
+fn checkpoint_contains_applied_index() {
+    let (dir, store) = temp_store();
     let commit = |n: u8| {
         let changes = WriteSet(vec![put(Table::Deliveries, [n], "row")]);
         store.commit(&changes, &[(b"applied", vec![n])]).unwrap();
@@ -348,7 +349,7 @@ fn a_checkpoint_says_of_itself_how_far_it_goes() {
 
     assert_eq!(checkpoint.meta(b"applied").unwrap().as_deref(), Some(&[1][..]));
     let copy = checkpoint.open().unwrap();
-    assert_eq!(all(&copy, Table::Deliveries).len(), 1);
+    assert_eq!(all_rows(&copy, Table::Deliveries).len(), 1);
     assert!(
         copy.commit(&WriteSet(vec![put(Table::Due, "x", "")]), &[])
             .is_err()
@@ -357,8 +358,8 @@ fn a_checkpoint_says_of_itself_how_far_it_goes() {
 }
 
 #[test]
-fn large_events_lie_in_blob_files_and_small_ones_do_not() {
-    let (_dir, store) = fresh();
+fn only_large_events_use_blob_files() {
+    let (_dir, store) = temp_store();
     store
         .commit(&WriteSet(vec![put(Table::Events, "small", vec![1; 100])]), &[])
         .unwrap();
@@ -383,11 +384,11 @@ fn large_events_lie_in_blob_files_and_small_ones_do_not() {
 }
 
 #[test]
-fn a_flipped_bit_in_a_file_is_an_error_and_not_a_row() {
-    let (_dir, store) = fresh();
-    let mut dice = Dice(7);
+fn flipped_bit_causes_read_error() {
+    let (_dir, store) = temp_store();
+    let mut rng = TestRng(7);
     let value: Vec<u8> = (0..4000)
-        .map(|_| u8::try_from(dice.below(256)).unwrap())
+        .map(|_| u8::try_from(rng.next_below(256)).unwrap())
         .collect();
     store
         .commit(&WriteSet(vec![put(Table::Attempts, "k", value)]), &[])
@@ -411,8 +412,8 @@ fn a_flipped_bit_in_a_file_is_an_error_and_not_a_row() {
 }
 
 #[test]
-fn a_second_scan_does_not_walk_what_was_consumed_again() {
-    let (_dir, store) = fresh();
+fn second_scan_skips_tombstones() {
+    let (_dir, store) = temp_store();
     let key = |n: u32| n.to_be_bytes();
     let puts = (0..20_000).map(|n| put(Table::Due, key(n), "")).collect();
     store.commit(&WriteSet(puts), &[]).unwrap();
@@ -426,7 +427,7 @@ fn a_second_scan_does_not_walk_what_was_consumed_again() {
         set_perf_stats(PerfStatsLevel::EnableCount);
         let mut counts = PerfContext::default();
         counts.reset();
-        let found = all(&store.view(), Table::Due);
+        let found = all_rows(&store.view(), Table::Due);
         assert_eq!(found.len(), 100);
         assert_eq!(found[0].0, key(19_900));
         counts.metric(PerfMetric::InternalDeleteSkippedCount)
@@ -439,11 +440,11 @@ fn a_second_scan_does_not_walk_what_was_consumed_again() {
 }
 
 #[test]
-fn a_row_put_back_among_consumed_ones_is_seen() {
-    let (_dir, store) = fresh();
-    let change = |n: u32, there: bool| {
+fn row_reinserted_among_tombstones_is_visible() {
+    let (_dir, store) = temp_store();
+    let change = |n: u32, exists: bool| {
         let key = n.to_be_bytes().to_vec();
-        if there {
+        if exists {
             put(Table::Due, key, "")
         } else {
             WriteOp::Delete {
@@ -460,23 +461,23 @@ fn a_row_put_back_among_consumed_ones_is_seen() {
         .commit(&WriteSet((0..900).map(|n| change(n, false)).collect()), &[])
         .unwrap();
     let before = store.view();
-    assert_eq!(all(&before, Table::Due).len(), 100);
+    assert_eq!(all_rows(&before, Table::Due).len(), 100);
 
     store
         .commit(&WriteSet(vec![change(450, true), change(950, false)]), &[])
         .unwrap();
 
-    assert_eq!(all(&store.view(), Table::Due).len(), 100);
-    assert_eq!(all(&before, Table::Due).len(), 100);
+    assert_eq!(all_rows(&store.view(), Table::Due).len(), 100);
+    assert_eq!(all_rows(&before, Table::Due).len(), 100);
     store.flush().unwrap();
-    let kept = all(&store, Table::Due);
+    let kept = all_rows(&store, Table::Due);
     assert_eq!((kept.len(), &kept[0].0), (100, &450u32.to_be_bytes().to_vec()));
     assert!(store.get(Table::Due, &450u32.to_be_bytes()).unwrap().is_some());
 }
 
 #[test]
-fn damage_that_a_compaction_meets_is_no_failing_disk() {
-    let (_dir, store) = fresh();
+fn compaction_corruption_is_not_disk_failure() {
+    let (_dir, store) = temp_store();
     let table = Table::ALL[0];
     for round in ["a", "b"] {
         let row = |key: u32| put(table, key.to_be_bytes(), format!("{round}-{key}"));
@@ -498,12 +499,17 @@ fn damage_that_a_compaction_meets_is_no_failing_disk() {
     fs::write(damaged, bytes).unwrap();
 
     let store = open(&path);
-    let (lies, _) = place(table);
-    store
-        .db
-        .compact_range_cf(family(&store.db, lies), None::<&[u8]>, None::<&[u8]>);
+    let (column_family, _) = family_and_prefix(table);
+    store.db.compact_range_cf(
+        family_handle(&store.db, column_family),
+        None::<&[u8]>,
+        None::<&[u8]>,
+    );
     let failed = store.properties().unwrap().background_errors;
-    let errors = [store.check(failed).unwrap_err(), store.flush().unwrap_err()];
+    let errors = [
+        store.check_background_errors(failed).unwrap_err(),
+        store.flush().unwrap_err(),
+    ];
 
     for error in errors {
         let StoreError::Io { source, .. } = &error else {
@@ -516,8 +522,8 @@ fn damage_that_a_compaction_meets_is_no_failing_disk() {
 }
 
 #[test]
-fn a_manifest_that_ends_too_early_is_damage_and_is_named() {
-    let (_dir, store) = fresh();
+fn truncated_manifest_is_reported_as_corruption() {
+    let (_dir, store) = temp_store();
     let path = store.path();
     drop(store);
     let manifest = fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path());
@@ -533,14 +539,10 @@ fn a_manifest_that_ends_too_early_is_damage_and_is_named() {
             .err()
             .unwrap();
 
-        let StoreError::Io {
-            operation: what,
-            source,
-        } = &error
-        else {
+        let StoreError::Io { operation, source } = &error else {
             panic!("{error:?}");
         };
         assert_eq!(source.kind(), std::io::ErrorKind::InvalidData, "{error:?}");
-        assert!(format!("{what} {source}").contains("MANIFEST"), "{error:?}");
+        assert!(format!("{operation} {source}").contains("MANIFEST"), "{error:?}");
     }
 }

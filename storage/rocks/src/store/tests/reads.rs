@@ -12,7 +12,7 @@ fn key(number: u32) -> [u8; 16] {
 }
 
 #[test]
-fn a_key_costs_a_few_kilobytes_of_index_and_filter_however_many_there_are() {
+fn point_read_loads_bounded_index_bytes() {
     let dir = tempfile::tempdir().unwrap();
     let options = RocksOptions {
         cache_bytes: 1024 * 1024,
@@ -26,7 +26,7 @@ fn a_key_costs_a_few_kilobytes_of_index_and_filter_however_many_there_are() {
     store.flush().unwrap();
     // Compact the files out of level 0. The indexes and filters of level 0 files are pinned in the cache, which would
     // hide the cost of reading them.
-    let queue = family(store.db(), Family::Queue);
+    let queue = family_handle(store.db(), TableFamily::Queue);
     store.db().compact_range_cf(queue, None::<&[u8]>, None::<&[u8]>);
 
     set_perf_stats(PerfStatsLevel::EnableCount);

@@ -7,7 +7,7 @@ use super::*;
 const TABLES: [Table; 3] = [Table::Events, Table::Attempts, Table::DeadLetters];
 
 /// Returns an incompressible value for `key`. The values of odd keys are large enough to be stored in blob files.
-fn value(key: u8) -> Vec<u8> {
+fn incompressible_value(key: u8) -> Vec<u8> {
     let mut hasher = DefaultHasher::new();
     let words = (0..[32, 512][usize::from(key % 2)]).flat_map(|_| {
         hasher.write_u8(key);
@@ -16,8 +16,8 @@ fn value(key: u8) -> Vec<u8> {
     words.collect()
 }
 
-fn on_disk(store: &RocksStore, key: u8, except: &[PathBuf]) -> bool {
-    let marker = &value(key)[100..132];
+fn is_on_disk(store: &RocksStore, key: u8, except: &[PathBuf]) -> bool {
+    let marker = &incompressible_value(key)[100..132];
     let paths = fs::read_dir(store.path())
         .unwrap()
         .map(|file| file.unwrap().path());
@@ -26,16 +26,16 @@ fn on_disk(store: &RocksStore, key: u8, except: &[PathBuf]) -> bool {
 }
 
 #[test]
-fn former_rows_leave_bottommost_files_and_blob_files_once_their_view_has_ended() {
-    let (dir, store) = fresh();
-    let rows = (0..20).flat_map(|key| TABLES.map(|table| put(table, [key], value(key))));
+fn rewrite_purges_old_rows_after_views_close() {
+    let (dir, store) = temp_store();
+    let rows = (0..20).flat_map(|key| TABLES.map(|table| put(table, [key], incompressible_value(key))));
     store.commit(&WriteSet(rows.collect()), &[]).unwrap();
     let view = store.view();
     let erased = (0..2).flat_map(|key| TABLES.map(|table| put(table, [key], "")));
     store.commit(&WriteSet(erased.collect()), &[]).unwrap();
     let replaced = store.rewrite(&TABLES).unwrap();
     assert!(store.has_view_before(store.sequence()).unwrap());
-    assert!(on_disk(&store, 0, &replaced) && on_disk(&store, 1, &replaced));
+    assert!(is_on_disk(&store, 0, &replaced) && is_on_disk(&store, 1, &replaced));
 
     drop(view);
     assert!(!store.has_view_before(store.sequence()).unwrap());
@@ -44,15 +44,17 @@ fn former_rows_leave_bottommost_files_and_blob_files_once_their_view_has_ended()
     drop(store);
     assert!(replaced.iter().all(|path| !path.exists()));
     let store = open(&dir.path().join("db"));
-    assert!(!on_disk(&store, 0, &[]) && !on_disk(&store, 1, &[]));
-    let kept: Vec<Row> = (2..20).map(|key| (vec![key], value(key))).collect();
-    assert!(TABLES.iter().all(|table| all(&store, *table)[2..] == kept));
+    assert!(!is_on_disk(&store, 0, &[]) && !is_on_disk(&store, 1, &[]));
+    let kept: Vec<Row> = (2..20)
+        .map(|key| (vec![key], incompressible_value(key)))
+        .collect();
+    assert!(TABLES.iter().all(|table| all_rows(&store, *table)[2..] == kept));
 }
 
 #[test]
-fn a_cancelled_rewrite_fails_and_loses_nothing() {
-    let (dir, store) = fresh();
-    let rows = (0..200).map(|key| put(Table::Events, [key], value(key)));
+fn cancelled_rewrite_fails_without_data_loss() {
+    let (dir, store) = temp_store();
+    let rows = (0..200).map(|key| put(Table::Events, [key], incompressible_value(key)));
     store.commit(&WriteSet(rows.collect()), &[]).unwrap();
     store.flush().unwrap();
 
@@ -65,5 +67,5 @@ fn a_cancelled_rewrite_fails_and_loses_nothing() {
     });
 
     drop(store);
-    assert_eq!(all(&open(&dir.path().join("db")), Table::Events).len(), 200);
+    assert_eq!(all_rows(&open(&dir.path().join("db")), Table::Events).len(), 200);
 }

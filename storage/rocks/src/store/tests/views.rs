@@ -5,15 +5,18 @@ use super::*;
 const TABLES: [Table; 2] = [Table::Tenants, Table::MinuteCounts];
 
 #[test]
-fn every_view_keeps_its_values_while_cached_rows_change() {
-    let (_dir, store) = fresh();
-    let mut dice = Dice(0xcac4e);
+fn views_are_isolated_from_cache_updates() {
+    let (_dir, store) = temp_store();
+    let mut rng = TestRng(0xcac4e);
     let mut map = MemoryStore::default();
     let mut views = Vec::new();
 
     for round in 0..2000_u32 {
-        let (table, key) = (TABLES[dice.below(2)], vec![u8::try_from(dice.below(6)).unwrap()]);
-        let changes = WriteSet(vec![match dice.below(20) {
+        let (table, key) = (
+            TABLES[rng.next_below(2)],
+            vec![u8::try_from(rng.next_below(6)).unwrap()],
+        );
+        let changes = WriteSet(vec![match rng.next_below(20) {
             0 => WriteOp::DeleteRange {
                 table,
                 start: key,
@@ -29,8 +32,11 @@ fn every_view_keeps_its_values_while_cached_rows_change() {
         views.push((round, store.view(), map.clone()));
 
         for _ in 0..6 {
-            let (round, view, map) = &views[views.len() - 1 - dice.below(views.len().min(12))];
-            let (table, key) = (TABLES[dice.below(2)], [u8::try_from(dice.below(6)).unwrap()]);
+            let (round, view, map) = &views[views.len() - 1 - rng.next_below(views.len().min(12))];
+            let (table, key) = (
+                TABLES[rng.next_below(2)],
+                [u8::try_from(rng.next_below(6)).unwrap()],
+            );
             assert_eq!(
                 view.get(table, &key).unwrap(),
                 map.get(table, &key).unwrap(),
@@ -42,8 +48,8 @@ fn every_view_keeps_its_values_while_cached_rows_change() {
 }
 
 #[test]
-fn readers_on_other_threads_see_whole_commits() {
-    let (_dir, store) = fresh();
+fn concurrent_readers_see_atomic_commits() {
+    let (_dir, store) = temp_store();
     let commit = |number: u32| {
         let rows = [Table::Tenants, Table::Events].map(|table| put(table, "key", number.to_string()));
         store.commit(&WriteSet(rows.into()), &[]).unwrap();
@@ -61,17 +67,17 @@ fn readers_on_other_threads_see_whole_commits() {
 }
 
 #[test]
-fn a_store_is_in_use_while_a_view_of_any_commit_is_open() {
-    let (_dir, store) = fresh();
-    assert!(!store.in_use());
+fn open_view_keeps_store_in_use() {
+    let (_dir, store) = temp_store();
+    assert!(!store.is_in_use());
 
     let view = store.view();
-    assert!(store.in_use());
+    assert!(store.is_in_use());
     store
         .commit(&WriteSet(vec![put(Table::Meta, "key", "")]), &[])
         .unwrap();
-    assert!(store.in_use());
+    assert!(store.is_in_use());
 
     drop(view);
-    assert!(!store.in_use());
+    assert!(!store.is_in_use());
 }
