@@ -31,7 +31,7 @@ use pushrail_raft::time::clock::SystemClock;
 use pushrail_raft::types::NodeAddresses;
 use tokio::task::JoinSet;
 
-const POINTS: u64 = 10;
+const SAMPLE_POINTS: u64 = 10;
 const NODE: NodeId = NodeId(1);
 /// The number of tasks that propose concurrently. It is small, because with many tasks their commands would share
 /// entries and the log would grow more slowly.
@@ -44,50 +44,50 @@ fn main() {
         // Test runners call every binary with `--list` to find its tests. This binary has no tests, so it prints
         // nothing.
         None if arguments.iter().any(|argument| argument == "--list") => {}
-        None => measure(),
+        None => measure_restarts(),
         Some(at) => {
             let runtime = tokio::runtime::Runtime::new().unwrap();
-            let upto = arguments[at + 2].parse().unwrap();
-            runtime.block_on(run(Path::new(&arguments[at + 1]), upto));
+            let target_index = arguments[at + 2].parse().unwrap();
+            runtime.block_on(run_node(Path::new(&arguments[at + 1]), target_index));
         }
     }
 }
 
-fn measure() {
+fn measure_restarts() {
     let entries = std::env::var("ENTRIES").map_or(5_000_000, |number| number.parse().unwrap());
     let folder = tempfile::tempdir().unwrap();
     println!(
         "{:>9} {:>9} {:>11} {:>11} {:>11} {:>9} {:>9}",
         "entries", "entries/s", "start-up/ms", "started/MiB", "memory/MiB", "log/MiB", "all/MiB"
     );
-    for point in 1..=POINTS {
+    for point in 1..=SAMPLE_POINTS {
         let data = folder.path().join("node");
-        let upto = entries * point / POINTS;
+        let target_index = entries * point / SAMPLE_POINTS;
         let mut node = Command::new(std::env::current_exe().unwrap())
-            .args(["--node", data.to_str().unwrap(), &upto.to_string()])
+            .args(["--node", data.to_str().unwrap(), &target_index.to_string()])
             .stdout(Stdio::piped())
             .spawn()
             .unwrap();
-        let mut said = String::new();
+        let mut stdout = String::new();
         BufReader::new(node.stdout.take().unwrap())
-            .read_line(&mut said)
+            .read_line(&mut stdout)
             .unwrap();
         node.kill().unwrap();
         node.wait().unwrap();
-        let (log, all) = (bytes(&data.join("log")), bytes(&data));
+        let (log, all) = (disk_usage_bytes(&data.join("log")), disk_usage_bytes(&data));
         println!(
             "{} {:>9.1} {:>9.1}",
-            said.trim_end(),
+            stdout.trim_end(),
             log as f64 / MIB,
             all as f64 / MIB
         );
     }
 }
 
-/// Runs the node: proposes entries until the log reaches `upto`, prints the measurements, and waits to be killed.
-async fn run(data: &Path, upto: u64) {
+/// Runs the node: proposes entries until the log reaches `target_index`, prints the measurements, and waits to be killed.
+async fn run_node(data: &Path, target_index: u64) {
     let peer = SocketAddr::from(([127, 0, 0, 1], 23_571));
-    let begun = Instant::now();
+    let started_at = Instant::now();
     let mut config = ReplicaConfig::new(NODE, data.to_owned(), peer);
     if let Ok(limit) = std::env::var("LIMIT") {
         config.log.entries = limit.parse().unwrap();
@@ -98,17 +98,17 @@ async fn run(data: &Path, upto: u64) {
         ..NodeAddresses::default()
     };
     replica.init(BTreeMap::from([(NODE, addresses)])).await.unwrap();
-    let (start, started) = (begun.elapsed(), memory());
-    let (begun, first) = (Instant::now(), replica.status().committed.0);
+    let (start, started) = (started_at.elapsed(), resident_memory_mib());
+    let (started_at, first) = (Instant::now(), replica.status().committed.0);
     let mut proposers = JoinSet::new();
     for _ in 0..PROPOSERS {
         let replica = replica.clone();
         proposers.spawn(async move {
-            let nothing = RaiseFormat {
+            let noop = RaiseFormat {
                 format: format::NEWEST,
             };
-            while replica.status().committed.0 < upto {
-                replica.propose(Change::RaiseFormat(nothing)).await.unwrap();
+            while replica.status().committed.0 < target_index {
+                replica.propose(Change::RaiseFormat(noop)).await.unwrap();
             }
         });
     }
@@ -116,15 +116,15 @@ async fn run(data: &Path, upto: u64) {
     let reached = replica.status().committed.0;
     println!(
         "{reached:>9} {:>9.0} {:>11} {started:>11.0} {:>11.0}",
-        (reached - first) as f64 / begun.elapsed().as_secs_f64(),
+        (reached - first) as f64 / started_at.elapsed().as_secs_f64(),
         start.as_millis(),
-        memory()
+        resident_memory_mib()
     );
     std::future::pending().await
 }
 
 /// Returns the resident memory of this process in MiB.
-fn memory() -> f64 {
+fn resident_memory_mib() -> f64 {
     let status = fs::read_to_string("/proc/self/status").unwrap();
     let resident = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
     let kib = resident.and_then(|text| text.split_whitespace().next()?.parse::<f64>().ok());
@@ -132,14 +132,14 @@ fn memory() -> f64 {
 }
 
 /// Returns a directory's disk usage. A file with several hard links counts once.
-fn bytes(root: &Path) -> u64 {
-    let (mut left, mut seen, mut bytes) = (vec![root.to_path_buf()], BTreeSet::new(), 0);
-    while let Some(dir) = left.pop() {
+fn disk_usage_bytes(root: &Path) -> u64 {
+    let (mut pending, mut seen, mut bytes) = (vec![root.to_path_buf()], BTreeSet::new(), 0);
+    while let Some(dir) = pending.pop() {
         for entry in fs::read_dir(dir).unwrap() {
             let entry = entry.unwrap();
             let metadata = entry.metadata().unwrap();
             if metadata.is_dir() {
-                left.push(entry.path());
+                pending.push(entry.path());
             } else if seen.insert(metadata.ino()) {
                 bytes += metadata.blocks() * 512;
             }

@@ -9,16 +9,16 @@ use openraft::SnapshotPolicy;
 use pushrail_model::ids::NodeId;
 
 use crate::error::StartError;
-use crate::status::Build;
+use crate::status::BuildInfo;
 use crate::tls::PeerTls;
 
 /// How long a lease lasts, measured from when it was requested.
-pub const LEASE: Duration = Duration::from_secs(2);
+pub const LEASE_DURATION: Duration = Duration::from_secs(2);
 /// Extra time that the leader waits before it treats a lease as expired, because clocks may run at different rates.
 pub const LEASE_MARGIN: Duration = Duration::from_millis(200);
 /// How long the leader keeps granting leases to a node that no longer responds to its Raft messages. This is far longer
 /// than a slow disk would delay a response.
-pub(crate) const REACHED_WITHIN: Duration = Duration::from_secs(5);
+pub(crate) const REACHABILITY_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a node requests a lease.
 pub const LEASE_INTERVAL: Duration = Duration::from_millis(300);
 /// How long a proposed command waits for its response before it times out.
@@ -42,7 +42,7 @@ pub struct ReplicaConfig {
     /// The address to listen on for peer connections.
     pub peer_listen: SocketAddr,
     /// The heartbeat interval and election timeouts.
-    pub timings: Timings,
+    pub timings: RaftTimings,
     /// The maximum difference between the members' wall clocks. A leader proposes nothing unless its clock is within
     /// this bound of the clocks of a majority of the members.
     pub clock_bound: Duration,
@@ -61,7 +61,7 @@ pub struct ReplicaConfig {
     /// Decides which peers can communicate. Only tests that inject faults block any communication.
     pub filter: Arc<dyn PeerFilter>,
     /// The binary that this node runs, which it reports to the leader.
-    pub build: Option<Build>,
+    pub build: Option<BuildInfo>,
 }
 
 impl ReplicaConfig {
@@ -71,7 +71,7 @@ impl ReplicaConfig {
             node,
             data_dir,
             peer_listen,
-            timings: Timings::default(),
+            timings: RaftTimings::default(),
             clock_bound: CLOCK_BOUND,
             scrub: ScrubPolicy::default(),
             log: LogLimits::default(),
@@ -79,7 +79,7 @@ impl ReplicaConfig {
             erase_within: ERASE_WITHIN,
             disk_reserve_bytes: 0,
             tls: None,
-            filter: Arc::new(OpenFilter),
+            filter: Arc::new(AllowAllFilter),
             build: None,
         }
     }
@@ -127,7 +127,7 @@ impl Default for LogLimits {
 
 /// The heartbeat interval and election timeouts of the Raft core.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Timings {
+pub struct RaftTimings {
     /// How often a leader sends heartbeats to its followers.
     pub heartbeat: Duration,
     /// The minimum time that a follower waits without hearing from a leader before it starts an election.
@@ -136,7 +136,7 @@ pub struct Timings {
     pub election_max: Duration,
 }
 
-impl Default for Timings {
+impl Default for RaftTimings {
     fn default() -> Self {
         Self {
             heartbeat: Duration::from_millis(100),
@@ -154,16 +154,16 @@ pub trait PeerFilter: Send + Sync + 'static {
 
 /// A filter that allows all messages.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct OpenFilter;
+pub struct AllowAllFilter;
 
-impl PeerFilter for OpenFilter {
+impl PeerFilter for AllowAllFilter {
     fn allows(&self, _from: NodeId, _to: NodeId) -> bool {
         true
     }
 }
 
 /// Builds the openraft configuration.
-pub(crate) fn core_config(timings: &Timings) -> Result<openraft::Config, StartError> {
+pub(crate) fn openraft_config(timings: &RaftTimings) -> Result<openraft::Config, StartError> {
     let millis = |duration: Duration| u64::try_from(duration.as_millis()).unwrap_or(u64::MAX);
     openraft::Config {
         cluster_name: "pushrail".to_owned(),
@@ -201,7 +201,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_usual_timings_satisfy_the_core() {
-        assert!(core_config(&Timings::default()).is_ok());
+    fn default_timings_are_valid() {
+        assert!(openraft_config(&RaftTimings::default()).is_ok());
     }
 }

@@ -5,5 +5,5 @@ pub mod inspect;
 pub mod restore;
 pub(crate) mod stores;
 
-pub use crate::local::SECRETS;
+pub use crate::local::SECRETS_DIR;
 pub use crate::local::offline::{discard_interrupted, has_identity};

@@ -10,7 +10,7 @@ use crate::wire::proto;
 
 /// How long a voter's last disk report remains valid. This is long enough that an election or a quick restart does not
 /// change whether the cluster is considered to have free space.
-pub(crate) const COUNTS_FOR: Duration = Duration::from_secs(5);
+pub(crate) const REPORT_TTL: Duration = Duration::from_secs(5);
 
 /// The space on a node's disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -36,26 +36,29 @@ pub fn free_bytes(path: &Path) -> Option<u64> {
 }
 
 /// Returns whether the cluster is out of disk space: some disks are low, and as a result fewer than a majority of the
-/// voters have free space above their reserve. `reports` holds each voter's last report and the report's age. `awaited`
+/// voters have free space above their reserve. `reports` holds each voter's last report and the report's age. `unreported`
 /// is the number of voters that have not yet reported to a new leader. Returns `None` while their reports could change
 /// the result.
 ///
 /// A voter whose report omits disk space, as reports from the first release do, is assumed to have room. A voter
 /// without a recent report is not counted as having room, because it cannot help to form a majority in place of a voter
 /// whose disk is full.
-pub(crate) fn reserve_reached(reports: &[(Option<DiskSpace>, Duration)], awaited: usize) -> Option<bool> {
-    let heard = reports.iter().filter(|(_, age)| *age < COUNTS_FOR);
-    let low = heard
+pub(crate) fn is_reserve_reached(
+    reports: &[(Option<DiskSpace>, Duration)],
+    unreported: usize,
+) -> Option<bool> {
+    let recent = reports.iter().filter(|(_, age)| *age < REPORT_TTL);
+    let low = recent
         .clone()
         .filter(|(disk, _)| disk.is_some_and(DiskSpace::is_low))
         .count();
-    let (with_room, half) = (heard.count() - low, (reports.len() + awaited) / 2);
+    let (with_room, half) = (recent.count() - low, (reports.len() + unreported) / 2);
     if with_room > half {
         Some(false)
-    } else if low > 0 && with_room + awaited <= half {
+    } else if low > 0 && with_room + unreported <= half {
         Some(true)
     } else {
-        (awaited == 0).then_some(false)
+        (unreported == 0).then_some(false)
     }
 }
 
@@ -82,7 +85,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_reserve_is_reached_where_live_voters_with_room_are_no_majority() {
+    fn reserve_reached_if_majority_lacks_space() {
         let disk = |free_bytes| {
             Some(DiskSpace {
                 free_bytes,
@@ -90,8 +93,8 @@ mod tests {
             })
         };
         let [room, low, unknown] = [disk(10), disk(9), None].map(|disk| (disk, Duration::ZERO));
-        let silent = (disk(99), COUNTS_FOR);
-        let reached = |reports: &[_]| reserve_reached(reports, 0).unwrap();
+        let silent = (disk(99), REPORT_TTL);
+        let reached = |reports: &[_]| is_reserve_reached(reports, 0).unwrap();
 
         assert!(!reached(&[room, room, low]));
         assert!(!reached(&[unknown, unknown, low]));
@@ -101,10 +104,10 @@ mod tests {
         assert!(reached(&[room, room, low, low]));
         assert!(reached(&[low]));
         // A new leader decides as soon as the missing reports cannot change the result.
-        assert_eq!(reserve_reached(&[low], 2), None);
-        assert_eq!(reserve_reached(&[room], 2), None);
-        assert_eq!(reserve_reached(&[room, low], 1), None);
-        assert_eq!(reserve_reached(&[low, low], 1), Some(true));
-        assert_eq!(reserve_reached(&[room, room], 1), Some(false));
+        assert_eq!(is_reserve_reached(&[low], 2), None);
+        assert_eq!(is_reserve_reached(&[room], 2), None);
+        assert_eq!(is_reserve_reached(&[room, low], 1), None);
+        assert_eq!(is_reserve_reached(&[low, low], 1), Some(true));
+        assert_eq!(is_reserve_reached(&[room, room], 1), Some(false));
     }
 }

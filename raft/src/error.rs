@@ -7,12 +7,12 @@ use pushrail_machine::store::StoreError;
 use pushrail_model::ids::{LogIndex, NodeId};
 
 /// The recovery advice for a data directory that has lost data.
-pub const RECOVERY: &str = "to recover the data from the other nodes, move this node's data directory aside and \
+pub const RECOVERY_ADVICE: &str = "to recover the data from the other nodes, move this node's data directory aside and \
      start the node with an empty one; if `pushrail cluster status` does not show the node as live within a minute, \
      restart the leader so that the next leader sends it the data";
 
 /// The advice for a node that was removed from its cluster.
-pub const REMOVED: &str = "this node was permanently removed from the cluster, and its id cannot be reused; to add \
+pub const REMOVED_ADVICE: &str = "this node was permanently removed from the cluster, and its id cannot be reused; to add \
      this machine again, start a node with a new id and an empty directory, then run `pushrail cluster add`";
 
 /// A replica could not be started.
@@ -28,31 +28,31 @@ pub enum StartError {
         source: io::Error,
     },
     /// The data directory is not this node's, is in use, or is damaged.
-    #[error("data directory {path}: {why}")]
-    Refused {
+    #[error("data directory {path}: {reason}")]
+    Rejected {
         /// The data directory.
         path: PathBuf,
         /// The reason and the suggested fix.
-        why: String,
+        reason: String,
     },
     /// The data directory is corrupt or has lost data.
-    #[error("data directory {path}: {why}")]
+    #[error("data directory {path}: {reason}")]
     Damaged {
         /// The data directory.
         path: PathBuf,
         /// A description of the damage, its location and the suggested fix.
-        why: String,
+        reason: String,
     },
     /// The data directory was written by an incompatible version of this program.
-    #[error("data directory {path}: {why}")]
+    #[error("data directory {path}: {reason}")]
     Version {
         /// The data directory.
         path: PathBuf,
         /// The affected file and the version that can read it.
-        why: String,
+        reason: String,
     },
     /// The node was removed from its cluster.
-    #[error("data directory {path}: {REMOVED}")]
+    #[error("data directory {path}: {REMOVED_ADVICE}")]
     Removed {
         /// The data directory.
         path: PathBuf,
@@ -82,13 +82,13 @@ pub enum StartError {
 
 /// The category of a fatal error, which determines the exit code of the process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Cause {
+pub enum FailureCause {
     /// A disk write, sync or read failed.
     Disk,
     /// Data on the disk is corrupt.
     Damage,
     /// The node's data is intact but has diverged from the other nodes' data.
-    Parted,
+    Diverged,
     /// The data directory is an older copy of this node's directory.
     Outdated,
     /// A background task or thread exited unexpectedly, which is a bug.
@@ -101,48 +101,48 @@ pub enum Cause {
 
 /// A fatal error that stops the node.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{why}")]
-pub struct Failure {
+#[error("{reason}")]
+pub struct FatalError {
     /// The category of the error.
-    pub cause: Cause,
+    pub cause: FailureCause,
     /// The error message, including all its causes.
-    pub why: String,
+    pub reason: String,
 }
 
-impl Failure {
+impl FatalError {
     /// Creates a failure that is unrelated to the disk and the stored data.
-    pub fn other(why: impl Into<String>) -> Self {
+    pub fn other(reason: impl Into<String>) -> Self {
         Self {
-            cause: Cause::Other,
-            why: why.into(),
+            cause: FailureCause::Other,
+            reason: reason.into(),
         }
     }
 
     /// Creates a failure that indicates a bug.
-    pub(crate) fn internal(why: impl Into<String>) -> Self {
+    pub(crate) fn internal(reason: impl Into<String>) -> Self {
         Self {
-            cause: Cause::Internal,
-            why: why.into(),
+            cause: FailureCause::Internal,
+            reason: reason.into(),
         }
     }
 
     /// Creates a failure from an error of the state store.
-    pub(crate) fn of_store(error: &StoreError) -> Self {
+    pub(crate) fn from_store_error(error: &StoreError) -> Self {
         let cause = match error {
-            StoreError::Io { source, .. } => Cause::of_io(source),
-            StoreError::Damaged { .. } | StoreError::DamagedEntry { .. } => Cause::Damage,
-            StoreError::UnknownRow { .. } | StoreError::UnknownCommand { .. } => Cause::Other,
+            StoreError::Io { source, .. } => FailureCause::from_io_error(source),
+            StoreError::Damaged { .. } | StoreError::DamagedEntry { .. } => FailureCause::Damage,
+            StoreError::UnknownRow { .. } | StoreError::UnknownCommand { .. } => FailureCause::Other,
         };
         Self {
             cause,
-            why: in_full(error),
+            reason: format_error_chain(error),
         }
     }
 }
 
-impl Cause {
+impl FailureCause {
     /// Classifies a file I/O error.
-    pub(crate) fn of_io(error: &io::Error) -> Self {
+    pub(crate) fn from_io_error(error: &io::Error) -> Self {
         if error.kind() == io::ErrorKind::InvalidData {
             Self::Damage
         } else {
@@ -153,24 +153,24 @@ impl Cause {
 
 impl StartError {
     /// Returns the category of this error.
-    pub fn cause(&self) -> Cause {
+    pub fn cause(&self) -> FailureCause {
         match self {
-            Self::Damaged { .. } => Cause::Damage,
-            Self::Removed { .. } => Cause::Removed,
-            Self::Directory { source, .. } if is_misplaced(source) => Cause::Other,
-            Self::Directory { source, .. } | Self::Log(source) => Cause::of_io(source),
-            Self::State(error) => Failure::of_store(error).cause,
-            Self::Refused { .. }
+            Self::Damaged { .. } => FailureCause::Damage,
+            Self::Removed { .. } => FailureCause::Removed,
+            Self::Directory { source, .. } if is_path_or_permission_error(source) => FailureCause::Other,
+            Self::Directory { source, .. } | Self::Log(source) => FailureCause::from_io_error(source),
+            Self::State(error) => FatalError::from_store_error(error).cause,
+            Self::Rejected { .. }
             | Self::Version { .. }
             | Self::Listen { .. }
             | Self::Setting(_)
-            | Self::Core(_) => Cause::Other,
+            | Self::Core(_) => FailureCause::Other,
         }
     }
 }
 
 /// Whether the error indicates a wrong path or wrong permissions rather than a faulty disk.
-fn is_misplaced(error: &io::Error) -> bool {
+fn is_path_or_permission_error(error: &io::Error) -> bool {
     matches!(
         error.kind(),
         io::ErrorKind::PermissionDenied | io::ErrorKind::NotADirectory | io::ErrorKind::AlreadyExists
@@ -179,7 +179,7 @@ fn is_misplaced(error: &io::Error) -> bool {
 
 /// Returns a message that says whether a file in format `found` needs an earlier or a later version of Pushrail.
 /// `known` is the format that this version writes.
-pub(crate) fn fitting(found: u8, known: u8) -> String {
+pub(crate) fn version_advice(found: u8, known: u8) -> String {
     let version = if found > known { "a later" } else { "an earlier" };
     format!(
         "was written by {version} version of Pushrail, and you need that version to open it: it has format \
@@ -188,7 +188,7 @@ pub(crate) fn fitting(found: u8, known: u8) -> String {
 }
 
 /// Formats an error with all its causes.
-pub(crate) fn in_full(error: &dyn std::error::Error) -> String {
+pub(crate) fn format_error_chain(error: &dyn std::error::Error) -> String {
     let causes = std::iter::successors(error.source(), |cause| cause.source());
     causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
 }
@@ -211,8 +211,8 @@ pub enum InitError {
     #[error("{0}")]
     Members(String),
     /// Some members are unreachable or unsuitable, so no cluster was formed.
-    #[error("the cluster was not created: {}", in_words(.0))]
-    Unfit(Vec<Unfit>),
+    #[error("the cluster was not created: {}", format_ineligible(.0))]
+    IneligibleMembers(Vec<IneligibleMember>),
     /// The cluster was formed, but its first command has not been confirmed yet. The caller should retry the request.
     #[error("the cluster was created, but its first command is not confirmed yet: {0}")]
     Unfinished(String),
@@ -223,41 +223,41 @@ pub enum InitError {
 
 /// A requested member that cannot join the cluster.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("node {node} at {address} {why}")]
-pub struct Unfit {
+#[error("node {node} at {address} {reason}")]
+pub struct IneligibleMember {
     /// The requested node ID.
     pub node: NodeId,
     /// The address that was contacted.
     pub address: String,
     /// The problem and the suggested fix.
-    pub why: String,
+    pub reason: String,
 }
 
-fn in_words(unfit: &[Unfit]) -> String {
-    let words: Vec<String> = unfit.iter().map(Unfit::to_string).collect();
-    words.join("; ")
+fn format_ineligible(members: &[IneligibleMember]) -> String {
+    let descriptions: Vec<String> = members.iter().map(IneligibleMember::to_string).collect();
+    descriptions.join("; ")
 }
 
 /// A proposed command got no response.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ProposeError {
     /// The command was definitely not accepted and never will be.
-    #[error("not accepted: {why}")]
+    #[error("not accepted: {reason}")]
     NotAccepted {
         /// The reason.
-        why: String,
+        reason: String,
     },
     /// The command may have been accepted, or may still be accepted later.
-    #[error("it is unknown whether the command was accepted: {why}")]
+    #[error("it is unknown whether the command was accepted: {reason}")]
     Unknown {
         /// The reason.
-        why: String,
+        reason: String,
     },
 }
 
 impl ProposeError {
     /// Whether the command was definitely not accepted.
-    pub fn is_certain(&self) -> bool {
+    pub fn is_definitely_rejected(&self) -> bool {
         match self {
             Self::NotAccepted { .. } => true,
             Self::Unknown { .. } => false,
@@ -269,27 +269,27 @@ impl ProposeError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// No leader confirmed the read in time.
-    #[error("no leader confirmed the read: {why}")]
+    #[error("no leader confirmed the read: {reason}")]
     NoLeader {
         /// The reason.
-        why: String,
+        reason: String,
     },
     /// This node has not yet applied the requested index.
-    #[error("this node has applied the log up to index {applied}, but the read requires index {wanted}")]
+    #[error("this node has applied the log up to index {applied}, but the read requires index {requested}")]
     Behind {
         /// The applied index.
         applied: LogIndex,
         /// The requested index.
-        wanted: LogIndex,
+        requested: LogIndex,
     },
     /// The shard's owner did not confirm in time that it has applied the change.
-    #[error("node {owner} has not confirmed that it applied the change at index {wanted}")]
+    #[error("node {owner} has not confirmed that it applied the change at index {requested}")]
     Fence {
         /// The shard's owner.
         owner: NodeId,
         /// The log index that the owner's fence had to reach. A fence is the index that a node reports to promise that
         /// it starts no attempt based on an older state. It can be lower than the owner's applied index.
-        wanted: LogIndex,
+        requested: LogIndex,
     },
     /// The token was issued by another Raft group.
     #[error("the token belongs to another Raft group")]

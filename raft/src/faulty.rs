@@ -1,13 +1,13 @@
 //! Deliberate bugs that the `pushrail-faulty` binary can enable, to prove that the failure tests detect them. The bugs
 //! need the Cargo feature `faulty`. Only test builds have that feature, so release builds cannot contain the bugs.
 
-mod boast;
+mod ack_before_commit;
 
-pub(crate) use boast::boast;
+pub(crate) use ack_before_commit::fake_early_acks;
 
 /// A deliberate bug.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bug {
+pub enum InjectedBug {
     /// The leader treats an entry as stored on a node as soon as it has sent it.
     AckBeforeCommit,
     /// An entry is treated as durable when it is written but not yet synced.
@@ -20,7 +20,7 @@ pub enum Bug {
     IgnorePause,
 }
 
-impl Bug {
+impl InjectedBug {
     /// All bugs, with the names that select them.
     pub const ALL: [(&'static str, Self); 5] = [
         ("ack-before-commit", Self::AckBeforeCommit),
@@ -31,17 +31,17 @@ impl Bug {
     ];
 }
 
-static PRESENT: std::sync::OnceLock<Bug> = std::sync::OnceLock::new();
+static ENABLED_BUG: std::sync::OnceLock<InjectedBug> = std::sync::OnceLock::new();
 
 /// Permanently enables a bug in this process. Only the first call has an effect.
 #[cfg(feature = "faulty")]
-pub fn give(bug: Bug) {
-    PRESENT.set(bug).ok();
+pub fn enable(bug: InjectedBug) {
+    ENABLED_BUG.set(bug).ok();
 }
 
 /// Whether `bug` is enabled in this process. Without the `faulty` feature this is always false, so the compiler removes
 /// the code of the bug.
 #[inline]
-pub fn has(bug: Bug) -> bool {
-    cfg!(feature = "faulty") && PRESENT.get() == Some(&bug)
+pub fn is_enabled(bug: InjectedBug) -> bool {
+    cfg!(feature = "faulty") && ENABLED_BUG.get() == Some(&bug)
 }

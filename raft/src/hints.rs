@@ -12,13 +12,13 @@ use tokio::sync::broadcast::error::TryRecvError;
 use tokio::sync::{Notify, broadcast};
 
 /// The number of hints buffered for a slow listener.
-const KEPT: usize = 8192;
+const CHANNEL_CAPACITY: usize = 8192;
 
 /// The sending side of the hint channels, used by the applier.
 #[derive(Clone, Debug)]
 pub struct HintSender {
     delivery: broadcast::Sender<Hint>,
-    alarm: Arc<Alarm>,
+    waker: Arc<DeliveryWaker>,
     /// The channel for periodic tasks. A `None` message means that the whole state was replaced.
     changes: broadcast::Sender<Option<Hint>>,
 }
@@ -27,21 +27,21 @@ pub struct HintSender {
 /// delivery's shard set. This avoids needless wakeups: every node applies every entry, so most such hints concern other
 /// nodes' shards.
 #[derive(Debug)]
-struct Alarm {
+struct DeliveryWaker {
     shards: [AtomicBool; SHARDS as usize],
     wake: Notify,
 }
 
 impl Default for HintSender {
     fn default() -> Self {
-        let alarm = Alarm {
+        let waker = DeliveryWaker {
             shards: std::array::from_fn(|_| AtomicBool::new(false)),
             wake: Notify::new(),
         };
         Self {
-            delivery: broadcast::channel(KEPT).0,
-            alarm: Arc::new(alarm),
-            changes: broadcast::channel(KEPT).0,
+            delivery: broadcast::channel(CHANNEL_CAPACITY).0,
+            waker: Arc::new(waker),
+            changes: broadcast::channel(CHANNEL_CAPACITY).0,
         }
     }
 }
@@ -55,7 +55,7 @@ impl HintSender {
             match hint {
                 Hint::Due { queue, .. } => {
                     self.delivery.send(hint).ok();
-                    wakes |= self.alarm.shards[usize::from(queue.shard.number())].load(Ordering::SeqCst);
+                    wakes |= self.waker.shards[usize::from(queue.shard.number())].load(Ordering::SeqCst);
                 }
                 Hint::Destination { .. } | Hint::Shard(_) => {
                     self.delivery.send(hint).ok();
@@ -65,27 +65,27 @@ impl HintSender {
                 Hint::Health { .. } => drop(self.changes.send(Some(hint))),
             }
         }
-        if wakes || self.delivery.len() > KEPT / 8 {
-            self.alarm.wake.notify_one();
+        if wakes || self.delivery.len() > CHANNEL_CAPACITY / 8 {
+            self.waker.wake.notify_one();
         }
     }
 
     /// Tells periodic tasks that a snapshot has replaced the state. Installing a snapshot produces no other hints.
-    pub(crate) fn replaced(&self) {
+    pub(crate) fn notify_state_replaced(&self) {
         self.changes.send(None).ok();
     }
 
     /// Subscribes the delivery loop to the hints that are sent from now on.
-    pub fn listen(&self) -> HintStream {
+    pub fn subscribe(&self) -> HintStream {
         HintStream {
             channel: self.delivery.subscribe(),
-            alarm: Arc::clone(&self.alarm),
+            waker: Arc::clone(&self.waker),
         }
     }
 
     /// Subscribes to the hints about changes to destinations, to their health, and to shards.
-    pub fn changes(&self) -> Changes {
-        Changes {
+    pub fn subscribe_changes(&self) -> ChangeSubscription {
+        ChangeSubscription {
             channel: self.changes.subscribe(),
             is_complete: false,
         }
@@ -94,7 +94,7 @@ impl HintSender {
 
 /// A notification that the delivery loop receives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Notice {
+pub enum HintEvent {
     /// A hint that there may be work to do.
     Hint(Hint),
     /// Some hints were dropped, so the listener must check everything.
@@ -105,29 +105,29 @@ pub enum Notice {
 #[derive(Debug)]
 pub struct HintStream {
     channel: broadcast::Receiver<Hint>,
-    alarm: Arc<Alarm>,
+    waker: Arc<DeliveryWaker>,
 }
 
 impl HintStream {
     /// Sets whether a due delivery in `shard` wakes a caller of [`HintStream::wait`]. The stream receives the shard's
     /// hints either way.
-    pub fn wake_for(&self, shard: ShardId, wakes: bool) {
-        self.alarm.shards[usize::from(shard.number())].store(wakes, Ordering::SeqCst);
+    pub fn set_wake_for_shard(&self, shard: ShardId, wakes: bool) {
+        self.waker.shards[usize::from(shard.number())].store(wakes, Ordering::SeqCst);
     }
 
     /// Waits until there may be a hint that concerns this node, or until hints may have been missed. This method is
     /// cancel safe.
     pub async fn wait(&self) {
         if self.channel.is_empty() {
-            self.alarm.wake.notified().await;
+            self.waker.wake.notified().await;
         }
     }
 
-    /// Returns the next `Notice` if one is ready.
-    pub fn try_next(&mut self) -> Option<Notice> {
+    /// Returns the next `HintEvent` if one is ready.
+    pub fn try_next(&mut self) -> Option<HintEvent> {
         match self.channel.try_recv() {
-            Ok(hint) => Some(Notice::Hint(hint)),
-            Err(TryRecvError::Lagged(_)) => Some(Notice::Missed),
+            Ok(hint) => Some(HintEvent::Hint(hint)),
+            Err(TryRecvError::Lagged(_)) => Some(HintEvent::Missed),
             Err(TryRecvError::Empty | TryRecvError::Closed) => None,
         }
     }
@@ -136,12 +136,12 @@ impl HintStream {
 /// A subscription to hints that lets a periodic task read only the parts of the state that changed. It receives all
 /// hints except those for due deliveries.
 #[derive(Debug)]
-pub struct Changes {
+pub struct ChangeSubscription {
     channel: broadcast::Receiver<Option<Hint>>,
     is_complete: bool,
 }
 
-impl Changes {
+impl ChangeSubscription {
     /// Returns the hints since the last call. Returns `None` if anything may have changed: on the first call, after
     /// hints were dropped, and after a snapshot was installed.
     ///
@@ -168,11 +168,11 @@ mod tests {
 
     use super::*;
 
-    fn moved(shard: u16) -> Hint {
+    fn shard_hint(shard: u16) -> Hint {
         Hint::Shard(ShardId::new(shard).unwrap())
     }
 
-    fn due(shard: u16) -> Hint {
+    fn due_hint(shard: u16) -> Hint {
         let queue = QueueKey {
             shard: ShardId::new(shard).unwrap(),
             tenant: TenantNo(1),
@@ -186,45 +186,45 @@ mod tests {
     }
 
     #[test]
-    fn the_delivery_loop_gets_all_hints_but_wakes_only_for_its_shards() {
+    fn delivery_loop_wakes_only_for_own_shards() {
         let sender = HintSender::default();
-        sender.send([due(1)]);
-        let mut stream = sender.listen();
-        stream.wake_for(ShardId::new(3).unwrap(), true);
+        sender.send([due_hint(1)]);
+        let mut stream = sender.subscribe();
+        stream.set_wake_for_shard(ShardId::new(3).unwrap(), true);
         let mut waiting = Box::pin(stream.wait());
         assert_eq!((&mut waiting).now_or_never(), None);
 
-        sender.send([due(2)]);
+        sender.send([due_hint(2)]);
         assert_eq!((&mut waiting).now_or_never(), None);
-        sender.send([due(3)]);
+        sender.send([due_hint(3)]);
         assert_eq!(waiting.now_or_never(), Some(()));
 
-        let notices: Vec<Notice> = std::iter::from_fn(|| stream.try_next()).collect();
-        assert_eq!(notices, [due(2), due(3)].map(Notice::Hint));
+        let notices: Vec<HintEvent> = std::iter::from_fn(|| stream.try_next()).collect();
+        assert_eq!(notices, [due_hint(2), due_hint(3)].map(HintEvent::Hint));
     }
 
     #[test]
-    fn a_slow_listener_learns_that_it_missed_hints() {
+    fn slow_listener_detects_missed_hints() {
         let sender = HintSender::default();
-        let mut stream = sender.listen();
+        let mut stream = sender.subscribe();
 
-        sender.send((0..=KEPT).map(|_| moved(1)));
+        sender.send((0..=CHANNEL_CAPACITY).map(|_| shard_hint(1)));
 
-        assert_eq!(stream.try_next(), Some(Notice::Missed));
-        assert_eq!(stream.try_next(), Some(Notice::Hint(moved(1))));
+        assert_eq!(stream.try_next(), Some(HintEvent::Missed));
+        assert_eq!(stream.try_next(), Some(HintEvent::Hint(shard_hint(1))));
     }
 
     #[test]
-    fn a_periodic_task_learns_when_its_changes_are_incomplete() {
+    fn subscriber_detects_incomplete_changes() {
         let sender = HintSender::default();
-        let mut changes = sender.changes();
+        let mut changes = sender.subscribe_changes();
         assert_eq!(changes.take(), None);
 
-        sender.send((0..=KEPT).map(|_| due(1)).chain([moved(2)]));
-        assert_eq!(changes.take(), Some(vec![moved(2)]));
-        sender.send((0..=KEPT).map(|_| moved(1)));
+        sender.send((0..=CHANNEL_CAPACITY).map(|_| due_hint(1)).chain([shard_hint(2)]));
+        assert_eq!(changes.take(), Some(vec![shard_hint(2)]));
+        sender.send((0..=CHANNEL_CAPACITY).map(|_| shard_hint(1)));
         assert_eq!(changes.take(), None);
-        sender.replaced();
+        sender.notify_state_replaced();
         assert_eq!(changes.take(), None);
         assert_eq!(changes.take(), Some(Vec::new()));
     }

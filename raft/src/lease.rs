@@ -21,32 +21,32 @@ use tokio::sync::{Notify, watch};
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::config::{LEASE, LEASE_INTERVAL};
+use crate::config::{LEASE_DURATION, LEASE_INTERVAL};
 use crate::disk::DiskSpace;
 use crate::error::ReadError;
-use crate::faulty::{self, Bug};
-use crate::lease::catchup::CatchUp;
+use crate::faulty::{self, InjectedBug};
+use crate::lease::catchup::CatchUpProgress;
 use crate::lease::leader_client::LeaderClient;
-use crate::propose::transport::LeaderSeen;
-use crate::state::own::OwnState;
-use crate::status::{Build, CertificateExpiry, MemberReport, Work};
+use crate::propose::transport::KnownLeader;
+use crate::state::local::LocalState;
+use crate::status::{BuildInfo, CertificateExpiry, MemberReport, PendingWork};
 use crate::time::clock::Clock;
 
 /// The number of lease responses that are kept to estimate how stale this node's state is. They cover about ten
 /// seconds.
-const LEVELS: usize = 32;
+const COMMIT_HISTORY_LEN: usize = 32;
 
 /// If the state's time advances this much between two lease responses, the leader may have treated the lease as
-/// expired. The leader does so after 2.2 s of real time (`LEASE` plus `LEASE_MARGIN`). The state's time can fall behind
+/// expired. The leader does so after 2.2 s of real time (`LEASE_DURATION` plus `LEASE_MARGIN`). The state's time can fall behind
 /// real time by 10% plus 100 ms, so this value is 2.2 s minus 10% minus 100 ms.
-const LAPSED: Duration = Duration::from_millis(1_880);
+const LAPSE_THRESHOLD: Duration = Duration::from_millis(1_880);
 
 /// After this long without a response, a node asks the other members whether it has been removed.
-const UNANSWERED: Duration = Duration::from_secs(3);
+const REMOVAL_CHECK_AFTER: Duration = Duration::from_secs(3);
 
 /// The leader's response to a lease request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Grant {
+pub(crate) struct LeaseGrant {
     /// The leader's term.
     pub term: u64,
     /// The state's time at the leader.
@@ -72,15 +72,15 @@ pub struct LeaseView {
     /// Increases whenever the state's database is replaced, for example by a snapshot. Any data cached from an earlier
     /// database is then invalid.
     pub store_generation: u64,
-    announced: Option<Announced>,
-    floor: Arc<AtomicU64>,
+    announced: Option<AnnouncedTime>,
+    state_time_floor: Arc<AtomicU64>,
     clock: Arc<dyn Clock>,
 }
 
 /// The state's time and the wall clock time that the leader last announced, and the monotonic time at which this node
 /// received them.
 #[derive(Clone, Copy, Debug)]
-struct Announced {
+struct AnnouncedTime {
     state_time: Timestamp,
     time_of_day: Timestamp,
     at: Instant,
@@ -89,7 +89,7 @@ struct Announced {
 impl LeaseView {
     /// Whether an attempt may be started now.
     pub fn is_held(&self) -> bool {
-        !self.remaining().is_zero() || faulty::has(Bug::NoLease)
+        !self.remaining().is_zero() || faulty::is_enabled(InjectedBug::NoLease)
     }
 
     /// Returns the remaining time in which attempts may start.
@@ -102,11 +102,11 @@ impl LeaseView {
     /// Returns the state's time, which is the value that the leader last announced plus the time elapsed since then. It
     /// never decreases, and is zero before the first announcement.
     pub fn state_now(&self) -> Timestamp {
-        let counted = self
-            .announced
-            .map_or(0, |said| said.state_time.plus(self.since(said.at)).0);
-        let floor = self.floor.fetch_max(counted, Ordering::AcqRel);
-        Timestamp(floor.max(counted))
+        let extrapolated = self.announced.map_or(0, |announced| {
+            announced.state_time.plus(self.elapsed_since(announced.at)).0
+        });
+        let state_time_floor = self.state_time_floor.fetch_max(extrapolated, Ordering::AcqRel);
+        Timestamp(state_time_floor.max(extrapolated))
     }
 
     /// Returns the wall clock time to use in timestamps that are sent to other systems.
@@ -116,26 +116,26 @@ impl LeaseView {
     pub fn wall_now(&self) -> Timestamp {
         self.announced.map_or_else(
             || self.clock.wall(),
-            |said| said.time_of_day.plus(self.since(said.at)),
+            |announced| announced.time_of_day.plus(self.elapsed_since(announced.at)),
         )
     }
 
-    fn since(&self, at: Instant) -> Span {
+    fn elapsed_since(&self, at: Instant) -> Span {
         Span::from_duration(self.clock.monotonic().saturating_duration_since(at))
     }
 }
 
 /// The latest local status, which is sent with every lease request.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Reported {
+pub(crate) struct LocalStatus {
     /// This node starts no delivery attempt based on a state older than this log index.
     pub fence: LogIndex,
     /// The pending work of the delivery loops.
-    pub work: Work,
+    pub work: PendingWork,
     /// Whether this node is about to stop.
     pub leaving: bool,
     /// Whether this stopping node has recorded all its attempts.
-    pub recorded: bool,
+    pub attempts_recorded: bool,
     /// Whether this node is out of service but still running.
     pub drained: bool,
     /// The space on this node's disk.
@@ -147,117 +147,122 @@ pub(crate) struct Reported {
 }
 
 /// Tracks the lease that the leader granted.
-pub(crate) struct LeaseKeeper {
+pub(crate) struct LeaseTracker {
     clock: Arc<dyn Clock>,
-    floor: Arc<AtomicU64>,
-    held: Mutex<Held>,
-    reported: Mutex<Reported>,
+    state_time_floor: Arc<AtomicU64>,
+    lease_state: Mutex<LeaseState>,
+    reported: Mutex<LocalStatus>,
     // Triggers an immediate report to the leader.
     urgent: Notify,
 }
 
 #[derive(Clone, Debug, Default)]
-struct Held {
+struct LeaseState {
     valid_until: Option<Instant>,
     // The lease is usable only once this index has been applied.
     apply_first: LogIndex,
     // The catch-up progress while no lease is held.
-    catching_up: CatchUp,
-    announced: Option<Announced>,
+    catching_up: CatchUpProgress,
+    announced: Option<AnnouncedTime>,
     // The commit index of each recent lease response, and the time at which its request was sent.
-    levels: VecDeque<(LogIndex, Instant)>,
+    commit_history: VecDeque<(LogIndex, Instant)>,
     // Whether the cluster has reached its disk reserve, as a leader last announced it.
     disk_reserve_reached: Option<bool>,
     delivery_lag: Duration,
 }
 
-impl Held {
+impl LeaseState {
     /// Whether the lease is still valid by the local clock, but has expired by the leader's clock. This can happen if a
     /// virtual machine's clocks stopped while it was paused.
-    fn has_lapsed_unseen(&self, state_time: Timestamp, now: Instant) -> bool {
-        let runs = self.valid_until.is_some_and(|until| until > now);
+    fn has_expired_at_leader(&self, state_time: Timestamp, now: Instant) -> bool {
+        let is_valid = self.valid_until.is_some_and(|until| until > now);
         let before = self.announced.map(|announced| announced.state_time);
-        runs && before.is_some_and(|before| state_time.since(before).as_duration() >= LAPSED)
+        is_valid && before.is_some_and(|before| state_time.since(before).as_duration() >= LAPSE_THRESHOLD)
     }
 }
 
-impl LeaseKeeper {
+impl LeaseTracker {
     pub(crate) fn new(clock: Arc<dyn Clock>) -> Self {
         Self {
             clock,
-            floor: Arc::new(AtomicU64::new(0)),
-            held: Mutex::default(),
+            state_time_floor: Arc::new(AtomicU64::new(0)),
+            lease_state: Mutex::default(),
             reported: Mutex::default(),
             urgent: Notify::new(),
         }
     }
 
     /// Processes the leader's response to a lease request that was sent at `sent`.
-    pub(crate) fn take(&self, grant: &Grant, sent: Instant) {
+    pub(crate) fn apply_grant(&self, grant: &LeaseGrant, sent: Instant) {
         let now = self.clock.monotonic();
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        held.disk_reserve_reached = grant.disk_reserve_reached.or(held.disk_reserve_reached);
-        held.delivery_lag = grant.delivery_lag;
-        let stood_still = held.has_lapsed_unseen(grant.state_time, now);
+        let mut lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
+        lease_state.disk_reserve_reached = grant.disk_reserve_reached.or(lease_state.disk_reserve_reached);
+        lease_state.delivery_lag = grant.delivery_lag;
+        let expired_at_leader = lease_state.has_expired_at_leader(grant.state_time, now);
         // Advance the announced times from the moment when the response arrived, not from when the request was sent.
         // This node's time is then never ahead of the leader's, so no delivery becomes due early.
-        held.announced = Some(Announced {
+        lease_state.announced = Some(AnnouncedTime {
             state_time: grant.state_time,
             time_of_day: grant.time_of_day,
             at: now,
         });
-        held.levels.push_back((grant.commit, sent));
-        if held.levels.len() > LEVELS {
-            held.levels.pop_front();
+        lease_state.commit_history.push_back((grant.commit, sent));
+        if lease_state.commit_history.len() > COMMIT_HISTORY_LEN {
+            lease_state.commit_history.pop_front();
         }
-        if stood_still {
+        if expired_at_leader {
             tracing::warn!(
                 "this machine's clocks were paused for longer than a lease, as when a virtual machine is \
                  suspended; this node will resume deliveries once it has caught up with the leader"
             );
-            held.valid_until = None;
-            held.catching_up = CatchUp::default();
+            lease_state.valid_until = None;
+            lease_state.catching_up = CatchUpProgress::default();
         }
-        if stood_still || grant.length.is_zero() {
-            held.catching_up.told(grant.commit, now);
+        if expired_at_leader || grant.length.is_zero() {
+            lease_state.catching_up.observe_commit(grant.commit, now);
             return;
         }
-        held.catching_up = CatchUp::default();
+        lease_state.catching_up = CatchUpProgress::default();
         // Our shards may have been reassigned while no lease was held, so apply everything committed so far before
         // starting any attempt.
-        if held.valid_until.is_none_or(|until| until <= now) {
-            held.apply_first = held.apply_first.max(grant.commit);
+        if lease_state.valid_until.is_none_or(|until| until <= now) {
+            lease_state.apply_first = lease_state.apply_first.max(grant.commit);
         }
         let until = sent + grant.length;
-        held.valid_until = Some(held.valid_until.map_or(until, |before| before.max(until)));
+        lease_state.valid_until = Some(lease_state.valid_until.map_or(until, |before| before.max(until)));
     }
 
     /// Whether this node has no lease and must catch up with the log before it gets one. If a node got a lease while it
     /// was still behind, it would be assigned shards that it cannot serve yet.
     pub(crate) fn is_behind(&self, applied: LogIndex) -> bool {
         let now = self.clock.monotonic();
-        let mut held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        let runs = held.valid_until.is_some_and(|until| until > now);
-        !runs && !held.catching_up.is_done(applied, now)
+        let mut lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_valid = lease_state.valid_until.is_some_and(|until| until > now);
+        !is_valid && !lease_state.catching_up.is_done(applied, now)
     }
 
     /// Returns the current view of the lease for a node that has applied up to `applied`.
     pub(crate) fn view(&self, applied: LogIndex, store_generation: u64) -> LeaseView {
-        let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
+        let lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
         LeaseView {
-            valid_until: held.valid_until.filter(|_| applied >= held.apply_first),
+            valid_until: lease_state
+                .valid_until
+                .filter(|_| applied >= lease_state.apply_first),
             store_generation,
-            announced: held.announced,
-            floor: Arc::clone(&self.floor),
+            announced: lease_state.announced,
+            state_time_floor: Arc::clone(&self.state_time_floor),
             clock: Arc::clone(&self.clock),
         }
     }
 
     /// Returns an upper bound on how stale a state at index `applied` is. It finds the last lease response whose commit
     /// index is at most `applied`. The bound is the time since the request for that response was sent.
-    pub(crate) fn age(&self, applied: LogIndex) -> Option<Duration> {
-        let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        let (_, at) = held.levels.iter().rfind(|(commit, _)| *commit <= applied)?;
+    pub(crate) fn max_staleness(&self, applied: LogIndex) -> Option<Duration> {
+        let lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
+        let (_, at) = lease_state
+            .commit_history
+            .iter()
+            .rfind(|(commit, _)| *commit <= applied)?;
         Some(self.clock.monotonic().saturating_duration_since(*at))
     }
 
@@ -266,7 +271,7 @@ impl LeaseKeeper {
         reported.fence = reported.fence.max(fence);
     }
 
-    pub(crate) fn report_work(&self, work: Work) {
+    pub(crate) fn report_work(&self, work: PendingWork) {
         self.reported.lock().unwrap_or_else(PoisonError::into_inner).work = work;
     }
 
@@ -288,26 +293,29 @@ impl LeaseKeeper {
     /// returns whether this node's own disk is below its reserve.
     pub(crate) fn disk_reserve_reached(&self) -> bool {
         let decided = self
-            .held
+            .lease_state
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .disk_reserve_reached;
-        decided.unwrap_or_else(|| self.reported().disk.is_some_and(DiskSpace::is_low))
+        decided.unwrap_or_else(|| self.local_status().disk.is_some_and(DiskSpace::is_low))
     }
 
     /// Returns the delay in starting deliveries that the leader last announced. Returns zero if that announcement is
     /// older than the length of a lease.
     pub(crate) fn delivery_lag(&self) -> Duration {
-        if self.unanswered().is_none_or(|time| time >= LEASE) {
+        if self
+            .time_since_response()
+            .is_none_or(|time| time >= LEASE_DURATION)
+        {
             return Duration::ZERO;
         }
-        self.held
+        self.lease_state
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
             .delivery_lag
     }
 
-    pub(crate) fn leave(&self) {
+    pub(crate) fn report_leaving(&self) {
         let mut reported = self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         // Clear `drained`: a drained node may still get shards if no other node is live, but a stopping node must not.
         (reported.leaving, reported.drained) = (true, false);
@@ -316,7 +324,7 @@ impl LeaseKeeper {
     }
 
     /// Takes this node out of service or returns it to service, and notifies the leader immediately.
-    pub(crate) fn drain(&self, drained: bool) {
+    pub(crate) fn set_drained(&self, drained: bool) {
         self.reported
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -325,21 +333,21 @@ impl LeaseKeeper {
     }
 
     /// Returns the time since a leader with a majority last responded, or `None` if none ever has.
-    pub(crate) fn unanswered(&self) -> Option<Duration> {
-        let held = self.held.lock().unwrap_or_else(PoisonError::into_inner);
-        let announced = held.announced?;
+    pub(crate) fn time_since_response(&self) -> Option<Duration> {
+        let lease_state = self.lease_state.lock().unwrap_or_else(PoisonError::into_inner);
+        let announced = lease_state.announced?;
         Some(self.clock.monotonic().saturating_duration_since(announced.at))
     }
 
-    pub(crate) fn recorded(&self) {
+    pub(crate) fn report_attempts_recorded(&self) {
         self.reported
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .recorded = true;
+            .attempts_recorded = true;
         self.urgent.notify_one();
     }
 
-    pub(crate) fn reported(&self) -> Reported {
+    pub(crate) fn local_status(&self) -> LocalStatus {
         self.reported
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -348,18 +356,18 @@ impl LeaseKeeper {
 }
 
 /// Periodically requests a lease from the current leader until `stop` is cancelled.
-pub(crate) async fn keep_asking(
-    questions: Arc<LeaderClient>,
-    keeper: Arc<LeaseKeeper>,
-    state: OwnState,
-    (boot, build): (BootId, Option<Build>),
+pub(crate) async fn run_renewal_loop(
+    leader_client: Arc<LeaderClient>,
+    tracker: Arc<LeaseTracker>,
+    state: LocalState,
+    (boot, build): (BootId, Option<BuildInfo>),
     clock: Arc<dyn Clock>,
-    mut leader: watch::Receiver<Option<LeaderSeen>>,
+    mut leader: watch::Receiver<Option<KnownLeader>>,
     stop: CancellationToken,
 ) {
     let mut tick = tokio::time::interval(LEASE_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut unanswered_since = None;
+    let mut failing_since = None;
     // The commit index that this node must apply before it can get a lease, if it is behind.
     let mut level = None;
     loop {
@@ -367,14 +375,14 @@ pub(crate) async fn keep_asking(
             _ = tick.tick() => {}
             // Send a request to a new leader immediately.
             Ok(()) = leader.changed() => {}
-            () = keeper.urgent.notified() => {}
+            () = tracker.urgent.notified() => {}
             // Send a lease request as soon as this node has caught up.
             Ok(()) = state.await_applied(level.unwrap_or_default(), LEASE_INTERVAL), if level.is_some() => {}
             () = stop.cancelled() => return,
         }
         level = None;
-        let reported = keeper.reported();
-        let applied = state.applied();
+        let reported = tracker.local_status();
+        let applied = state.applied_index();
         let report = MemberReport {
             boot,
             applied,
@@ -385,8 +393,8 @@ pub(crate) async fn keep_asking(
             leaving: reported.leaving || reported.drained,
             // A drained node without shards has recorded all its attempts, because a shard is released only after its
             // attempts are recorded.
-            recorded: reported.recorded || (reported.drained && reported.work.shards == 0),
-            behind: keeper.is_behind(applied),
+            attempts_recorded: reported.attempts_recorded || (reported.drained && reported.work.shards == 0),
+            behind: tracker.is_behind(applied),
             drained: reported.drained,
             disk: reported.disk,
             build: build.clone(),
@@ -396,8 +404,8 @@ pub(crate) async fn keep_asking(
         // Order: read the clock before sending the request. The lease is measured from this time, so a later reading
         // could make it last longer here than on the leader.
         let sent = clock.monotonic();
-        let answer = tokio::select! {
-            answer = questions.lease(&report) => answer,
+        let response = tokio::select! {
+            response = leader_client.request_lease(&report) => response,
             // Abandon the request and send a new one, because the leader has changed.
             Ok(()) = leader.changed() => {
                 tick.reset_immediately();
@@ -405,22 +413,22 @@ pub(crate) async fn keep_asking(
             }
             () = stop.cancelled() => return,
         };
-        match answer {
+        match response {
             Ok(grant) => {
-                unanswered_since = None;
-                keeper.take(&grant, sent);
+                failing_since = None;
+                tracker.apply_grant(&grant, sent);
                 // If the lease was withheld because this node is behind, request it again as soon as the commit index
                 // is applied. If it was withheld for another reason, an early request would not help.
                 level = (report.behind && grant.length.is_zero()).then_some(grant.commit);
             }
-            Err(ReadError::Removed) => questions.be_removed(),
+            Err(ReadError::Removed) => leader_client.signal_removed(),
             Err(error) => {
                 tracing::debug!(%error, "failed to obtain a lease from the leader");
-                let since = *unanswered_since.get_or_insert(sent);
-                if sent.saturating_duration_since(since) >= UNANSWERED {
-                    unanswered_since = None;
-                    if questions.is_removed(&report).await {
-                        questions.be_removed();
+                let since = *failing_since.get_or_insert(sent);
+                if sent.saturating_duration_since(since) >= REMOVAL_CHECK_AFTER {
+                    failing_since = None;
+                    if leader_client.is_removed(&report).await {
+                        leader_client.signal_removed();
                     }
                 }
             }

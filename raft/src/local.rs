@@ -15,45 +15,45 @@ use bincode::{Decode, Encode};
 use pushrail_model::format;
 use pushrail_model::ids::{BootId, NodeId};
 
-use crate::error::{RECOVERY, REMOVED, StartError, fitting, in_full};
-use crate::log::origin::Origin;
-use crate::log::seal::Seals;
+use crate::error::{RECOVERY_ADVICE, REMOVED_ADVICE, StartError, format_error_chain, version_advice};
+use crate::log::origin::LogOrigin;
+use crate::log::seal::ChecksumFile;
 use crate::log::watermark::Watermark;
 
 pub(crate) mod offline;
 
 /// The subdirectory in which a single node keeps its keys and certificates. This crate never reads or changes it.
-pub const SECRETS: &str = "secrets";
+pub const SECRETS_DIR: &str = "secrets";
 
-const LOCK: &str = "LOCK";
-const IDENTITY: &str = "identity";
+const LOCK_FILE: &str = "LOCK";
+const IDENTITY_FILE: &str = "identity";
 /// A marker file that exists once the cluster has removed the node. It contains an explanation for operators.
 const REMOVED_FILE: &str = "removed";
 /// A marker file that is created when this node's state has diverged from the majority's state, or when the directory
 /// turns out to be an outdated copy. The file contains the reason.
 const DIVERGED_FILE: &str = "diverged";
 /// The files and subdirectories that every data directory contains in addition to the identity file.
-const OURS: [&str; 3] = ["log", "watermark", "state"];
+const REQUIRED_ENTRIES: [&str; 3] = ["log", "watermark", "state"];
 /// The version of the `identity` file while the cluster uses the first data format. Each later format increments the
 /// version, so that a binary that does not know the format rejects the directory.
 const FIRST_VERSION: u8 = 3;
-const VERSION: u8 = version_for(format::NEWEST);
+const VERSION: u8 = identity_version_for_format(format::NEWEST);
 /// The size limit of the identity record, far above its actual size.
 const RECORD_BYTES_MAX: usize = 4096;
 
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-struct Identity {
+struct DirIdentity {
     node: u64,
     /// The cluster ID, known once this node has applied the cluster's first command.
     cluster: Option<u128>,
     /// The boot number of the most recent node start, even if that start failed before it opened the log.
     boot: u64,
     /// The boot number of the last start that opened the log and the state.
-    completed: u64,
+    completed_boot: u64,
     /// Whether the log and the state have been created.
     complete: bool,
     /// Whether the node takes part in elections.
-    votes: bool,
+    can_vote: bool,
     /// A random ID generated when the directory was created. It is also written to the log's files, to tie them to this
     /// directory.
     origin: u64,
@@ -63,11 +63,11 @@ struct Identity {
 #[derive(Debug)]
 pub(crate) struct DataDir {
     root: PathBuf,
-    identity: Identity,
+    identity: DirIdentity,
     /// The version of the `identity` file.
     version: u8,
     /// The directory ID and boot numbers that the log's files must match at this start.
-    origin: Origin,
+    origin: LogOrigin,
     /// The lock is held until this value is dropped. The operating system releases it even if the process is killed.
     _lock: File,
 }
@@ -80,23 +80,23 @@ impl DataDir {
             path: root.to_path_buf(),
             source,
         };
-        let refuse = |why: String| StartError::Refused {
+        let reject = |reason: String| StartError::Rejected {
             path: root.to_path_buf(),
-            why,
+            reason,
         };
-        let damaged = |why: String| StartError::Damaged {
+        let damaged = |reason: String| StartError::Damaged {
             path: root.to_path_buf(),
-            why,
+            reason,
         };
         // Check for an unrelated directory before writing anything, so that not even the lock file is created in it.
-        let foreign = || match first_foreign(root).map_err(io)? {
-            Some(_) if root.join(IDENTITY).exists() => Ok(()),
+        let foreign = || match find_foreign_file(root).map_err(io)? {
+            Some(_) if root.join(IDENTITY_FILE).exists() => Ok(()),
             // Only a Pushrail data directory has all these entries.
-            Some(_) if OURS.iter().all(|name| root.join(name).exists()) => {
-                Err(damaged(format!("its file `{IDENTITY}` is missing; {RECOVERY}")))
-            }
-            Some(foreign) => Err(refuse(format!(
-                "it contains `{foreign}` but no file `{IDENTITY}`, so its owner is unknown and it may not be a \
+            Some(_) if REQUIRED_ENTRIES.iter().all(|name| root.join(name).exists()) => Err(damaged(format!(
+                "its file `{IDENTITY_FILE}` is missing; {RECOVERY_ADVICE}"
+            ))),
+            Some(foreign) => Err(reject(format!(
+                "it contains `{foreign}` but no file `{IDENTITY_FILE}`, so its owner is unknown and it may not be a \
                  Pushrail data directory; use an empty directory"
             ))),
             None => Ok(()),
@@ -112,23 +112,25 @@ impl DataDir {
             .write(true)
             .create(true)
             .truncate(false)
-            .open(root.join(LOCK))
+            .open(root.join(LOCK_FILE))
             .map_err(io)?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
-                return Err(refuse(
+                return Err(reject(
                     "another process is using it; stop that process first".into(),
                 ));
             }
             Err(TryLockError::Error(source)) => return Err(io(source)),
         }
-        let (version, found) = match read(&root.join(IDENTITY)) {
+        let (version, found) = match read_identity(&root.join(IDENTITY_FILE)) {
             Ok(found) => found.map_err(|unreadable| match unreadable {
-                Unreadable::Damaged(why) => damaged(format!("its file `{IDENTITY}` {why}; {RECOVERY}")),
-                Unreadable::Version(version) => StartError::Version {
+                IdentityError::Damaged(reason) => {
+                    damaged(format!("its file `{IDENTITY_FILE}` {reason}; {RECOVERY_ADVICE}"))
+                }
+                IdentityError::Version(version) => StartError::Version {
                     path: root.to_path_buf(),
-                    why: format!("its file `{IDENTITY}` {}", fitting(version, VERSION)),
+                    reason: format!("its file `{IDENTITY_FILE}` {}", version_advice(version, VERSION)),
                 },
             })?,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -138,8 +140,8 @@ impl DataDir {
             Err(source) => return Err(io(source)),
         };
         if found.node != node.0 {
-            return Err(refuse(format!(
-                "according to its file `{IDENTITY}`, it belongs to node {}, but this is node {node}",
+            return Err(reject(format!(
+                "according to its file `{IDENTITY_FILE}`, it belongs to node {}, but this is node {node}",
                 found.node
             )));
         }
@@ -148,20 +150,20 @@ impl DataDir {
                 path: root.to_path_buf(),
             });
         }
-        if let Ok(why) = fs::read_to_string(root.join(DIVERGED_FILE)) {
-            return Err(damaged(format!("{}; {RECOVERY}", why.trim())));
+        if let Ok(reason) = fs::read_to_string(root.join(DIVERGED_FILE)) {
+            return Err(damaged(format!("{}; {RECOVERY_ADVICE}", reason.trim())));
         }
         if !found.complete {
-            return Err(refuse(
+            return Err(reject(
                 "its creation was interrupted, so it contains no data; delete it and start again".into(),
             ));
         }
         let dir = Self {
             root: root.to_path_buf(),
-            origin: Origin {
+            origin: LogOrigin {
                 directory: found.origin,
-                completed: found.completed,
-                begun: found.boot,
+                completed_boot: found.completed_boot,
+                previous_boot: found.boot,
                 now: found.boot + 1,
             },
             identity: found,
@@ -169,15 +171,15 @@ impl DataDir {
             _lock: lock,
         };
         let parts = [
-            dir.log(),
-            dir.watermark(),
-            dir.seals(),
-            dir.state(),
-            dir.snapshots(),
+            dir.log_path(),
+            dir.watermark_path(),
+            dir.seals_path(),
+            dir.state_path(),
+            dir.snapshots_path(),
         ];
         if let Some(missing) = parts.iter().find(|part| !part.exists()) {
             return Err(damaged(format!(
-                "{} is missing; put it back if you can; otherwise, {RECOVERY}",
+                "{} is missing; put it back if you can; otherwise, {RECOVERY_ADVICE}",
                 missing.display()
             )));
         }
@@ -189,42 +191,42 @@ impl DataDir {
     /// Order: call this only after verifying that the log belongs to this directory. That verification accepts log
     /// files whose boot number is at most the saved one. If the new number were saved first, it would accept log files
     /// that it should reject.
-    pub(crate) fn begin(&mut self) -> Result<(), StartError> {
+    pub(crate) fn record_boot(&mut self) -> Result<(), StartError> {
         self.identity.boot = self.origin.now;
-        self.save()
+        self.save_identity()
     }
 
     /// Performs the first of the two steps that create a data directory: writes an identity record marked as
     /// incomplete, then creates the other files.
     fn create(root: &Path, node: NodeId, lock: File) -> Result<Self, StartError> {
-        let (boot, directory) = (first_boot(), rand::random());
+        let (boot, directory) = (initial_boot_number(), rand::random());
         let dir = Self {
             root: root.to_path_buf(),
-            identity: Identity {
+            identity: DirIdentity {
                 node: node.0,
                 cluster: None,
                 boot,
-                completed: boot,
+                completed_boot: boot,
                 complete: false,
-                votes: false,
+                can_vote: false,
                 origin: directory,
             },
             version: FIRST_VERSION,
-            origin: Origin {
+            origin: LogOrigin {
                 directory,
-                completed: boot,
-                begun: boot,
+                completed_boot: boot,
+                previous_boot: boot,
                 now: boot,
             },
             _lock: lock,
         };
-        dir.save()?;
-        let make = || {
-            for part in [dir.log(), dir.state(), dir.snapshots()] {
+        dir.save_identity()?;
+        let create_files = || {
+            for part in [dir.log_path(), dir.state_path(), dir.snapshots_path()] {
                 fs::create_dir_all(part)?;
             }
-            Watermark::create(&dir.watermark(), &dir.origin()).map_err(io::Error::other)?;
-            Seals::create(&dir.seals(), &dir.origin())?;
+            Watermark::create(&dir.watermark_path(), &dir.origin()).map_err(io::Error::other)?;
+            ChecksumFile::create(&dir.seals_path(), &dir.origin())?;
             File::open(root)?.sync_all()?;
             // Sync the parent directory too, so that the entry for the new directory survives a power failure.
             match root.parent() {
@@ -232,20 +234,20 @@ impl DataDir {
                 Some(_) | None => Ok(()),
             }
         };
-        make().map_err(|source| dir.failed(source))?;
+        create_files().map_err(|source| dir.directory_error(source))?;
         Ok(dir)
     }
 
     /// Marks the directory as completely created and this start as successful. Call this once the log and the state are
     /// open. From now on, copies of the log from earlier starts are rejected.
-    pub(crate) fn complete(&mut self) -> Result<(), StartError> {
+    pub(crate) fn mark_complete(&mut self) -> Result<(), StartError> {
         self.identity.complete = true;
-        self.identity.completed = self.identity.boot;
-        self.save()
+        self.identity.completed_boot = self.identity.boot;
+        self.save_identity()
     }
 
     /// Returns the directory ID and boot numbers that the log's files must match.
-    pub(crate) fn origin(&self) -> Origin {
+    pub(crate) fn origin(&self) -> LogOrigin {
         self.origin
     }
 
@@ -265,55 +267,55 @@ impl DataDir {
     }
 
     /// Records the ID of this node's cluster. It can never change.
-    pub(crate) fn join(&mut self, cluster: u128) -> Result<(), StartError> {
+    pub(crate) fn set_cluster_id(&mut self, cluster: u128) -> Result<(), StartError> {
         match self.identity.cluster {
             Some(known) if known == cluster => Ok(()),
-            Some(known) => Err(StartError::Refused {
+            Some(known) => Err(StartError::Rejected {
                 path: self.root.clone(),
-                why: format!(
+                reason: format!(
                     "it belongs to cluster {known:032x}, but the state stored in it belongs to cluster \
                      {cluster:032x}"
                 ),
             }),
             None => {
                 self.identity.cluster = Some(cluster);
-                self.save()
+                self.save_identity()
             }
         }
     }
 
     /// Records that the cluster uses data format `format`, so that older binaries reject the directory from now on.
-    pub(crate) fn raise(&mut self, format: u32) -> Result<(), StartError> {
-        if self.version >= version_for(format) {
+    pub(crate) fn raise_format(&mut self, format: u32) -> Result<(), StartError> {
+        if self.version >= identity_version_for_format(format) {
             return Ok(());
         }
-        self.version = version_for(format);
-        self.save()
+        self.version = identity_version_for_format(format);
+        self.save_identity()
     }
 
     /// Whether this node takes part in elections. It does if it founded the cluster or has ever caught up with a
     /// leader.
-    pub(crate) fn votes(&self) -> bool {
-        self.identity.votes
+    pub(crate) fn can_vote(&self) -> bool {
+        self.identity.can_vote
     }
 
     /// Records that this node takes part in elections.
     pub(crate) fn allow_voting(&mut self) -> Result<(), StartError> {
-        if self.identity.votes {
+        if self.identity.can_vote {
             return Ok(());
         }
-        self.identity.votes = true;
-        self.save()
+        self.identity.can_vote = true;
+        self.save_identity()
     }
 
     /// Records that the cluster has removed this node, so that it never starts on this directory again.
-    pub(crate) fn retire(&mut self) -> Result<(), StartError> {
-        self.mark(REMOVED_FILE, REMOVED)
+    pub(crate) fn mark_removed(&mut self) -> Result<(), StartError> {
+        self.write_marker_file(REMOVED_FILE, REMOVED_ADVICE)
     }
 
     /// Records that the state has diverged from the majority's, so that the node never starts on this directory again.
-    pub(crate) fn mark_diverged(&self, why: &str) -> Result<(), StartError> {
-        self.mark(DIVERGED_FILE, why)
+    pub(crate) fn mark_diverged(&self, reason: &str) -> Result<(), StartError> {
+        self.write_marker_file(DIVERGED_FILE, reason)
     }
 
     /// Returns the node that owns the directory.
@@ -321,7 +323,7 @@ impl DataDir {
         NodeId(self.identity.node)
     }
 
-    fn mark(&self, name: &str, text: &str) -> Result<(), StartError> {
+    fn write_marker_file(&self, name: &str, text: &str) -> Result<(), StartError> {
         let path = self.root.join(name);
         // Do not rewrite an existing marker file. Rewriting would truncate it first, and the file would be left empty
         // if the process exited at that moment.
@@ -334,7 +336,7 @@ impl DataDir {
             file.sync_all()?;
             File::open(&self.root)?.sync_all()
         };
-        write().map_err(|source| self.failed(source))
+        write().map_err(|source| self.directory_error(source))
     }
 
     /// Returns the path of the data directory.
@@ -343,35 +345,36 @@ impl DataDir {
     }
 
     /// Returns the path of the log directory.
-    pub(crate) fn log(&self) -> PathBuf {
+    pub(crate) fn log_path(&self) -> PathBuf {
         self.root.join("log")
     }
 
     /// Returns the path of the log's watermark file.
-    pub(crate) fn watermark(&self) -> PathBuf {
+    pub(crate) fn watermark_path(&self) -> PathBuf {
         self.root.join("watermark")
     }
 
     /// Returns the path of the file that stores the checksums of the full log files.
-    pub(crate) fn seals(&self) -> PathBuf {
+    pub(crate) fn seals_path(&self) -> PathBuf {
         self.root.join("seals")
     }
 
     /// Returns the path of the state directory.
-    pub(crate) fn state(&self) -> PathBuf {
+    pub(crate) fn state_path(&self) -> PathBuf {
         self.root.join("state")
     }
 
     /// Returns the path of the snapshot directory.
-    pub(crate) fn snapshots(&self) -> PathBuf {
+    pub(crate) fn snapshots_path(&self) -> PathBuf {
         self.root.join("snapshots")
     }
 
-    fn save(&self) -> Result<(), StartError> {
-        write(&self.root, IDENTITY, self.version, &self.identity).map_err(|source| self.failed(source))
+    fn save_identity(&self) -> Result<(), StartError> {
+        write_identity(&self.root, IDENTITY_FILE, self.version, &self.identity)
+            .map_err(|source| self.directory_error(source))
     }
 
-    fn failed(&self, source: io::Error) -> StartError {
+    fn directory_error(&self, source: io::Error) -> StartError {
         StartError::Directory {
             path: self.root.clone(),
             source,
@@ -384,31 +387,31 @@ impl DataDir {
 /// The cluster recognizes an outdated copy by its low boot number. Each start increases that number, so without the
 /// marker the cluster would accept the copy after enough restarts.
 pub(crate) fn mark_outdated(dir: &Mutex<Option<DataDir>>, evidence: &str) -> String {
-    let why = format!(
+    let reason = format!(
         "the directory is an outdated copy, and lacks data that this node has acknowledged ({evidence})"
     );
     let dir = dir.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(Err(error)) = dir.as_ref().map(|dir| dir.mark_diverged(&why)) {
+    if let Some(Err(error)) = dir.as_ref().map(|dir| dir.mark_diverged(&reason)) {
         tracing::error!(
-            error = in_full(&error),
+            error = format_error_chain(&error),
             "the data directory is an outdated copy, but could not be marked as outdated; without the mark, the \
              cluster may wrongly accept it after repeated restarts"
         );
     }
-    why
+    reason
 }
 
 /// Returns the first boot number of a new directory, derived from the current time. An earlier node may have used the
 /// same node ID. The new number must exceed that node's boot numbers, or the cluster would ignore this node as an
 /// outdated process.
-fn first_boot() -> u64 {
+fn initial_boot_number() -> u64 {
     let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     since.as_secs().max(1)
 }
 
 /// Returns the name of an unexpected file in `root`, if there is one. The lock file, a half-written identity file, a
 /// single node's secrets and `lost+found` are expected.
-fn first_foreign(root: &Path) -> io::Result<Option<String>> {
+fn find_foreign_file(root: &Path) -> io::Result<Option<String>> {
     let entries = match fs::read_dir(root) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -416,8 +419,8 @@ fn first_foreign(root: &Path) -> io::Result<Option<String>> {
     };
     for entry in entries {
         let name = entry?.file_name();
-        let half_written = format!("{IDENTITY}.new");
-        if name != LOCK && name != SECRETS && name != "lost+found" && name != half_written.as_str() {
+        let half_written = format!("{IDENTITY_FILE}.new");
+        if name != LOCK_FILE && name != SECRETS_DIR && name != "lost+found" && name != half_written.as_str() {
             return Ok(Some(name.to_string_lossy().into_owned()));
         }
     }
@@ -425,7 +428,7 @@ fn first_foreign(root: &Path) -> io::Result<Option<String>> {
 }
 
 /// Atomically writes the version, the record and a checksum.
-fn write(root: &Path, name: &str, version: u8, record: &Identity) -> io::Result<()> {
+fn write_identity(root: &Path, name: &str, version: u8, record: &DirIdentity) -> io::Result<()> {
     let mut bytes = vec![version];
     bytes.extend(bincode::encode_to_vec(record, bincode::config::standard()).map_err(io::Error::other)?);
     let sum = crc32c::crc32c(&bytes);
@@ -440,19 +443,19 @@ fn write(root: &Path, name: &str, version: u8, record: &Identity) -> io::Result<
 
 /// The reason that an identity record cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Unreadable {
+enum IdentityError {
     /// The record is corrupt. Contains a description.
     Damaged(String),
     /// The record has a version that this binary does not support.
     Version(u8),
 }
 
-fn read(path: &Path) -> io::Result<Result<(u8, Identity), Unreadable>> {
+fn read_identity(path: &Path) -> io::Result<Result<(u8, DirIdentity), IdentityError>> {
     let bytes = fs::read(path)?;
-    Ok(parse(&bytes))
+    Ok(parse_identity(&bytes))
 }
 
-const fn version_for(format: u32) -> u8 {
+const fn identity_version_for_format(format: u32) -> u8 {
     match format {
         ..=format::FORMAT_V1 => FIRST_VERSION,
         format::FORMAT_V2 => FIRST_VERSION + 1,
@@ -461,20 +464,20 @@ const fn version_for(format: u32) -> u8 {
 }
 
 /// Parses an identity file into its version and record.
-fn parse(bytes: &[u8]) -> Result<(u8, Identity), Unreadable> {
+fn parse_identity(bytes: &[u8]) -> Result<(u8, DirIdentity), IdentityError> {
     // One checksum covers the whole small file, so the error reports the whole byte range.
-    let damaged = || Unreadable::Damaged(format!("is damaged in bytes 0 to {}", bytes.len()));
+    let damaged = || IdentityError::Damaged(format!("is damaged in bytes 0 to {}", bytes.len()));
     let (checked, sum) = bytes.split_last_chunk::<4>().ok_or_else(damaged)?;
     if crc32c::crc32c(checked) != u32::from_le_bytes(*sum) || checked.len() > RECORD_BYTES_MAX {
         return Err(damaged());
     }
     let (&version, record) = checked.split_first().ok_or_else(damaged)?;
     if !(FIRST_VERSION..=VERSION).contains(&version) {
-        return Err(Unreadable::Version(version));
+        return Err(IdentityError::Version(version));
     }
     let decoded = bincode::decode_from_slice(record, bincode::config::standard());
-    let (identity, read): (Identity, usize) =
-        decoded.map_err(|error| Unreadable::Damaged(format!("cannot be read ({error})")))?;
+    let (identity, read): (DirIdentity, usize) =
+        decoded.map_err(|error| IdentityError::Damaged(format!("cannot be read ({error})")))?;
     if read != record.len() {
         return Err(damaged());
     }

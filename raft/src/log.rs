@@ -1,8 +1,8 @@
 //! The Raft log on disk: its format, group commit and integrity checks.
 
 pub(crate) mod check;
+pub(crate) mod divergence;
 pub(crate) mod flush;
-pub(crate) mod history;
 pub(crate) mod origin;
 pub(crate) mod read;
 pub(crate) mod record;

@@ -1,7 +1,7 @@
 //! Forms a cluster and reads its membership. `steward.rs` changes the membership.
 
 pub(crate) mod bootstrap;
-pub(crate) mod steward;
+pub(crate) mod reconciler;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,23 +18,26 @@ use crate::state::machine::{Raft, StateMachine};
 use crate::types::{NodeAddresses, StoredMembership, TypeConfig};
 
 /// Initializes the cluster with these members. Does nothing if it already has the same members.
-pub(crate) async fn form(raft: &Raft, members: &BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
-    let wanted: BTreeMap<u64, NodeAddresses> = members
+pub(crate) async fn initialize_cluster(
+    raft: &Raft,
+    members: &BTreeMap<NodeId, NodeAddresses>,
+) -> Result<(), InitError> {
+    let desired: BTreeMap<u64, NodeAddresses> = members
         .iter()
         .map(|(node, addresses)| (node.0, addresses.clone()))
         .collect();
-    match raft.initialize(wanted.clone()).await {
+    match raft.initialize(desired.clone()).await {
         Ok(()) => Ok(()),
         Err(RaftError::APIError(InitializeError::NotInMembers(_))) => Err(InitError::Members(
             "the node that received the request is not among the members".to_owned(),
         )),
         Err(RaftError::APIError(InitializeError::NotAllowed(_))) => {
             // A node also counts as initialized if it is a follower in a cluster that another node formed.
-            let now = present(raft);
+            let now = effective_membership(raft);
             let same = now
                 .nodes()
                 .map(|(node, addresses)| (*node, addresses.clone()))
-                .eq(wanted);
+                .eq(desired);
             if same {
                 Ok(())
             } else {
@@ -47,19 +50,19 @@ pub(crate) async fn form(raft: &Raft, members: &BTreeMap<NodeId, NodeAddresses>)
 
 /// Returns all members and their addresses, as known to this node.
 pub(crate) fn members(raft: &Raft) -> Vec<(NodeId, NodeAddresses)> {
-    let now = present(raft);
+    let now = effective_membership(raft);
     now.nodes()
         .map(|(node, addresses)| (NodeId(*node), addresses.clone()))
         .collect()
 }
 
 /// Returns the effective membership, which may not be committed yet.
-pub(crate) fn present(raft: &Raft) -> Arc<StoredMembership> {
+pub(crate) fn effective_membership(raft: &Raft) -> Arc<StoredMembership> {
     Arc::clone(&raft.metrics().borrow_watched().membership_config)
 }
 
 /// Returns the latest membership in the state or the log, for use before the Raft core starts.
-pub(crate) async fn last_known(
+pub(crate) async fn load_last_membership(
     log: &mut LogStore,
     machine: &mut StateMachine,
 ) -> Result<StoredMembership, StorageError<TypeConfig>> {
@@ -68,7 +71,7 @@ pub(crate) async fn last_known(
 }
 
 /// Checks that there is at least one member and that each has a unique peer address.
-pub(crate) fn check(members: &BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
+pub(crate) fn validate_members(members: &BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
     if members.is_empty() {
         return Err(InitError::Members(
             "a cluster needs at least one member".to_owned(),

@@ -13,22 +13,22 @@ use tokio::sync::watch;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::error::{Cause, Failure, REMOVED, StartError, in_full};
-use crate::lease::LeaseKeeper;
+use crate::error::{FailureCause, FatalError, REMOVED_ADVICE, StartError, format_error_chain};
+use crate::lease::LeaseTracker;
 use crate::lease::table::LeaseTable;
 use crate::local::{DataDir, mark_outdated};
 use crate::log::store::LogStore;
 use crate::metrics;
-use crate::peer::connections::Peers;
-use crate::propose::transport::LeaderSeen;
-use crate::state::own::OwnState;
-use crate::supervisor::tell_first;
+use crate::peer::connections::PeerRegistry;
+use crate::propose::transport::KnownLeader;
+use crate::state::local::LocalState;
+use crate::supervisor::report_first_failure;
 use crate::time::clock::Clock;
-use crate::time::timekeeper::Timekeeper;
+use crate::time::leader_clock::LeaderClock;
 use crate::types::TypeConfig;
 
 /// The interval at which metrics are sampled and the Raft core's health is checked.
-const SAMPLE: Duration = Duration::from_millis(200);
+const SAMPLE_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The cluster's ID, its data format or the right to vote could not be recorded in the data directory.
 #[derive(Debug, thiserror::Error)]
@@ -41,38 +41,39 @@ enum JoinError {
 
 /// The components that the monitoring tasks observe and notify.
 #[derive(Clone)]
-pub(crate) struct Watcher {
-    pub(crate) state: OwnState,
+pub(crate) struct RaftMonitor {
+    pub(crate) state: LocalState,
     pub(crate) log: LogStore,
     pub(crate) lease_table: Arc<LeaseTable>,
-    pub(crate) time: Arc<Timekeeper>,
+    pub(crate) time: Arc<LeaderClock>,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) peers: Arc<Peers>,
-    pub(crate) lease: Arc<LeaseKeeper>,
+    pub(crate) peers: Arc<PeerRegistry>,
+    pub(crate) lease: Arc<LeaseTracker>,
     pub(crate) dir: Arc<Mutex<Option<DataDir>>>,
-    pub(crate) failed: watch::Sender<Option<Failure>>,
+    pub(crate) failed: watch::Sender<Option<FatalError>>,
     pub(crate) stop: CancellationToken,
 }
 
-impl Watcher {
+impl RaftMonitor {
     /// Tracks leadership changes until the Raft core stops.
-    pub(crate) async fn leadership(self, seen: watch::Sender<Option<LeaderSeen>>) {
+    pub(crate) async fn track_leadership(self, seen: watch::Sender<Option<KnownLeader>>) {
         let mut server = self.state.raft().server_metrics();
         loop {
-            let present = server.borrow_watched().clone();
-            if present.state == ServerState::Leader {
+            let current = server.borrow_watched().clone();
+            if current.state == ServerState::Leader {
                 self.lease_table
-                    .lead(present.vote.leader_id.term, self.clock.monotonic());
-                let voters = present.membership_config.voter_ids().map(NodeId);
-                self.time.lead(present.vote.leader_id.term, voters.collect());
+                    .become_leader(current.vote.leader_id.term, self.clock.monotonic());
+                let voters = current.membership_config.voter_ids().map(NodeId);
+                self.time
+                    .become_leader(current.vote.leader_id.term, voters.collect());
             } else {
                 self.lease_table.resign();
                 self.time.resign();
             }
-            let members = present.membership_config.nodes();
-            let places = members.map(|(node, addresses)| (NodeId(*node), addresses.peer.clone()));
-            self.peers.locate(places.collect());
-            let leader = leader_of(&present);
+            let members = current.membership_config.nodes();
+            let peer_addresses = members.map(|(node, addresses)| (NodeId(*node), addresses.peer.clone()));
+            self.peers.set_addresses(peer_addresses.collect());
+            let leader = leader_from_metrics(&current);
             seen.send_if_modified(|before| {
                 let moved = *before != leader;
                 if moved {
@@ -81,7 +82,7 @@ impl Watcher {
                     }
                     tracing::info!(
                         leader = ?leader.as_ref().map(|leader| leader.node.0),
-                        term = present.vote.leader_id.term,
+                        term = current.vote.leader_id.term,
                         "leader changed"
                     );
                     before.clone_from(&leader);
@@ -91,7 +92,7 @@ impl Watcher {
             if server.changed().await.is_err() {
                 self.lease_table.resign();
                 self.time.resign();
-                self.fail(Failure::internal("the consensus core has stopped"));
+                self.report_failure(FatalError::internal("the consensus core has stopped"));
                 return;
             }
         }
@@ -99,24 +100,24 @@ impl Watcher {
 
     /// Reports a fatal error, unless one was already reported. A failure of the log or the state takes precedence over
     /// the Raft core's error.
-    fn fail(&self, failure: Failure) {
+    fn report_failure(&self, failure: FatalError) {
         if self.stop.is_cancelled() {
             return;
         }
-        let deeper = self.log.failure().borrow().clone();
-        let deeper = deeper.or_else(|| self.state.failure().borrow().clone());
-        let failure = deeper.unwrap_or(failure);
-        tell_first(&self.failed, failure);
+        let root_cause = self.log.watch_failure().borrow().clone();
+        let root_cause = root_cause.or_else(|| self.state.watch_failure().borrow().clone());
+        let failure = root_cause.unwrap_or(failure);
+        report_first_failure(&self.failed, failure);
     }
 
     /// Periodically updates the metrics, records the cluster ID once the state has it, and reports fatal errors.
-    pub(crate) async fn pulse(self) {
-        let mut tick = tokio::time::interval(SAMPLE);
+    pub(crate) async fn run_health_loop(self) {
+        let mut tick = tokio::time::interval(SAMPLE_INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut failure = self.state.failure();
-        let mut log_failure = self.log.failure();
-        let mut progress = self.state.progress();
-        let mut named = false;
+        let mut failure = self.state.watch_failure();
+        let mut log_failure = self.log.watch_failure();
+        let mut progress = self.state.watch_progress();
+        let mut cluster_recorded = false;
         loop {
             tokio::select! {
                 _ = tick.tick() => {}
@@ -124,38 +125,38 @@ impl Watcher {
                 Ok(()) = log_failure.changed() => {}
                 // Until the cluster ID is known, look for it after each applied entry. One of the log's first entries
                 // sets it.
-                Ok(()) = progress.changed(), if !named => {}
+                Ok(()) = progress.changed(), if !cluster_recorded => {}
                 () = self.stop.cancelled() => return,
             }
             let core = self.state.raft().metrics().borrow_watched().clone();
             let known = log_failure.borrow_and_update().clone();
             if let Some(failure) = known.or_else(|| failure.borrow_and_update().clone()) {
-                self.fail(failure);
+                self.report_failure(failure);
                 return;
             }
             if let Err(fatal) = &core.running_state {
-                self.fail(Failure::internal(fatal.to_string()));
+                self.report_failure(FatalError::internal(fatal.to_string()));
                 return;
             }
             if self.peers.is_removed() {
-                self.fail(self.removed());
+                self.report_failure(self.record_removal());
                 return;
             }
-            if let Some(why) = self.peers.superseded() {
-                self.fail(Failure {
-                    cause: Cause::Outdated,
-                    why: mark_outdated(&self.dir, why),
+            if let Some(reason) = self.peers.superseded_reason() {
+                self.report_failure(FatalError {
+                    cause: FailureCause::Outdated,
+                    reason: mark_outdated(&self.dir, reason),
                 });
                 return;
             }
-            if let Some(why) = self.misplaced(&core) {
-                self.fail(Failure::other(why));
+            if let Some(reason) = self.detect_wrong_cluster(&core) {
+                self.report_failure(FatalError::other(reason));
                 return;
             }
-            match self.join() {
-                Ok(joined) => named = joined,
+            match self.record_cluster_membership() {
+                Ok(joined) => cluster_recorded = joined,
                 Err(error) => {
-                    self.fail(Failure::other(error.to_string()));
+                    self.report_failure(FatalError::other(error.to_string()));
                     return;
                 }
             }
@@ -164,26 +165,26 @@ impl Watcher {
     }
 
     /// Records this node's removal in the data directory, and then returns the failure to report.
-    fn removed(&self) -> Failure {
+    fn record_removal(&self) -> FatalError {
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
-        match dir.as_mut().map(DataDir::retire).transpose() {
-            Ok(_) => Failure {
-                cause: Cause::Removed,
-                why: REMOVED.to_owned(),
+        match dir.as_mut().map(DataDir::mark_removed).transpose() {
+            Ok(_) => FatalError {
+                cause: FailureCause::Removed,
+                reason: REMOVED_ADVICE.to_owned(),
             },
-            Err(error) => Failure::other(in_full(&error)),
+            Err(error) => FatalError::other(format_error_chain(&error)),
         }
     }
 
     /// Returns an error message if nodes of a different cluster respond at the addresses of all other members. This
     /// node can then never reach its own cluster.
-    fn misplaced(&self, core: &RaftMetrics<TypeConfig>) -> Option<String> {
+    fn detect_wrong_cluster(&self, core: &RaftMetrics<TypeConfig>) -> Option<String> {
         let members = core.membership_config.membership().nodes();
         let others: Vec<NodeId> = members
             .map(|(node, _)| NodeId(*node))
-            .filter(|node| *node != self.peers.me())
+            .filter(|node| *node != self.peers.local_id())
             .collect();
-        let theirs = self.peers.stranger_to(&others)?;
+        let theirs = self.peers.detect_foreign_cluster(&others)?;
         let ours = self.peers.cluster().unwrap_or_default();
         Some(format!(
             "the data directory belongs to cluster {ours:032x}, but the nodes at all its peer addresses belong to \
@@ -194,21 +195,23 @@ impl Watcher {
 
     /// Records the cluster's ID and data format once the state has them, and enables voting once this node has caught
     /// up. Returns whether the cluster ID is on disk.
-    fn join(&self) -> Result<bool, JoinError> {
+    fn record_cluster_membership(&self) -> Result<bool, JoinError> {
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(dir) = dir.as_mut() else { return Ok(true) };
         if dir.cluster().is_none() {
             let row = query::cluster(&self.state.view())?;
             let Some(row) = row else { return Ok(false) };
-            dir.join(row.cluster)?;
-            self.peers.name_cluster(row.cluster);
+            dir.set_cluster_id(row.cluster)?;
+            self.peers.set_cluster_id(row.cluster);
         }
         let format = query::format(&self.state.view())?;
-        dir.raise(format)?;
+        dir.raise_format(format)?;
         // A usable lease proves that this node has caught up, because it must first have applied everything that was
         // committed when the lease was granted.
-        let lease = self.lease.view(self.state.applied(), self.state.generation());
-        if !dir.votes() && lease.valid_until.is_some() {
+        let lease = self
+            .lease
+            .view(self.state.applied_index(), self.state.generation());
+        if !dir.can_vote() && lease.valid_until.is_some() {
             dir.allow_voting()?;
             self.peers.allow_voting();
             tracing::info!("this node has caught up and can now vote");
@@ -217,31 +220,31 @@ impl Watcher {
     }
 
     fn record_metrics(&self, core: &RaftMetrics<TypeConfig>) {
-        let applied = self.state.applied();
+        let applied = self.state.applied_index();
         let committed = core.local_committed.map_or(0, |id| id.index);
-        gauge(
+        set_gauge(
             metrics::RAFT_IS_LEADER,
             u64::from(core.state == ServerState::Leader),
         );
-        gauge(metrics::RAFT_TERM, core.current_term);
-        gauge(
+        set_gauge(metrics::RAFT_TERM, core.current_term);
+        set_gauge(
             metrics::RAFT_APPLIED_LAG_ENTRIES,
             committed.saturating_sub(applied.0),
         );
-        gauge(metrics::RAFT_LOG_BYTES, self.log.bytes());
-        gauge(metrics::RAFT_LOG_ENTRIES, self.log.count());
+        set_gauge(metrics::RAFT_LOG_BYTES, self.log.size_bytes());
+        set_gauge(metrics::RAFT_LOG_ENTRIES, self.log.entry_count());
         let snapshot = core.snapshot.map_or(0, |id| id.index);
-        gauge(metrics::RAFT_SNAPSHOT_INDEX, snapshot);
+        set_gauge(metrics::RAFT_SNAPSHOT_INDEX, snapshot);
         let remaining = self.lease.view(applied, self.state.generation()).remaining();
         ::metrics::gauge!(metrics::LEASE_REMAINING_SECONDS).set(remaining.as_secs_f64());
-        gauge(metrics::DRAINED, u64::from(self.lease.reported().drained));
+        set_gauge(metrics::DRAINED, u64::from(self.lease.local_status().drained));
     }
 }
 
-fn leader_of(server: &RaftServerMetrics<TypeConfig>) -> Option<LeaderSeen> {
+fn leader_from_metrics(server: &RaftServerMetrics<TypeConfig>) -> Option<KnownLeader> {
     let node = server.current_leader?;
     let addresses = server.membership_config.get_node(&node)?;
-    Some(LeaderSeen {
+    Some(KnownLeader {
         node: NodeId(node),
         peer: addresses.peer.clone(),
         term: server.vote.leader_id.term,
@@ -249,6 +252,6 @@ fn leader_of(server: &RaftServerMetrics<TypeConfig>) -> Option<LeaderSeen> {
 }
 
 #[allow(clippy::cast_precision_loss, reason = "metric values may be rounded")]
-fn gauge(name: &'static str, value: u64) {
+fn set_gauge(name: &'static str, value: u64) {
     ::metrics::gauge!(name).set(value as f64);
 }

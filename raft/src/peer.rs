@@ -33,47 +33,52 @@ use pushrail_model::ids::NodeId;
 use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Request, Response, Status, Streaming};
 
-use crate::log::history;
+use crate::log::divergence;
 use crate::log::store::LogStore;
-use crate::peer::append_responses::{malformed, unreachable};
+use crate::peer::append_responses::{malformed_response_error, unreachable_error};
 use crate::peer::channel::PeerChannel;
-use crate::peer::connections::{Peers, Purpose};
-use crate::peer::heartbeats::Heartbeats;
+use crate::peer::connections::{ConnectionPurpose, PeerRegistry};
+use crate::peer::heartbeats::HeartbeatStream;
 use crate::snapshot::transfer::send;
 use crate::state::machine::{Snapshot, SnapshotData};
-use crate::types::{Appended, NodeAddresses, TypeConfig, Vote};
+use crate::types::{AppendResult, NodeAddresses, TypeConfig, Vote};
 use crate::wire::proto;
 use crate::wire::proto::peer_client::PeerClient;
 
 /// The timeout for opening an append stream.
-const OPEN: Duration = Duration::from_secs(1);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// The delay before retrying a stream that failed to open. It is short, because a returning node may be needed for a
 /// majority.
-const REOPEN: Duration = Duration::from_millis(200);
+const REOPEN_DELAY: Duration = Duration::from_millis(200);
 /// How long the oldest pending request may wait for a response. It is long enough for a live peer whose disk has
 /// stalled.
-const RESPONSE: Duration = Duration::from_secs(4);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(4);
 /// How often the response timeout is checked.
-const LOOK: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The timeout for a leadership transfer request.
-const TRANSFER: Duration = Duration::from_secs(1);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The initial delay after a snapshot transfer has failed with a disk error. It doubles with each further failure.
 const SNAPSHOT_BACKOFF_MIN: Duration = Duration::from_secs(1);
 const SNAPSHOT_BACKOFF_MAX: Duration = Duration::from_secs(30);
 
 /// Creates the Raft core's connections to peers.
-pub(crate) struct Network {
-    peers: Arc<Peers>,
+pub(crate) struct NetworkFactory {
+    peers: Arc<PeerRegistry>,
     log: LogStore,
 }
 
-impl Network {
-    pub(crate) fn new(peers: Arc<Peers>, log: LogStore) -> Self {
+impl NetworkFactory {
+    pub(crate) fn new(peers: Arc<PeerRegistry>, log: LogStore) -> Self {
         Self { peers, log }
     }
 
-    fn peer(&self, target: u64, node: &NodeAddresses, purpose: Purpose) -> Peer {
-        Peer {
+    fn new_connection(
+        &self,
+        target: u64,
+        node: &NodeAddresses,
+        purpose: ConnectionPurpose,
+    ) -> PeerConnection {
+        PeerConnection {
             peers: Arc::clone(&self.peers),
             log: self.log.clone(),
             target: NodeId(target),
@@ -86,103 +91,106 @@ impl Network {
     }
 }
 
-impl RaftNetworkFactory<TypeConfig> for Network {
-    type Network = Peer;
+impl RaftNetworkFactory<TypeConfig> for NetworkFactory {
+    type Network = PeerConnection;
 
-    async fn new_client(&mut self, target: u64, node: &NodeAddresses) -> Peer {
-        self.peer(target, node, Purpose::Append)
+    async fn new_client(&mut self, target: u64, node: &NodeAddresses) -> PeerConnection {
+        self.new_connection(target, node, ConnectionPurpose::Append)
     }
 
-    async fn new_heartbeat_client(&mut self, target: u64, node: &NodeAddresses) -> Peer {
-        self.peer(target, node, Purpose::Heartbeat)
+    async fn new_heartbeat_client(&mut self, target: u64, node: &NodeAddresses) -> PeerConnection {
+        self.new_connection(target, node, ConnectionPurpose::Heartbeat)
     }
 
-    async fn new_snapshot_client(&mut self, target: u64, node: &NodeAddresses) -> Peer {
-        self.peer(target, node, Purpose::Snapshot)
+    async fn new_snapshot_client(&mut self, target: u64, node: &NodeAddresses) -> PeerConnection {
+        self.new_connection(target, node, ConnectionPurpose::Snapshot)
     }
 }
 
 /// One of the Raft core's connections to a peer.
-pub(crate) struct Peer {
-    peers: Arc<Peers>,
+pub(crate) struct PeerConnection {
+    peers: Arc<PeerRegistry>,
     log: LogStore,
     target: NodeId,
     address: String,
-    purpose: Purpose,
-    heartbeats: Option<Heartbeats>,
+    purpose: ConnectionPurpose,
+    heartbeats: Option<HeartbeatStream>,
     // The index after the last entry that the peer acknowledged on this connection. The Raft core creates a new
     // connection each time this node becomes the leader.
     acknowledged: AtomicU64,
     snapshot_backoff: Duration,
 }
 
-impl Peer {
-    fn timed_out(&self, action: RPCTypes, after: Duration) -> RPCError<TypeConfig> {
+impl PeerConnection {
+    fn timeout_error(&self, action: RPCTypes, after: Duration) -> RPCError<TypeConfig> {
         RPCError::Timeout(Timeout {
             action,
-            id: self.peers.me().0,
+            id: self.peers.local_id().0,
             target: self.target.0,
             timeout: after,
         })
     }
 
     /// Returns a client that uses the connection for `purpose`.
-    fn client(&self, purpose: Purpose) -> Result<PeerClient<PeerChannel>, RPCError<TypeConfig>> {
+    fn client(&self, purpose: ConnectionPurpose) -> Result<PeerClient<PeerChannel>, RPCError<TypeConfig>> {
         self.peers
             .client(self.target, &self.address(), purpose)
-            .map_err(|status| self.unreachable(status))
+            .map_err(|status| self.record_unreachable(status))
     }
 
     /// Returns the peer's current address, which may have changed since the Raft core created this connection.
     fn address(&self) -> String {
         self.peers
-            .place(self.target)
+            .peer_address(self.target)
             .unwrap_or_else(|| self.address.clone())
     }
 
     /// Records a failed call and converts it to an error that makes the Raft core back off before it retries.
-    fn unreachable(&self, status: Status) -> RPCError<TypeConfig> {
-        self.peers.failed(self.target, &status);
-        unreachable(&status)
+    fn record_unreachable(&self, status: Status) -> RPCError<TypeConfig> {
+        self.peers.record_failure(self.target, &status);
+        unreachable_error(&status)
     }
 
     /// Makes a unary call on the heartbeat connection, with `time` as its timeout.
-    async fn exchange<Q, A, F>(
+    async fn call_unary<Q, A, F>(
         &self,
         action: RPCTypes,
         time: Duration,
-        question: Q,
+        message: Q,
         call: impl FnOnce(PeerClient<PeerChannel>, Request<Q>) -> F,
     ) -> Result<A, RPCError<TypeConfig>>
     where
         F: Future<Output = Result<Response<A>, Status>>,
     {
-        let client = self.client(Purpose::Heartbeat)?;
-        let asking = call(client, self.peers.request(self.target, question));
-        timeout(time, asking)
+        let client = self.client(ConnectionPurpose::Heartbeat)?;
+        let pending = call(client, self.peers.build_request(self.target, message));
+        timeout(time, pending)
             .await
-            .map_err(|_| self.timed_out(action, time))?
-            .map(|answer| {
-                self.peers.answered(self.target);
-                answer.into_inner()
+            .map_err(|_| self.timeout_error(action, time))?
+            .map(|response| {
+                self.peers.record_response(self.target);
+                response.into_inner()
             })
-            .map_err(|status| self.unreachable(status))
+            .map_err(|status| self.record_unreachable(status))
     }
 
     /// Fails if this node may not request votes yet.
     ///
     /// A node with a new data directory may be reusing an old node ID, whose earlier votes and entries are lost. Such a
     /// node must not stand for election, because its own vote would count toward a majority.
-    fn may_campaign(&self) -> Result<(), RPCError<TypeConfig>> {
+    fn check_may_campaign(&self) -> Result<(), RPCError<TypeConfig>> {
         if self.peers.may_campaign() {
             return Ok(());
         }
-        let why = "this node's data directory is new, so it does not request votes until it has caught up";
-        Err(unreachable(&Status::failed_precondition(why)))
+        let reason = "this node's data directory is new, so it does not request votes until it has caught up";
+        Err(unreachable_error(&Status::failed_precondition(reason)))
     }
 
     /// Sends pipelined entries over a stream that stays open as long as the Raft core supplies requests.
-    async fn append<'s, S>(&'s self, input: S) -> Result<BoxStream<'s, Appended>, RPCError<TypeConfig>>
+    async fn open_append_stream<'s, S>(
+        &'s self,
+        input: S,
+    ) -> Result<BoxStream<'s, AppendResult>, RPCError<TypeConfig>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -192,15 +200,15 @@ impl Peer {
             let (sent, peers, target) = (Arc::clone(&sent), Arc::clone(&self.peers), self.target);
             let (log, mut last) = (self.log.clone(), None);
             input
-                .take_while(move |_| std::future::ready(peers.reaches(target)))
+                .take_while(move |_| std::future::ready(peers.filter_allows(target)))
                 .map(move |request| {
                     sent.fetch_add(1, Ordering::AcqRel);
-                    let mut message = calls::append_to(&request, 0);
+                    let mut message = calls::append_request_to_proto(&request, 0);
                     // The peer compares the checksum of the preceding entry with its own log to detect divergence. Omit
                     // the checksum if this request directly follows the previous request, which already covered that
                     // entry.
                     if request.prev_log_id != last {
-                        message.previous_sum = history::sum_at(&log, request.prev_log_id);
+                        message.previous_sum = divergence::payload_checksum_at(&log, request.prev_log_id);
                     }
                     last = request
                         .entries
@@ -210,97 +218,99 @@ impl Peer {
                     message
                 })
         };
-        let opening = client.append(self.peers.request(self.target, outbound));
-        let responses = timeout(OPEN, opening)
+        let opening = client.append(self.peers.build_request(self.target, outbound));
+        let responses = timeout(OPEN_TIMEOUT, opening)
             .await
-            .map_err(|_| self.timed_out(RPCTypes::AppendEntries, OPEN))?
-            .map_err(|status| self.unreachable(status))?
+            .map_err(|_| self.timeout_error(RPCTypes::AppendEntries, OPEN_TIMEOUT))?
+            .map_err(|status| self.record_unreachable(status))?
             .into_inner();
-        let reading = Reading {
+        let reader = AppendResponseReader {
             peer: self,
             responses,
             sent,
             received: 0,
-            progressed: Instant::now(),
+            last_progress_at: Instant::now(),
         };
-        Ok(Box::pin(stream::unfold(Some(reading), Reading::next)))
+        Ok(Box::pin(stream::unfold(Some(reader), AppendResponseReader::next)))
     }
 }
 
 /// Reads the responses of an append stream.
-struct Reading<'s> {
-    peer: &'s Peer,
+struct AppendResponseReader<'s> {
+    peer: &'s PeerConnection,
     responses: Streaming<proto::AppendResponse>,
     sent: Arc<AtomicU64>,
     received: u64,
-    progressed: Instant,
+    last_progress_at: Instant,
 }
 
-impl<'s> Reading<'s> {
-    async fn next(reading: Option<Self>) -> Option<(Appended, Option<Self>)> {
-        let mut reading = reading?;
+impl<'s> AppendResponseReader<'s> {
+    async fn next(reader: Option<Self>) -> Option<(AppendResult, Option<Self>)> {
+        let mut reader = reader?;
         let received = loop {
-            match timeout(LOOK, reading.responses.message()).await {
+            match timeout(CHECK_INTERVAL, reader.responses.message()).await {
                 Ok(Ok(response)) => break Ok(response?),
-                Ok(Err(status)) => break Err(reading.peer.unreachable(status)),
+                Ok(Err(status)) => break Err(reader.peer.record_unreachable(status)),
                 Err(_) => {}
             }
-            if !reading.peer.peers.reaches(reading.peer.target) {
-                break Err(reading.peer.unreachable(Status::unavailable("cut off")));
+            if !reader.peer.peers.filter_allows(reader.peer.target) {
+                break Err(reader.peer.record_unreachable(Status::unavailable("cut off")));
             }
-            if reading.sent.load(Ordering::Acquire) == reading.received {
+            if reader.sent.load(Ordering::Acquire) == reader.received {
                 // No response is pending, so the timeout starts with the next request.
-                reading.progressed = Instant::now();
-            } else if reading.progressed.elapsed() > RESPONSE {
-                break Err(reading.peer.timed_out(RPCTypes::AppendEntries, RESPONSE));
+                reader.last_progress_at = Instant::now();
+            } else if reader.last_progress_at.elapsed() > RESPONSE_TIMEOUT {
+                break Err(reader
+                    .peer
+                    .timeout_error(RPCTypes::AppendEntries, RESPONSE_TIMEOUT));
             }
         };
         let appended = received.and_then(|response| {
-            let peer = reading.peer;
-            append_responses::to_entries(&peer.peers, peer.target, &peer.acknowledged, response)
+            let peer = reader.peer;
+            append_responses::handle_append_response(&peer.peers, peer.target, &peer.acknowledged, response)
         });
-        reading.received += 1;
-        reading.progressed = Instant::now();
-        let go_on = matches!(appended, Ok(Ok(_)));
-        Some((appended, go_on.then_some(reading)))
+        reader.received += 1;
+        reader.last_progress_at = Instant::now();
+        let keep_going = matches!(appended, Ok(Ok(_)));
+        Some((appended, keep_going.then_some(reader)))
     }
 }
 
-impl NetStreamAppend<TypeConfig> for Peer {
+impl NetStreamAppend<TypeConfig> for PeerConnection {
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Appended>, RPCError<TypeConfig>>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, AppendResult>, RPCError<TypeConfig>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        if self.purpose == Purpose::Heartbeat {
+        if self.purpose == ConnectionPurpose::Heartbeat {
             return Box::pin(async move {
-                let beats = stream::unfold((self, input, true), |(peer, mut input, go_on)| async move {
-                    if !go_on {
+                let beats = stream::unfold((self, input, true), |(peer, mut input, keep_going)| async move {
+                    if !keep_going {
                         return None;
                     }
                     let request = input.next().await?;
-                    let appended = peer.beat(&request).await;
-                    let go_on = matches!(appended, Ok(Ok(_)));
-                    Some((appended, (peer, input, go_on)))
+                    let appended = peer.send_heartbeat(&request).await;
+                    let keep_going = matches!(appended, Ok(Ok(_)));
+                    Some((appended, (peer, input, keep_going)))
                 });
-                Ok(Box::pin(beats) as BoxStream<'s, Appended>)
+                Ok(Box::pin(beats) as BoxStream<'s, AppendResult>)
             });
         }
         Box::pin(async move {
-            if crate::faulty::has(crate::faulty::Bug::AckBeforeCommit) {
-                let (input, merge) = crate::faulty::boast(input);
-                return self.append(input).await.map(merge);
+            if crate::faulty::is_enabled(crate::faulty::InjectedBug::AckBeforeCommit) {
+                let (input, merge) = crate::faulty::fake_early_acks(input);
+                return self.open_append_stream(input).await.map(merge);
             }
-            match self.append(input).await {
+            match self.open_append_stream(input).await {
                 Ok(responses) => Ok(responses),
                 Err(error) => {
                     // Sleep here before the Raft core retries. The core backs off only if a request was taken from its
                     // stream, which does not happen when the call fails to open. Without this delay, the core would
                     // retry in a busy loop while the peer is down.
-                    sleep(REOPEN).await;
+                    sleep(REOPEN_DELAY).await;
                     Err(error)
                 }
             }
@@ -308,17 +318,17 @@ impl NetStreamAppend<TypeConfig> for Peer {
     }
 }
 
-impl NetVote<TypeConfig> for Peer {
+impl NetVote<TypeConfig> for PeerConnection {
     async fn vote(
         &mut self,
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.may_campaign()?;
-        let (time, question) = (option.soft_ttl(), calls::vote_request_to(&rpc));
+        self.check_may_campaign()?;
+        let (time, message) = (option.soft_ttl(), calls::vote_request_to_proto(&rpc));
         let call = |mut client: PeerClient<PeerChannel>, request| async move { client.vote(request).await };
-        let answer = self.exchange(RPCTypes::Vote, time, question, call).await?;
-        calls::vote_response_from(answer).map_err(malformed)
+        let response = self.call_unary(RPCTypes::Vote, time, message, call).await?;
+        calls::vote_response_from_proto(response).map_err(malformed_response_error)
     }
 
     async fn pre_vote(
@@ -326,33 +336,33 @@ impl NetVote<TypeConfig> for Peer {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RPCError<TypeConfig>> {
-        self.may_campaign()?;
-        let (time, question) = (option.soft_ttl(), calls::vote_request_to(&rpc));
+        self.check_may_campaign()?;
+        let (time, message) = (option.soft_ttl(), calls::vote_request_to_proto(&rpc));
         let call =
             |mut client: PeerClient<PeerChannel>, request| async move { client.pre_vote(request).await };
-        let answer = self.exchange(RPCTypes::Vote, time, question, call).await?;
-        calls::vote_response_from(answer).map_err(malformed)
+        let response = self.call_unary(RPCTypes::Vote, time, message, call).await?;
+        calls::vote_response_from_proto(response).map_err(malformed_response_error)
     }
 }
 
-impl NetTransferLeader<TypeConfig> for Peer {
+impl NetTransferLeader<TypeConfig> for PeerConnection {
     async fn transfer_leader(
         &mut self,
         req: TransferLeaderRequest<TypeConfig>,
         _option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
-        let question = calls::transfer_to(&req);
+        let message = calls::transfer_request_to_proto(&req);
         let call = |mut client: PeerClient<PeerChannel>, request| async move {
             client.transfer_leader(request).await
         };
-        let answer = self
-            .exchange(RPCTypes::TransferLeader, TRANSFER, question, call)
+        let response = self
+            .call_unary(RPCTypes::TransferLeader, TRANSFER_TIMEOUT, message, call)
             .await?;
-        calls::transferred_from(answer).map_err(malformed)
+        calls::transfer_response_from_proto(response).map_err(malformed_response_error)
     }
 }
 
-impl NetSnapshot<TypeConfig> for Peer {
+impl NetSnapshot<TypeConfig> for PeerConnection {
     type SnapshotData = SnapshotData;
 
     async fn full_snapshot(
@@ -363,11 +373,12 @@ impl NetSnapshot<TypeConfig> for Peer {
         _option: RPCOption,
     ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
         let sending = async {
-            let status = match send::send(&self.peers, self.target, &self.address(), &vote, snapshot).await {
-                Ok(vote) => return Ok(SnapshotResponse::new(vote)),
-                Err(status) => status,
-            };
-            let error = self.unreachable(status.clone());
+            let status =
+                match send::send_snapshot(&self.peers, self.target, &self.address(), &vote, snapshot).await {
+                    Ok(vote) => return Ok(SnapshotResponse::new(vote)),
+                    Err(status) => status,
+                };
+            let error = self.record_unreachable(status.clone());
             // Back off after these errors, because they indicate a disk problem and each retry creates a new
             // checkpoint. A lost connection is retried sooner.
             if matches!(
@@ -393,7 +404,7 @@ impl NetSnapshot<TypeConfig> for Peer {
     }
 }
 
-impl NetBackoff<TypeConfig> for Peer {
+impl NetBackoff<TypeConfig> for PeerConnection {
     fn backoff(&self) -> Option<Backoff> {
         None
     }

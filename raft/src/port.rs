@@ -23,8 +23,8 @@ use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 use tracing::error;
 
-pub use self::usage::Client;
-use self::usage::Usage;
+pub use self::usage::ClientConnection;
+use self::usage::ConnectionTracker;
 use crate::tls::accept::PortTls;
 
 /// The HTTP/2 flow control window between peers, large enough for several messages of the maximum size.
@@ -34,7 +34,7 @@ const ACCEPT_PAUSE: Duration = Duration::from_secs(1);
 
 /// One of a node's ports.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Port {
+pub enum PortKind {
     /// gRPC for clients.
     Grpc,
     /// HTTP/1.1 and HTTP/2 for clients.
@@ -44,15 +44,15 @@ pub enum Port {
 }
 
 /// The state shared by all connections of a port.
-struct Server {
-    port: Port,
+struct PortServer {
+    port: PortKind,
     tls: Option<PortTls>,
     routes: Routes,
-    usage: Arc<Usage>,
+    usage: Arc<ConnectionTracker>,
     stop: CancellationToken,
 }
 
-impl Port {
+impl PortKind {
     /// Serves until `stop` is cancelled and all calls in progress have finished. Dropping the future closes all
     /// connections.
     pub async fn serve(
@@ -62,11 +62,11 @@ impl Port {
         routes: Routes,
         stop: CancellationToken,
     ) {
-        let server = Arc::new(Server {
+        let server = Arc::new(PortServer {
             port: self,
             tls,
             routes: routes.prepare(),
-            usage: Usage::new(self.name()),
+            usage: ConnectionTracker::new(self.name()),
             stop,
         });
         let mut tasks = JoinSet::new();
@@ -78,7 +78,7 @@ impl Port {
                 accepted = listener.accept() => accepted,
             };
             match accepted {
-                Ok((stream, address)) => server.admit(stream, address, &mut tasks).await,
+                Ok((stream, address)) => server.accept_connection(stream, address, &mut tasks).await,
                 Err(error)
                     if matches!(
                         error.kind(),
@@ -100,7 +100,7 @@ impl Port {
                     .set_nonblocking(true)
                     .and_then(|()| TcpStream::from_std(stream))
                 {
-                    server.admit(stream, address, &mut tasks).await;
+                    server.accept_connection(stream, address, &mut tasks).await;
                 }
             }
         }
@@ -131,11 +131,20 @@ impl Port {
     }
 }
 
-impl Server {
-    async fn admit(self: &Arc<Self>, stream: TcpStream, address: SocketAddr, tasks: &mut JoinSet<()>) {
+impl PortServer {
+    async fn accept_connection(
+        self: &Arc<Self>,
+        stream: TcpStream,
+        address: SocketAddr,
+        tasks: &mut JoinSet<()>,
+    ) {
         let connections_max = self.port.connections_max();
         let registration = self.usage.register(address, connections_max);
-        tasks.spawn(connection::serve(Arc::clone(self), stream, registration));
+        tasks.spawn(connection::serve_connection(
+            Arc::clone(self),
+            stream,
+            registration,
+        ));
         // Wait until the evicted connection has released its file descriptor.
         while tasks.len() > connections_max {
             tasks.join_next().await;

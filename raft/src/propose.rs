@@ -5,8 +5,8 @@
 
 pub mod announcements;
 pub(crate) mod batcher;
+pub(crate) mod cost;
 pub(crate) mod forward;
-pub(crate) mod load;
 pub(crate) mod proposer;
 pub(crate) mod transport;
 
@@ -26,13 +26,13 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error::ProposeError;
 use crate::metrics;
-use crate::propose::announcements::{Announcement, Announcements};
-use crate::propose::batcher::Batcher;
-use crate::propose::load::Load;
-use crate::propose::transport::{LeaderSeen, Transport};
+use crate::propose::announcements::{UpcomingProposalGuard, UpcomingProposals};
+use crate::propose::batcher::CommandBatcher;
+use crate::propose::cost::BatchCost;
+use crate::propose::transport::{BatchTransport, KnownLeader};
 
 /// The maximum number of commands in each of the batcher's queues.
-const QUEUE: usize = 4096;
+const QUEUE_CAPACITY: usize = 4096;
 /// The limit, in KiB, on event commands that are queued or in flight.
 const EVENTS_KIB: usize = 64 * 1024;
 /// The limit, in KiB, on queued or in-flight commands other than published events. Events have a separate limit, so
@@ -40,11 +40,11 @@ const EVENTS_KIB: usize = 64 * 1024;
 const OTHERS_KIB: usize = 16 * 1024;
 /// How long a caller keeps waiting for the batcher's result after the command's deadline. The result may say that the
 /// command was definitely not accepted, whereas a timeout leaves the outcome unknown.
-const GRACE: Duration = Duration::from_millis(100);
+const DEADLINE_GRACE: Duration = Duration::from_millis(100);
 
 /// How soon a proposal must be committed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Urgency {
+pub enum ProposalUrgency {
     /// As soon as possible.
     Now,
     /// The leader may delay the proposal for up to 50 ms, so that it can share a log entry with a more urgent proposal.
@@ -53,7 +53,7 @@ pub enum Urgency {
 
 /// The result of an applied command.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Proposed {
+pub struct AppliedProposal {
     /// The state machine's response.
     pub response: Response,
     /// The index of the entry in which the command was applied. If the command was a duplicate, this is the entry in
@@ -65,7 +65,7 @@ pub struct Proposed {
 
 /// The results of several commands that were applied in one entry.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ProposedAll {
+pub struct AppliedProposals {
     /// The state machine's responses, in the order of the commands.
     pub responses: Vec<Response>,
     /// A consistency token for the entry.
@@ -75,35 +75,35 @@ pub struct ProposedAll {
 /// A handle for submitting commands to the batcher.
 #[derive(Clone, Debug)]
 pub(crate) struct BatcherHandle {
-    events: Queue,
-    others: Queue,
-    announcements: Announcements,
+    events: CommandQueue,
+    others: CommandQueue,
+    announcements: UpcomingProposals,
 }
 
 /// The queue for one class of commands.
 #[derive(Clone, Debug)]
-struct Queue {
-    waiters: mpsc::Sender<Waiter>,
-    room: Arc<Semaphore>,
+struct CommandQueue {
+    waiters: mpsc::Sender<QueuedCommand>,
+    budget: Arc<Semaphore>,
 }
 
-impl Queue {
-    fn of(kib: usize) -> (Self, mpsc::Receiver<Waiter>) {
-        let (waiters, arrivals) = mpsc::channel(QUEUE);
-        let room = Arc::new(Semaphore::new(kib));
-        (Self { waiters, room }, arrivals)
+impl CommandQueue {
+    fn with_budget_kib(kib: usize) -> (Self, mpsc::Receiver<QueuedCommand>) {
+        let (waiters, arrivals) = mpsc::channel(QUEUE_CAPACITY);
+        let budget = Arc::new(Semaphore::new(kib));
+        (Self { waiters, budget }, arrivals)
     }
 }
 
 /// The receiving side of the batcher's two command queues. Events have lower priority than all other commands.
-pub(crate) struct Arrivals {
-    events: mpsc::Receiver<Waiter>,
-    others: mpsc::Receiver<Waiter>,
+pub(crate) struct CommandReceivers {
+    events: mpsc::Receiver<QueuedCommand>,
+    others: mpsc::Receiver<QueuedCommand>,
 }
 
-impl Arrivals {
+impl CommandReceivers {
     /// Waits for the next command. Returns `None` once the queues are closed. This method is cancel safe.
-    pub(crate) async fn recv(&mut self) -> Option<Waiter> {
+    pub(crate) async fn recv(&mut self) -> Option<QueuedCommand> {
         tokio::select! {
             biased;
             Some(waiter) = self.others.recv() => Some(waiter),
@@ -113,7 +113,7 @@ impl Arrivals {
     }
 
     /// Returns the next command if one is queued.
-    pub(crate) fn try_recv(&mut self) -> Option<Waiter> {
+    pub(crate) fn try_recv(&mut self) -> Option<QueuedCommand> {
         self.others.try_recv().or_else(|_| self.events.try_recv()).ok()
     }
 
@@ -125,33 +125,33 @@ impl Arrivals {
 }
 
 /// The result of proposing a command.
-pub(crate) type Answer = Result<Proposed, ProposeError>;
+pub(crate) type ProposeResult = Result<AppliedProposal, ProposeError>;
 
 /// A command waiting in the batcher.
 #[derive(Debug)]
-pub(crate) struct Waiter {
+pub(crate) struct QueuedCommand {
     /// The command, already encoded by the caller as it will appear in a batch.
     pub command: Bytes,
     /// The number of commands in `command`.
     pub commands: usize,
     /// How soon the commands must be committed.
-    pub urgency: Urgency,
+    pub urgency: ProposalUrgency,
     /// An estimate of the work needed to apply the command.
     pub weight: usize,
     /// If set, the command may only be proposed in this term.
-    pub pinned: Option<u64>,
+    pub required_term: Option<u64>,
     /// The time at which the caller stops waiting.
     pub deadline: Instant,
     /// The channel for the result.
-    pub reply: oneshot::Sender<Result<ProposedAll, ProposeError>>,
+    pub reply: oneshot::Sender<Result<AppliedProposals, ProposeError>>,
     /// A permit that is held until the result is sent. These permits limit the total size of the pending commands.
-    pub _room: OwnedSemaphorePermit,
+    pub _permit: OwnedSemaphorePermit,
 }
 
-impl Waiter {
+impl QueuedCommand {
     /// Returns the size and weight that this command adds to a batch.
-    pub(crate) fn load(&self) -> Load {
-        Load {
+    pub(crate) fn cost(&self) -> BatchCost {
+        BatchCost {
             bytes: self.command.len(),
             weight: self.weight,
         }
@@ -160,13 +160,19 @@ impl Waiter {
 
 impl BatcherHandle {
     /// Announces that a command will be proposed soon.
-    pub(crate) fn announce(&self) -> Announcement {
+    pub(crate) fn announce_proposal(&self) -> UpcomingProposalGuard {
         self.announcements.add()
     }
 
-    /// Proposes a command and returns its result by `deadline`. If `pinned` is set, it is proposed only in that term.
-    pub(crate) async fn propose(&self, command: Command, pinned: Option<u64>, deadline: Instant) -> Answer {
-        self.propose_together(command, Vec::new(), pinned, deadline).await
+    /// Proposes a command and returns its result by `deadline`. If `required_term` is set, it is proposed only in that term.
+    pub(crate) async fn propose(
+        &self,
+        command: Command,
+        required_term: Option<u64>,
+        deadline: Instant,
+    ) -> ProposeResult {
+        self.propose_together(command, Vec::new(), required_term, deadline)
+            .await
     }
 
     /// Proposes `followers` directly after `command` in the same batch, and returns the result of `command`.
@@ -174,14 +180,14 @@ impl BatcherHandle {
         &self,
         command: Command,
         mut followers: Vec<Command>,
-        pinned: Option<u64>,
+        required_term: Option<u64>,
         deadline: Instant,
-    ) -> Answer {
+    ) -> ProposeResult {
         followers.insert(0, command);
-        let ProposedAll { responses, token } = self
-            .propose_all(followers, Urgency::Now, pinned, deadline)
+        let AppliedProposals { responses, token } = self
+            .propose_all(followers, ProposalUrgency::Now, required_term, deadline)
             .await?;
-        Ok(Proposed {
+        Ok(AppliedProposal {
             response: responses.into_iter().next().expect("each command has a response"),
             index: token.index,
             token,
@@ -192,18 +198,21 @@ impl BatcherHandle {
     pub(crate) async fn propose_all(
         &self,
         commands: Vec<Command>,
-        urgency: Urgency,
-        pinned: Option<u64>,
+        urgency: ProposalUrgency,
+        required_term: Option<u64>,
         deadline: Instant,
-    ) -> Result<ProposedAll, ProposeError> {
-        let begun = Instant::now();
-        let result = self.answer_by(commands, urgency, pinned, deadline).await;
+    ) -> Result<AppliedProposals, ProposeError> {
+        let started_at = Instant::now();
+        let result = self
+            .submit_and_wait(commands, urgency, required_term, deadline)
+            .await;
         // Measure only urgent proposals. The others are delayed on purpose, which would distort the latency metric.
-        if urgency == Urgency::Now {
-            ::metrics::histogram!(metrics::PROPOSE_DURATION_SECONDS).record(begun.elapsed().as_secs_f64());
+        if urgency == ProposalUrgency::Now {
+            ::metrics::histogram!(metrics::PROPOSE_DURATION_SECONDS)
+                .record(started_at.elapsed().as_secs_f64());
         }
         if let Err(error) = &result {
-            let outcome = if error.is_certain() {
+            let outcome = if error.is_definitely_rejected() {
                 "not_accepted"
             } else {
                 "unknown"
@@ -213,13 +222,13 @@ impl BatcherHandle {
         result
     }
 
-    async fn answer_by(
+    async fn submit_and_wait(
         &self,
         commands: Vec<Command>,
-        urgency: Urgency,
-        pinned: Option<u64>,
+        urgency: ProposalUrgency,
+        required_term: Option<u64>,
         deadline: Instant,
-    ) -> Result<ProposedAll, ProposeError> {
+    ) -> Result<AppliedProposals, ProposeError> {
         let queue = if let Some(Command::AcceptEvents(_)) = commands.first() {
             &self.events
         } else {
@@ -229,33 +238,37 @@ impl BatcherHandle {
         let weight = commands.iter().map(Command::weight).sum();
         let command = encode_commands(commands);
         if command.len() + BATCH_HEAD_BYTES > limits::ENTRY_BYTES_MAX {
-            return Err(not_accepted("the command exceeds the size limit of a log entry"));
+            return Err(not_accepted_error(
+                "the command exceeds the size limit of a log entry",
+            ));
         }
         let kib = u32::try_from(command.len() / 1024 + 1).unwrap_or(u32::MAX);
-        let room = timeout_at(deadline, Arc::clone(&queue.room).acquire_many_owned(kib))
+        let permit = timeout_at(deadline, Arc::clone(&queue.budget).acquire_many_owned(kib))
             .await
-            .map_err(|_| not_accepted("too many commands are queued on this node"))?
-            .map_err(|_| not_accepted("the node is stopping"))?;
-        let (reply, answer) = oneshot::channel();
-        let waiter = Waiter {
+            .map_err(|_| not_accepted_error("too many commands are queued on this node"))?
+            .map_err(|_| not_accepted_error("the node is stopping"))?;
+        let (reply, response) = oneshot::channel();
+        let waiter = QueuedCommand {
             command,
             commands: count,
             urgency,
             weight,
-            pinned,
+            required_term,
             deadline,
             reply,
-            _room: room,
+            _permit: permit,
         };
         match timeout_at(deadline, queue.waiters.send(waiter)).await {
             Ok(Ok(())) => {}
-            Ok(Err(_)) => return Err(not_accepted("the node is stopping")),
-            Err(_) => return Err(not_accepted("too many commands are queued on this node")),
+            Ok(Err(_)) => return Err(not_accepted_error("the node is stopping")),
+            Err(_) => return Err(not_accepted_error("too many commands are queued on this node")),
         }
         // The batcher normally responds by the deadline. This timeout covers the case that it is stuck.
-        let unknown = |why: &str| ProposeError::Unknown { why: why.to_owned() };
-        match timeout_at(deadline + GRACE, answer).await {
-            Ok(Ok(answer)) => answer,
+        let unknown = |reason: &str| ProposeError::Unknown {
+            reason: reason.to_owned(),
+        };
+        match timeout_at(deadline + DEADLINE_GRACE, response).await {
+            Ok(Ok(response)) => response,
             Ok(Err(_)) => Err(unknown("the node stopped before the response arrived")),
             Err(_) => Err(unknown("timed out waiting for the response")),
         }
@@ -277,27 +290,29 @@ fn encode_commands(commands: Vec<Command>) -> Bytes {
     })
 }
 
-pub(crate) fn not_accepted(why: impl Into<String>) -> ProposeError {
-    ProposeError::NotAccepted { why: why.into() }
+pub(crate) fn not_accepted_error(reason: impl Into<String>) -> ProposeError {
+    ProposeError::NotAccepted {
+        reason: reason.into(),
+    }
 }
 
 /// Returns a handle and the batcher's task. The task runs until `stop` is cancelled, and gives every command a result.
-pub(crate) fn spawn(
+pub(crate) fn new_batcher_task(
     node: NodeId,
     boot: BootId,
-    leader: watch::Receiver<Option<LeaderSeen>>,
-    transport: Box<dyn Transport>,
+    leader: watch::Receiver<Option<KnownLeader>>,
+    transport: Box<dyn BatchTransport>,
     stop: CancellationToken,
 ) -> (BatcherHandle, impl Future<Output = ()> + Send + 'static) {
-    let (for_events, events) = Queue::of(EVENTS_KIB);
-    let (for_others, others) = Queue::of(OTHERS_KIB);
+    let (for_events, events) = CommandQueue::with_budget_kib(EVENTS_KIB);
+    let (for_others, others) = CommandQueue::with_budget_kib(OTHERS_KIB);
     let handle = BatcherHandle {
         events: for_events,
         others: for_others,
-        announcements: Announcements::default(),
+        announcements: UpcomingProposals::default(),
     };
-    let arrivals = Arrivals { events, others };
-    let batcher = Batcher::new(node, boot, leader, transport, handle.announcements.clone());
+    let arrivals = CommandReceivers { events, others };
+    let batcher = CommandBatcher::new(node, boot, leader, transport, handle.announcements.clone());
     (handle, batcher.run(arrivals, stop))
 }
 

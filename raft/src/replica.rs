@@ -19,18 +19,18 @@ use tokio::time::Instant;
 
 use crate::config::{PROPOSE_DEADLINE, ReplicaConfig};
 use crate::directory::backup::BackupSource;
-use crate::error::{Failure, InitError, ProposeError, ReadError, StartError, Unfit};
-use crate::hints::{Changes, HintStream};
+use crate::error::{FatalError, IneligibleMember, InitError, ProposeError, ReadError, StartError};
+use crate::hints::{ChangeSubscription, HintStream};
 use crate::lease::LeaseView;
-pub use crate::lease::table::GivingAway;
+pub use crate::lease::table::ReassignmentGuard;
 use crate::membership;
-use crate::membership::steward;
-use crate::propose::announcements::Announcement;
-pub use crate::propose::{Proposed, ProposedAll, Urgency};
-use crate::start::Parts;
-use crate::state::verification::Comparison;
-use crate::state::view::{Answered, Freshness, View};
-use crate::status::{Build, ClusterStatus, Leadership, MemberView, Role, Status};
+use crate::membership::reconciler;
+use crate::propose::announcements::UpcomingProposalGuard;
+pub use crate::propose::{AppliedProposal, AppliedProposals, ProposalUrgency};
+use crate::start::ReplicaComponents;
+use crate::state::verification::StateComparison;
+use crate::state::view::{Freshness, QueryResult, StateView};
+use crate::status::{BuildInfo, ClusterStatus, LeaderView, MemberView, RaftRole, ReplicaStatus};
 use crate::time::clock::Clock;
 use crate::types::NodeAddresses;
 
@@ -45,7 +45,7 @@ const STATUS_DEADLINE: Duration = Duration::from_millis(1_500);
 /// A handle to this node's replica of the log and the state.
 #[derive(Clone)]
 pub struct Replica {
-    parts: Arc<Parts>,
+    parts: Arc<ReplicaComponents>,
 }
 
 impl Replica {
@@ -57,7 +57,7 @@ impl Replica {
         // Return a boxed future, because the body of an `async fn` is compiled in each crate that awaits it. This body
         // would include all of openraft.
         Box::pin(async move {
-            let parts = Parts::start(config, clock).await?;
+            let parts = ReplicaComponents::start(config, clock).await?;
             Ok(Self {
                 parts: Arc::new(parts),
             })
@@ -70,16 +70,16 @@ impl Replica {
     /// state has the cluster ID, and takes at most five seconds.
     pub async fn init(&self, members: BTreeMap<NodeId, NodeAddresses>) -> Result<(), InitError> {
         let deadline = Instant::now() + PROPOSE_DEADLINE;
-        membership::check(&members)?;
-        self.parts.bootstrapper.gather(&members).await?;
-        membership::form(self.parts.state.raft(), &members).await?;
+        membership::validate_members(&members)?;
+        self.parts.bootstrapper.collect_agreements(&members).await?;
+        membership::initialize_cluster(self.parts.state.raft(), &members).await?;
         let command = Command::InitCluster(InitCluster {
             cluster: rand::random(),
             hash_key: rand::random(),
             format: self.parts.bootstrapper.common_format(&members).await,
         });
         let proposed = self
-            .propose_by(command, deadline)
+            .propose_with_deadline(command, deadline)
             .await
             .map_err(|error| InitError::Unfinished(error.to_string()))?;
         if !matches!(
@@ -91,40 +91,50 @@ impl Replica {
                 proposed.response
             )));
         }
-        let left = deadline.saturating_duration_since(Instant::now());
-        self.await_applied(proposed.index, left)
+        let remaining = deadline.saturating_duration_since(Instant::now());
+        self.await_applied(proposed.index, remaining)
             .await
             .map_err(|error| InitError::Unfinished(error.to_string()))?;
         // Load the cluster ID, so that nodes of other clusters are rejected from now on.
-        self.parts.cluster();
+        self.parts.cluster_id();
         Ok(())
     }
 
     /// Checks that `node` responds at this peer address and can join this cluster, which uses data format `format`.
-    pub async fn fits(&self, node: NodeId, peer: &str, format: u32) -> Result<(), Unfit> {
-        self.parts.bootstrapper.fits(node, peer, format).await
+    pub async fn check_can_join(
+        &self,
+        node: NodeId,
+        peer: &str,
+        format: u32,
+    ) -> Result<(), IneligibleMember> {
+        self.parts.bootstrapper.check_can_join(node, peer, format).await
     }
 
     /// Announces that a command will be proposed right after the returned guard is dropped. While the guard exists and
     /// an earlier batch is in flight, other commands wait so that they can share a batch with the announced command.
-    pub fn announce(&self) -> Announcement {
-        self.parts.batcher.announce()
+    pub fn announce_proposal(&self) -> UpcomingProposalGuard {
+        self.parts.batcher.announce_proposal()
     }
 
     /// Proposes a command through the current leader and returns its result within five seconds.
     ///
     /// A command larger than [`pushrail_model::limits::ENTRY_BYTES_MAX`] is rejected.
-    pub async fn propose(&self, command: Command) -> Result<Proposed, ProposeError> {
-        self.propose_by(command, Instant::now() + PROPOSE_DEADLINE).await
+    pub async fn propose(&self, command: Command) -> Result<AppliedProposal, ProposeError> {
+        self.propose_with_deadline(command, Instant::now() + PROPOSE_DEADLINE)
+            .await
     }
 
     /// Like [`Replica::propose`], but returns by `deadline` if that is earlier.
-    pub async fn propose_by(&self, command: Command, deadline: Instant) -> Result<Proposed, ProposeError> {
+    pub async fn propose_with_deadline(
+        &self,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<AppliedProposal, ProposeError> {
         let deadline = deadline.min(Instant::now() + PROPOSE_DEADLINE);
         self.parts.batcher.propose(command, None, deadline).await
     }
 
-    /// Like [`Replica::propose_by`], but adds the commands in `followers` to the same entry, so that no reader sees a
+    /// Like [`Replica::propose_with_deadline`], but adds the commands in `followers` to the same entry, so that no reader sees a
     /// state between the commands. The additional commands are applied even if `command` is rejected, and their
     /// responses are discarded.
     pub async fn propose_together(
@@ -132,7 +142,7 @@ impl Replica {
         command: Command,
         followers: Vec<Command>,
         deadline: Instant,
-    ) -> Result<Proposed, ProposeError> {
+    ) -> Result<AppliedProposal, ProposeError> {
         let deadline = deadline.min(Instant::now() + PROPOSE_DEADLINE);
         self.parts
             .batcher
@@ -145,8 +155,8 @@ impl Replica {
     pub async fn propose_all(
         &self,
         commands: Vec<Command>,
-        urgency: Urgency,
-    ) -> Result<ProposedAll, ProposeError> {
+        urgency: ProposalUrgency,
+    ) -> Result<AppliedProposals, ProposeError> {
         let deadline = Instant::now() + PROPOSE_DEADLINE;
         self.parts
             .batcher
@@ -156,7 +166,11 @@ impl Replica {
 
     /// Like [`Replica::propose`], but only while this node leads in `term`, so that a leader's decision cannot outlive
     /// its term.
-    pub async fn propose_leading(&self, term: u64, command: Command) -> Result<Proposed, ProposeError> {
+    pub async fn propose_as_leader(
+        &self,
+        term: u64,
+        command: Command,
+    ) -> Result<AppliedProposal, ProposeError> {
         let deadline = Instant::now() + PROPOSE_DEADLINE;
         self.parts.batcher.propose(command, Some(term), deadline).await
     }
@@ -165,41 +179,41 @@ impl Replica {
     pub async fn read<T: Send + 'static>(
         &self,
         freshness: Freshness,
-        query: impl FnOnce(&View) -> T + Send + 'static,
-    ) -> Result<Answered<T>, ReadError> {
-        self.read_by(freshness, Instant::now() + READ_DEADLINE, query)
+        query: impl FnOnce(&StateView) -> T + Send + 'static,
+    ) -> Result<QueryResult<T>, ReadError> {
+        self.read_with_deadline(freshness, Instant::now() + READ_DEADLINE, query)
             .await
     }
 
     /// Like [`Replica::read`], but waits only until `deadline`.
-    pub async fn read_by<T: Send + 'static>(
+    pub async fn read_with_deadline<T: Send + 'static>(
         &self,
         freshness: Freshness,
         deadline: Instant,
-        query: impl FnOnce(&View) -> T + Send + 'static,
-    ) -> Result<Answered<T>, ReadError> {
+        query: impl FnOnce(&StateView) -> T + Send + 'static,
+    ) -> Result<QueryResult<T>, ReadError> {
         self.read_prepared(freshness, deadline, async { query }).await
     }
 
-    /// Like [`Replica::read_by`], but awaits `prepare` to get the query once the state is fresh enough.
-    pub async fn read_prepared<T: Send + 'static, Q: FnOnce(&View) -> T + Send + 'static>(
+    /// Like [`Replica::read_with_deadline`], but awaits `prepare` to get the query once the state is fresh enough.
+    pub async fn read_prepared<T: Send + 'static, Q: FnOnce(&StateView) -> T + Send + 'static>(
         &self,
         freshness: Freshness,
         deadline: Instant,
         prepare: impl Future<Output = Q>,
-    ) -> Result<Answered<T>, ReadError> {
-        let begun = self.parts.clock.monotonic();
-        let confirmed = self.catch_up(freshness, deadline).await?;
+    ) -> Result<QueryResult<T>, ReadError> {
+        let started_at = self.parts.clock.monotonic();
+        let confirmed = self.wait_for_freshness(freshness, deadline).await?;
         let query = prepare.await;
         let parts = Arc::clone(&self.parts);
         tokio::task::spawn_blocking(move || {
             let view = parts.state.view();
             let age = if confirmed {
-                Some(parts.clock.monotonic().saturating_duration_since(begun))
+                Some(parts.clock.monotonic().saturating_duration_since(started_at))
             } else {
-                parts.lease.age(view.applied())
+                parts.lease.max_staleness(view.applied())
             };
-            Answered {
+            QueryResult {
                 value: query(&view),
                 token: view.token(),
                 age,
@@ -210,26 +224,26 @@ impl Replica {
     }
 
     /// Waits until this node's state has the requested freshness. Returns whether the leader confirmed it.
-    async fn catch_up(&self, freshness: Freshness, deadline: Instant) -> Result<bool, ReadError> {
+    async fn wait_for_freshness(&self, freshness: Freshness, deadline: Instant) -> Result<bool, ReadError> {
         match freshness {
             Freshness::Local => Ok(false),
             Freshness::AtLeast(token) if token.group != 0 => Err(ReadError::ForeignToken),
             Freshness::AtLeast(token) => {
-                let left = deadline.saturating_duration_since(Instant::now());
-                self.await_applied(token.index, left).await?;
+                let remaining = deadline.saturating_duration_since(Instant::now());
+                self.await_applied(token.index, remaining).await?;
                 Ok(false)
             }
             Freshness::Linearizable => {
-                let (_, index) = self.parts.questions.read_index(deadline).await?;
-                let left = deadline.saturating_duration_since(Instant::now());
-                self.await_applied(index, left).await?;
+                let (_, index) = self.parts.leader_client.read_index(deadline).await?;
+                let remaining = deadline.saturating_duration_since(Instant::now());
+                self.await_applied(index, remaining).await?;
                 Ok(true)
             }
         }
     }
 
     /// Returns a view of this node's current state without waiting.
-    pub fn view(&self) -> View {
+    pub fn view(&self) -> StateView {
         self.parts.state.view()
     }
 
@@ -242,7 +256,7 @@ impl Replica {
     /// time.
     pub fn lease(&self) -> LeaseView {
         let state = &self.parts.state;
-        self.parts.lease.view(state.applied(), state.generation())
+        self.parts.lease.view(state.applied_index(), state.generation())
     }
 
     /// Returns the lease for an attempt that was selected from a view at `index`.
@@ -262,14 +276,14 @@ impl Replica {
         within: Duration,
     ) -> Result<(), ReadError> {
         self.parts
-            .questions
+            .leader_client
             .await_fence(shard, index, Instant::now() + within)
             .await
     }
 
     /// Subscribes to future changes of destinations, destination health and shards. This is meant for periodic tasks.
-    pub fn changes(&self) -> Changes {
-        self.parts.hints.changes()
+    pub fn subscribe_changes(&self) -> ChangeSubscription {
+        self.parts.hints.subscribe_changes()
     }
 
     /// Returns the longest delivery lag that any member reports. The lag is how late a node starts deliveries because
@@ -279,8 +293,8 @@ impl Replica {
     }
 
     /// Subscribes the delivery loop to the hints that are sent from now on.
-    pub fn hints(&self) -> HintStream {
-        self.parts.hints.listen()
+    pub fn subscribe_hints(&self) -> HintStream {
+        self.parts.hints.subscribe()
     }
 
     /// Returns this node's ID.
@@ -289,36 +303,36 @@ impl Replica {
     }
 
     /// Returns the binary that this node runs.
-    pub fn build(&self) -> Option<&Build> {
+    pub fn build(&self) -> Option<&BuildInfo> {
         self.parts.build.as_ref()
     }
 
     /// Returns the boot number of this start.
-    pub fn boot(&self) -> BootId {
+    pub fn boot_id(&self) -> BootId {
         self.parts.boot
     }
 
     /// Returns this node's local status, without contacting other nodes.
-    pub fn status(&self) -> Status {
+    pub fn status(&self) -> ReplicaStatus {
         let core = self.parts.state.raft().metrics().borrow_watched().clone();
         let index = |id: Option<crate::types::LogId>| LogIndex(id.map_or(0, |id| id.index));
-        let failed = self.parts.failed.borrow().clone().map(|failure| failure.why);
+        let failed = self.parts.failed.borrow().clone().map(|failure| failure.reason);
         let (log_bytes, log_entries) = self.parts.log_size();
-        Status {
+        ReplicaStatus {
             node: self.parts.node,
             boot: self.parts.boot,
-            cluster: self.parts.cluster(),
+            cluster: self.parts.cluster_id(),
             initialised: core.membership_config.nodes().next().is_some(),
             contacted: self.parts.peers.was_contacted(),
-            votes: self.parts.peers.votes(),
+            can_vote: self.parts.peers.can_vote(),
             role: if failed.is_some() {
-                Role::Stopped
+                RaftRole::Stopped
             } else {
-                role(core.state)
+                role_from_server_state(core.state)
             },
             term: core.current_term,
             leader: core.current_leader.map(NodeId),
-            applied: self.parts.state.applied(),
+            applied: self.parts.state.applied_index(),
             committed: index(core.local_committed),
             last_log: LogIndex(core.last_log_index.unwrap_or(0)),
             log_bytes,
@@ -332,22 +346,22 @@ impl Replica {
     /// Requests the cluster status from the current leader.
     pub async fn cluster_status(&self) -> Result<ClusterStatus, ReadError> {
         self.parts
-            .questions
+            .leader_client
             .cluster_status(Instant::now() + STATUS_DEADLINE)
             .await
     }
 
     /// Returns what the leader knows about the members, or `None` if this node is not the leader. Use
-    /// [`Replica::propose_leading`] to propose commands that are based on this information.
-    pub fn leadership(&self) -> Option<Leadership> {
-        let (term, since) = self.parts.lease_table.leading()?;
+    /// [`Replica::propose_as_leader`] to propose commands that are based on this information.
+    pub fn leadership(&self) -> Option<LeaderView> {
+        let (term, since) = self.parts.lease_table.current_leadership()?;
         let now = self.parts.clock.monotonic();
         let known = self.parts.lease_table.members();
-        let membership = membership::present(self.parts.state.raft());
+        let membership = membership::effective_membership(self.parts.state.raft());
         let voters: Vec<u64> = membership.voter_ids().collect();
         // If the state is unreadable, the error is reported elsewhere.
-        let wishes = query::members::desired_members(&self.parts.state.view()).unwrap_or_default();
-        let retiring = steward::retiring(&wishes, &known, now);
+        let desired = query::members::desired_members(&self.parts.state.view()).unwrap_or_default();
+        let retiring = reconciler::retiring_nodes(&desired, &known, now);
         let members = membership.nodes().map(|(&id, _)| {
             let node = NodeId(id);
             let granted = known.get(&node);
@@ -356,14 +370,14 @@ impl Replica {
                 node,
                 voter: voters.contains(&id),
                 last_seen: granted.map(|granted| granted.at),
-                lease_over: self.parts.lease_table.is_over(node, now),
+                lease_expired: self.parts.lease_table.is_expired(node, now),
                 report: granted.map(|granted| granted.report.clone()),
             }
         });
-        Some(Leadership {
+        Some(LeaderView {
             term,
             since,
-            settled: self.parts.lease_table.is_settled(now),
+            previous_leases_expired: self.parts.lease_table.previous_leases_expired(now),
             members: members.collect(),
         })
     }
@@ -372,45 +386,45 @@ impl Replica {
     ///
     /// Drop the guard once the reassignment is applied on this node. Returns `None` if an owner may hold a lease again
     /// or this node no longer leads in `term`. The caller must then plan the reassignment again.
-    pub fn give_away(&self, term: u64, owners: &BTreeSet<NodeId>) -> Option<GivingAway> {
+    pub fn begin_reassignment(&self, term: u64, owners: &BTreeSet<NodeId>) -> Option<ReassignmentGuard> {
         let now = self.parts.clock.monotonic();
-        self.parts.lease_table.give_away(term, owners, now)
+        self.parts.lease_table.begin_reassignment(term, owners, now)
     }
 
     /// Immediately tells the leader that this node is about to stop, so that it moves the shards to other nodes.
-    pub fn leave(&self) {
-        self.parts.lease.leave();
+    pub fn report_leaving(&self) {
+        self.parts.lease.report_leaving();
     }
 
     /// Whether this node is about to stop. Clients with long-running calls should then use another node instead.
     pub fn is_leaving(&self) -> bool {
-        self.parts.lease.reported().leaving
+        self.parts.lease.local_status().leaving
     }
 
     /// Takes this node out of service. Its shards and leadership move to other nodes, and stay away until
     /// [`Replica::resume`] is called or the node restarts. The node keeps serving requests, voting and replicating.
     pub fn drain(&self) {
-        self.parts.lease.drain(true);
+        self.parts.lease.set_drained(true);
     }
 
     /// Returns this node to service.
     pub fn resume(&self) {
-        self.parts.lease.drain(false);
+        self.parts.lease.set_drained(false);
     }
 
     /// Whether this node is out of service.
     pub fn is_drained(&self) -> bool {
-        self.parts.lease.reported().drained
+        self.parts.lease.local_status().drained
     }
 
     /// Reports that this stopping node has recorded all its attempts.
-    pub fn recorded(&self) {
-        self.parts.lease.recorded();
+    pub fn report_attempts_recorded(&self) {
+        self.parts.lease.report_attempts_recorded();
     }
 
     /// Whether the cluster was restored and has not been resumed yet. Nothing may be delivered until then.
-    pub fn awaits_resume(&self) -> bool {
-        self.parts.awaits_resume()
+    pub fn is_awaiting_resume(&self) -> bool {
+        self.parts.is_awaiting_resume()
     }
 
     /// Whether the leader has found that fewer than a majority of voters have more free disk space than their reserve.
@@ -420,13 +434,13 @@ impl Replica {
     }
 
     /// Returns the latest comparison of the nodes' states since this node started.
-    pub fn comparison(&self) -> Option<Comparison> {
-        self.parts.verifier.latest()
+    pub fn last_state_comparison(&self) -> Option<StateComparison> {
+        self.parts.verifier.latest_comparison()
     }
 
     /// Creates a checkpoint of this node's current state for a backup. This blocks on disk I/O.
     pub fn backup_source(&self) -> Result<BackupSource, StoreError> {
-        BackupSource::new(self.parts.snapshots.checkpoint()?)
+        BackupSource::new(self.parts.snapshots.create_checkpoint()?)
     }
 
     /// Returns the database's metrics. This also detects failed background writes, and then stops the replica. Call it
@@ -437,7 +451,7 @@ impl Replica {
 
     /// Resolves with the reason if the replica fails. The process must then exit with a non-zero status. Never resolves
     /// after a graceful stop.
-    pub fn failed(&self) -> impl Future<Output = Failure> + Send + 'static {
+    pub fn wait_for_failure(&self) -> impl Future<Output = FatalError> + Send + 'static {
         let mut failed = self.parts.failed.subscribe();
         async move {
             loop {
@@ -457,12 +471,12 @@ impl Replica {
     }
 }
 
-fn role(state: ServerState) -> Role {
+fn role_from_server_state(state: ServerState) -> RaftRole {
     match state {
-        ServerState::Leader => Role::Leader,
-        ServerState::Follower => Role::Follower,
-        ServerState::Candidate => Role::Candidate,
-        ServerState::Learner => Role::Learner,
-        ServerState::Shutdown => Role::Stopped,
+        ServerState::Leader => RaftRole::Leader,
+        ServerState::Follower => RaftRole::Follower,
+        ServerState::Candidate => RaftRole::Candidate,
+        ServerState::Learner => RaftRole::Learner,
+        ServerState::Shutdown => RaftRole::Stopped,
     }
 }

@@ -32,7 +32,7 @@ impl OwnedRuntime {
     }
 
     /// Returns the runtime, which the caller must then shut down.
-    pub(crate) fn release(mut self) -> Option<Runtime> {
+    pub(crate) fn into_inner(mut self) -> Option<Runtime> {
         self.runtime.take()
     }
 }

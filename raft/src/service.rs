@@ -22,98 +22,100 @@ use tonic::{Request, Response, Status, Streaming};
 
 use crate::error::ReadError;
 use crate::lease::leader_client;
-use crate::lease::leader_service::{Fenced, LeaderError, LeaderService};
-use crate::log::history::History;
+use crate::lease::leader_service::{FenceResult, LeaderError, LeaderService};
+use crate::log::divergence::DivergenceDetector;
 use crate::membership::bootstrap::Bootstrapper;
 use crate::peer::calls;
-use crate::peer::connections::Peers;
+use crate::peer::connections::PeerRegistry;
 use crate::peer::message_headers::MessageHeaders;
-use crate::port::Port;
+use crate::port::PortKind;
 use crate::propose::forward;
-use crate::propose::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
-use crate::propose::transport::BatchCopy;
-use crate::snapshot::transfer::receive::Receiver;
+use crate::propose::proposer::{BatchOutcome, BatchReply, IncomingBatch, ProposerHandle, ReplySender};
+use crate::propose::transport::OutgoingBatch;
+use crate::snapshot::transfer::receive::SnapshotReceiver;
 use crate::state::machine::Raft;
-use crate::tasks::verifier::Verifier;
+use crate::tasks::verifier::StateVerifier;
 use crate::tls::accept::PortTls;
 use crate::wire::proto::peer_server::{Peer, PeerServer};
 use crate::wire::{self, WireError, proto};
 
 /// The maximum time that one call waits for a fence.
-const FENCE_MAX: Duration = Duration::from_secs(30);
+const FENCE_WAIT_MAX: Duration = Duration::from_secs(30);
 
 /// The gRPC service that a node offers to its peers.
 #[derive(Clone)]
-pub(crate) struct Service {
-    pub(crate) peers: Arc<Peers>,
+pub(crate) struct PeerService {
+    pub(crate) peers: Arc<PeerRegistry>,
     pub(crate) raft: Raft,
-    pub(crate) history: History,
-    pub(crate) receiver: Receiver,
+    pub(crate) history: DivergenceDetector,
+    pub(crate) receiver: SnapshotReceiver,
     pub(crate) proposer: ProposerHandle,
     pub(crate) leader_service: Arc<LeaderService>,
     pub(crate) bootstrapper: Arc<Bootstrapper>,
-    pub(crate) verifier: Arc<Verifier>,
+    pub(crate) verifier: Arc<StateVerifier>,
     pub(crate) stop: CancellationToken,
 }
 
 /// Serves peers until `stop` is cancelled, which also ends all open streams.
-pub(crate) async fn serve(service: Service, listener: TcpListener, tls: Option<PortTls>) {
+pub(crate) async fn serve(service: PeerService, listener: TcpListener, tls: Option<PortTls>) {
     let stop = service.stop.clone();
     let server = PeerServer::new(service)
         .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
         .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX);
-    Port::Peer.serve(listener, tls, Routes::new(server), stop).await;
+    PortKind::Peer
+        .serve(listener, tls, Routes::new(server), stop)
+        .await;
 }
 
-type Sending<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send + 'static>>;
+type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send + 'static>>;
 
-impl Service {
+impl PeerService {
     /// Returns a call's incoming messages for as long as the caller is still admitted and the node is running.
-    fn inbound<T: Send + 'static>(
+    fn validated_stream<T: Send + 'static>(
         &self,
         headers: MessageHeaders,
         messages: Streaming<T>,
     ) -> impl Stream<Item = Result<T, Status>> + Send + Unpin + 'static {
         let peers = Arc::clone(&self.peers);
-        let messages = messages.map(move |message| peers.admit_further(&headers).and(message));
+        let messages = messages.map(move |message| peers.validate_stream_sender(&headers).and(message));
         messages.take_until(Box::pin(self.stop.clone().cancelled_owned()))
     }
 
-    async fn beat(
+    async fn handle_heartbeat(
         &self,
         request: Result<proto::AppendRequest, Status>,
     ) -> Result<proto::AppendResponse, Status> {
         let request = request?;
         let (sequence, previous_sum) = (request.sequence, request.previous_sum);
-        let request = calls::append_from(request).map_err(malformed)?;
+        let request = calls::append_request_from_proto(request).map_err(malformed_status)?;
         let previous = request.prev_log_id;
-        if !self.history.admits(&request, previous_sum) {
+        if !self.history.check_append(&request, previous_sum) {
             return Err(Status::failed_precondition(
                 "this node's log has diverged from the leader's",
             ));
         }
-        let _passed = self.receiver.gate().read().await;
-        let response = self.raft.append_entries(request).await.map_err(stopped)?;
+        let _passed = self.receiver.append_lock().read().await;
+        let response = self.raft.append_entries(request).await.map_err(stopped_status)?;
         let result = response.into_stream_result(previous, previous);
         // A heartbeat refers to an entry that this node has acknowledged, so a conflict means that the data directory
         // is an outdated copy. The exception is a node that does not vote yet: its directory is new, so it is expected
         // to lack entries.
-        if let Err(StreamAppendError::Conflict(lacking)) = &result
-            && self.peers.votes()
+        if let Err(StreamAppendError::Conflict(missing)) = &result
+            && self.peers.can_vote()
         {
-            let evidence = format!("log entry {} is missing", lacking.index);
+            let evidence = format!("log entry {} is missing", missing.index);
             self.peers.mark_superseded(evidence);
         }
-        Ok(calls::appended_to(&result, sequence))
+        Ok(calls::append_result_to_proto(&result, sequence))
     }
 }
 
 #[tonic::async_trait]
-impl Peer for Service {
-    type AppendStream = Sending<proto::AppendResponse>;
-    type HeartbeatStream = Sending<proto::AppendResponse>;
-    type SnapshotStream = Sending<proto::SnapshotWish>;
-    type ForwardStream = Sending<proto::ForwardAnswer>;
+impl Peer for PeerService {
+    type AppendStream = ResponseStream<proto::AppendResponse>;
+    type HeartbeatStream = ResponseStream<proto::AppendResponse>;
+    type SnapshotStream = ResponseStream<proto::SnapshotWish>;
+    type ForwardStream = ResponseStream<proto::ForwardAnswer>;
 
     async fn introduce(
         &self,
@@ -126,11 +128,15 @@ impl Peer for Service {
         &self,
         request: Request<proto::FoundRequest>,
     ) -> Result<Response<proto::FoundResponse>, Status> {
-        self.peers.admit(request.metadata())?;
-        let members = request.into_inner().members.into_iter().map(wire::member_from);
+        self.peers.validate_request(request.metadata())?;
+        let members = request
+            .into_inner()
+            .members
+            .into_iter()
+            .map(wire::member_from_proto);
         let members = members.map(|(node, addresses)| (NodeId(node), addresses));
         self.bootstrapper
-            .agree(&members.collect())
+            .agree_to_bootstrap(&members.collect())
             .map_err(|error| Status::failed_precondition(error.to_string()))?;
         Ok(Response::new(proto::FoundResponse {}))
     }
@@ -139,16 +145,16 @@ impl Peer for Service {
         &self,
         request: Request<Streaming<proto::AppendRequest>>,
     ) -> Result<Response<Self::AppendStream>, Status> {
-        let headers = self.peers.admit(request.metadata())?;
-        let (history, gate) = (self.history.clone(), Arc::clone(self.receiver.gate()));
+        let headers = self.peers.validate_request(request.metadata())?;
+        let (history, gate) = (self.history.clone(), Arc::clone(self.receiver.append_lock()));
         // A malformed message ends the stream. The leader then resumes from this node's last known position.
         let requests = self
-            .inbound(headers, request.into_inner())
+            .validated_stream(headers, request.into_inner())
             .map(move |message| {
                 let message = message.ok()?;
                 let previous_sum = message.previous_sum;
-                let request = calls::append_from(message).ok()?;
-                history.admits(&request, previous_sum).then_some(request)
+                let request = calls::append_request_from_proto(message).ok()?;
+                history.check_append(&request, previous_sum).then_some(request)
             })
             .take_while(|request| std::future::ready(request.is_some()))
             .filter_map(std::future::ready)
@@ -161,7 +167,7 @@ impl Peer for Service {
             });
         let requests = Box::pin(requests);
         let responses = self.raft.stream_append(requests).map(|result| match result {
-            Ok(appended) => Ok(calls::appended_to(&appended, 0)),
+            Ok(appended) => Ok(calls::append_result_to_proto(&appended, 0)),
             Err(fatal) => Err(Status::unavailable(fatal.to_string())),
         });
         Ok(Response::new(Box::pin(responses)))
@@ -171,10 +177,10 @@ impl Peer for Service {
         &self,
         request: Request<Streaming<proto::AppendRequest>>,
     ) -> Result<Response<Self::HeartbeatStream>, Status> {
-        let headers = self.peers.admit(request.metadata())?;
-        let requests = self.inbound(headers, request.into_inner());
+        let headers = self.peers.validate_request(request.metadata())?;
+        let requests = self.validated_stream(headers, request.into_inner());
         let responses = stream::unfold((requests, self.clone()), |(mut requests, service)| async move {
-            let response = service.beat(requests.next().await?).await;
+            let response = service.handle_heartbeat(requests.next().await?).await;
             Some((response, (requests, service)))
         });
         Ok(Response::new(Box::pin(responses)))
@@ -184,11 +190,11 @@ impl Peer for Service {
         &self,
         request: Request<Streaming<proto::SnapshotPart>>,
     ) -> Result<Response<Self::SnapshotStream>, Status> {
-        let headers = self.peers.admit(request.metadata())?;
-        let parts = self.inbound(headers, request.into_inner());
-        let (wishes, outbound) = mpsc::channel(1);
+        let headers = self.peers.validate_request(request.metadata())?;
+        let parts = self.validated_stream(headers, request.into_inner());
+        let (file_requests, outbound) = mpsc::channel(1);
         let receiver = self.receiver.clone();
-        tokio::spawn(async move { receiver.receive(parts, wishes).await });
+        tokio::spawn(async move { receiver.receive(parts, file_requests).await });
         Ok(Response::new(Box::pin(ReceiverStream::new(outbound))))
     }
 
@@ -196,38 +202,42 @@ impl Peer for Service {
         &self,
         request: Request<proto::VoteRequest>,
     ) -> Result<Response<proto::VoteResponse>, Status> {
-        self.peers.admit_candidate(request.metadata())?;
-        let request = calls::vote_request_from(request.into_inner()).map_err(malformed)?;
-        let response = self.raft.vote(request).await.map_err(stopped)?;
-        Ok(Response::new(calls::vote_response_to(&response)))
+        self.peers.validate_vote_request(request.metadata())?;
+        let request = calls::vote_request_from_proto(request.into_inner()).map_err(malformed_status)?;
+        let response = self.raft.vote(request).await.map_err(stopped_status)?;
+        Ok(Response::new(calls::vote_response_to_proto(&response)))
     }
 
     async fn pre_vote(
         &self,
         request: Request<proto::VoteRequest>,
     ) -> Result<Response<proto::VoteResponse>, Status> {
-        self.peers.admit_candidate(request.metadata())?;
-        let request = calls::vote_request_from(request.into_inner()).map_err(malformed)?;
-        let response = self.raft.pre_vote(request).await.map_err(stopped)?;
-        Ok(Response::new(calls::vote_response_to(&response)))
+        self.peers.validate_vote_request(request.metadata())?;
+        let request = calls::vote_request_from_proto(request.into_inner()).map_err(malformed_status)?;
+        let response = self.raft.pre_vote(request).await.map_err(stopped_status)?;
+        Ok(Response::new(calls::vote_response_to_proto(&response)))
     }
 
     async fn transfer_leader(
         &self,
         request: Request<proto::TransferLeaderRequest>,
     ) -> Result<Response<proto::TransferLeaderResponse>, Status> {
-        self.peers.admit(request.metadata())?;
-        let request = calls::transfer_from(request.into_inner()).map_err(malformed)?;
-        let response = self.raft.handle_transfer_leader(request).await.map_err(stopped)?;
-        Ok(Response::new(calls::transferred_to(&response)))
+        self.peers.validate_request(request.metadata())?;
+        let request = calls::transfer_request_from_proto(request.into_inner()).map_err(malformed_status)?;
+        let response = self
+            .raft
+            .handle_transfer_leader(request)
+            .await
+            .map_err(stopped_status)?;
+        Ok(Response::new(calls::transfer_response_to_proto(&response)))
     }
 
     async fn forward(
         &self,
         request: Request<Streaming<proto::ForwardBatch>>,
     ) -> Result<Response<Self::ForwardStream>, Status> {
-        let headers = self.peers.admit(request.metadata())?;
-        let mut batches = self.inbound(headers, request.into_inner());
+        let headers = self.peers.validate_request(request.metadata())?;
+        let mut batches = self.validated_stream(headers, request.into_inner());
         let (sender, mut replies) = mpsc::unbounded_channel();
         let proposer = self.proposer.clone();
         let peers = Arc::clone(&self.peers);
@@ -236,28 +246,28 @@ impl Peer for Service {
         tokio::spawn(async move {
             while let Some(Ok(batch)) = batches.next().await {
                 let number = BatchNumber(batch.number);
-                let reply = ReplyTo {
+                let reply = ReplySender {
                     session: 0,
                     sender: sender.clone(),
                 };
                 // Validate the batch here, not in the proposer, because the proposer handles the batches of all nodes
                 // one at a time.
-                let weight = match forward::weigh(headers.source, &batch) {
+                let weight = match forward::validate_and_weigh_batch(headers.source, &batch) {
                     Ok(weight) => weight,
                     Err(error) => {
-                        let why = error.to_string();
-                        tracing::warn!(node = %headers.source, batch = %number, why,
+                        let reason = error.to_string();
+                        tracing::warn!(node = %headers.source, batch = %number, why = reason,
                             "rejected a batch of commands from another node");
-                        reply.send(number, Outcome::Refused { leader: None, why });
+                        reply.send(number, BatchOutcome::Rejected { leader: None, reason });
                         continue;
                     }
                 };
-                let arrival = Arrival {
-                    copy: BatchCopy {
+                let arrival = IncomingBatch {
+                    copy: OutgoingBatch {
                         number,
                         batch: batch.batch,
                         weight,
-                        pinned: None,
+                        required_term: None,
                         can_wait: batch.can_wait,
                     },
                     reply,
@@ -266,29 +276,29 @@ impl Peer for Service {
                 proposer.send(arrival).await;
             }
         });
-        let answers = stream::poll_fn(move |context| replies.poll_recv(context))
-            .take_while(move |_| std::future::ready(peers.reaches(headers.source)))
-            .map(|Reply { number, outcome, .. }| {
+        let responses = stream::poll_fn(move |context| replies.poll_recv(context))
+            .take_while(move |_| std::future::ready(peers.filter_allows(headers.source)))
+            .map(|BatchReply { number, outcome, .. }| {
                 Ok(proto::ForwardAnswer {
                     number: number.0,
-                    outcome: Some(forward::outcome_to(outcome)),
+                    outcome: Some(forward::outcome_to_proto(outcome)),
                 })
             });
-        Ok(Response::new(Box::pin(answers)))
+        Ok(Response::new(Box::pin(responses)))
     }
 
     async fn lease(
         &self,
         request: Request<proto::LeaseQuestion>,
     ) -> Result<Response<proto::LeaseAnswer>, Status> {
-        let source = self.peers.admit(request.metadata())?.source;
-        let question = request.into_inner();
-        if question.node != source.0 {
+        let source = self.peers.validate_request(request.metadata())?.source;
+        let message = request.into_inner();
+        if message.node != source.0 {
             return Err(Status::invalid_argument("a node can request only its own lease"));
         }
         let grant = self
             .leader_service
-            .lease(source, leader_client::question_from(&question))
+            .grant_lease(source, leader_client::report_from_proto(&message))
             .await;
         let grant = match grant {
             Err(LeaderError::Removed) => {
@@ -297,7 +307,7 @@ impl Peer for Service {
                     ..proto::LeaseAnswer::default()
                 }));
             }
-            other => other.map_err(unanswered)?,
+            other => other.map_err(leader_error_to_status)?,
         };
         Ok(Response::new(proto::LeaseAnswer {
             term: grant.term,
@@ -316,8 +326,12 @@ impl Peer for Service {
         &self,
         request: Request<proto::ReadIndexRequest>,
     ) -> Result<Response<proto::ReadIndexResponse>, Status> {
-        self.peers.admit(request.metadata())?;
-        let (term, index) = self.leader_service.confirm().await.map_err(unanswered)?;
+        self.peers.validate_request(request.metadata())?;
+        let (term, index) = self
+            .leader_service
+            .confirm_leadership()
+            .await
+            .map_err(leader_error_to_status)?;
         Ok(Response::new(proto::ReadIndexResponse { term, index: index.0 }))
     }
 
@@ -325,22 +339,22 @@ impl Peer for Service {
         &self,
         request: Request<proto::AwaitFenceRequest>,
     ) -> Result<Response<proto::AwaitFenceResponse>, Status> {
-        self.peers.admit(request.metadata())?;
-        let asked = request.into_inner();
-        let shard = u16::try_from(asked.shard)
+        self.peers.validate_request(request.metadata())?;
+        let message = request.into_inner();
+        let shard = u16::try_from(message.shard)
             .ok()
             .and_then(ShardId::new)
-            .ok_or_else(|| Status::invalid_argument(format!("there is no shard {}", asked.shard)))?;
-        let within = Span(asked.within).as_duration().min(FENCE_MAX);
+            .ok_or_else(|| Status::invalid_argument(format!("there is no shard {}", message.shard)))?;
+        let within = Span(message.within).as_duration().min(FENCE_WAIT_MAX);
         let fenced = self
             .leader_service
-            .await_fence(shard, LogIndex(asked.index), within)
+            .await_fence(shard, LogIndex(message.index), within)
             .await
-            .map_err(unanswered)?;
+            .map_err(leader_error_to_status)?;
         Ok(Response::new(proto::AwaitFenceResponse {
             silent_owner: match fenced {
-                Fenced::Yes => None,
-                Fenced::SilentOwner(owner) => Some(owner.0),
+                FenceResult::Confirmed => None,
+                FenceResult::SilentOwner(owner) => Some(owner.0),
             },
         }))
     }
@@ -349,31 +363,37 @@ impl Peer for Service {
         &self,
         request: Request<proto::DigestRequest>,
     ) -> Result<Response<proto::DigestResponse>, Status> {
-        let asker = self.peers.admit(request.metadata())?.source;
-        Ok(Response::new(self.verifier.answer(asker, request.get_ref())))
+        let caller = self.peers.validate_request(request.metadata())?.source;
+        Ok(Response::new(
+            self.verifier.handle_digest_request(caller, request.get_ref()),
+        ))
     }
 
     async fn cluster_status(
         &self,
         request: Request<proto::ClusterStatusRequest>,
     ) -> Result<Response<proto::ClusterStatusResponse>, Status> {
-        self.peers.admit(request.metadata())?;
-        let status = self.leader_service.cluster_status().await.map_err(unanswered)?;
-        Ok(Response::new(leader_client::status_to(status)))
+        self.peers.validate_request(request.metadata())?;
+        let status = self
+            .leader_service
+            .cluster_status()
+            .await
+            .map_err(leader_error_to_status)?;
+        Ok(Response::new(leader_client::status_to_proto(status)))
     }
 }
 
-fn malformed(error: WireError) -> Status {
+fn malformed_status(error: WireError) -> Status {
     Status::invalid_argument(error.to_string())
 }
 
-fn stopped(error: impl std::fmt::Display) -> Status {
+fn stopped_status(error: impl std::fmt::Display) -> Status {
     Status::unavailable(error.to_string())
 }
 
-fn unanswered(error: LeaderError) -> Status {
+fn leader_error_to_status(error: LeaderError) -> Status {
     match error {
-        LeaderError::NotLeading { why } => Status::unavailable(why),
+        LeaderError::NotLeading { reason } => Status::unavailable(reason),
         LeaderError::Failed(error @ ReadError::State(_)) => Status::internal(error.to_string()),
         LeaderError::Removed => Status::unavailable("the requesting node was removed from the cluster"),
         LeaderError::Failed(error) => Status::unavailable(error.to_string()),

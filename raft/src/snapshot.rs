@@ -19,7 +19,7 @@ use pushrail_machine::store::StoreError;
 use pushrail_rocks::Checkpoint;
 
 use crate::error::io_error;
-use crate::state::{self, State};
+use crate::state::{self, StateHandle};
 use crate::types::TypeConfig;
 
 /// A snapshot's last applied entry and membership.
@@ -28,66 +28,66 @@ pub(crate) type SnapshotMeta = SnapshotMetaOf<TypeConfig>;
 pub(crate) type Snapshot = SnapshotOf<TypeConfig, SnapshotFiles>;
 
 /// The directory of a download in progress. It survives restarts, so that nothing is fetched twice.
-const ARRIVING: &str = "arriving";
+const DOWNLOADING_DIR: &str = "arriving";
 /// The directory of a complete download, until it is installed.
-const ARRIVED: &str = "arrived";
+const DOWNLOADED_DIR: &str = "arrived";
 /// The prefix of a checkpoint's directory name, which is followed by its number.
-const SENDING: &str = "sending-";
+const CHECKPOINT_PREFIX: &str = "sending-";
 
 /// The source of a snapshot's files.
 #[derive(Clone)]
 pub(crate) enum SnapshotFiles {
     /// The files are created from this node's current state when another node fetches them.
-    Own(Snapshots),
+    Local(SnapshotStore),
     /// The files were fetched from another node.
-    Arrived(PathBuf),
+    Downloaded(PathBuf),
 }
 
 /// The snapshots of one node. Cheap to clone.
 #[derive(Clone)]
-pub(crate) struct Snapshots {
-    shared: Arc<Shared>,
+pub(crate) struct SnapshotStore {
+    shared: Arc<SnapshotStoreInner>,
 }
 
-struct Shared {
+struct SnapshotStoreInner {
     dir: PathBuf,
-    state: State,
+    state: StateHandle,
     /// The metadata of the newest state that is known to be flushed.
     newest: Mutex<Option<SnapshotMeta>>,
-    made: AtomicU64,
+    checkpoint_count: AtomicU64,
 }
 
-impl Snapshots {
+impl SnapshotStore {
     /// Opens the snapshots of `state` in the existing directory `dir`. Installs a snapshot that was fully downloaded
     /// before the process exited.
-    pub(crate) fn open(dir: &Path, state: State) -> Result<Self, StoreError> {
+    pub(crate) fn open(dir: &Path, state: StateHandle) -> Result<Self, StoreError> {
         let failed = |error| io_error(format!("read snapshots in {}", dir.display()), error);
         for entry in fs::read_dir(dir).map_err(failed)? {
             let path = entry.map_err(failed)?.path();
-            if !path.ends_with(ARRIVING) && !path.ends_with(ARRIVED) {
+            if !path.ends_with(DOWNLOADING_DIR) && !path.ends_with(DOWNLOADED_DIR) {
                 fs::remove_dir_all(path).map_err(failed)?;
             }
         }
         let snapshots = Self {
-            shared: Arc::new(Shared {
+            shared: Arc::new(SnapshotStoreInner {
                 dir: dir.to_path_buf(),
                 state,
                 newest: Mutex::default(),
-                made: AtomicU64::new(0),
+                checkpoint_count: AtomicU64::new(0),
             }),
         };
-        let arrived = snapshots.arrived();
-        if arrived.exists() {
-            let meta = describe(&arrived)?;
-            if meta.last_log_id > snapshots.shared.state.progress().borrow().applied {
+        let downloaded_dir = snapshots.downloaded_dir();
+        if downloaded_dir.exists() {
+            let meta = read_checkpoint_meta(&downloaded_dir)?;
+            if meta.last_log_id > snapshots.shared.state.watch_progress().borrow().applied {
                 let index = meta.last_log_id.map(|id| id.index);
                 tracing::info!(
                     index,
                     "installing a snapshot that was received before the restart"
                 );
-                snapshots.install(&meta, &SnapshotFiles::Arrived(arrived))?;
+                snapshots.install(&meta, &SnapshotFiles::Downloaded(downloaded_dir))?;
             } else {
-                fs::remove_dir_all(arrived).map_err(failed)?;
+                fs::remove_dir_all(downloaded_dir).map_err(failed)?;
             }
         }
         Ok(snapshots)
@@ -95,51 +95,55 @@ impl Snapshots {
 
     /// Returns the current state as a snapshot, or `None` if no snapshot exists yet. A receiver gets this state or a
     /// newer one.
-    pub(crate) fn newest(&self) -> Result<Option<Snapshot>, StoreError> {
+    pub(crate) fn current_snapshot(&self) -> Result<Option<Snapshot>, StoreError> {
         if self.lock().is_none() {
             return Ok(None);
         }
         Ok(Some(Snapshot {
-            meta: self.of_state()?,
-            snapshot: SnapshotFiles::Own(self.clone()),
+            meta: self.current_state_meta()?,
+            snapshot: SnapshotFiles::Local(self.clone()),
         }))
     }
 
     /// Builds a snapshot by flushing the state.
     pub(crate) fn build(&self) -> Result<Snapshot, StoreError> {
         // Order: read the metadata before flushing, so that the flushed state is at least as new as the metadata.
-        let meta = self.of_state()?;
+        let meta = self.current_state_meta()?;
         self.shared.state.flush()?;
         Ok(Snapshot {
-            meta: self.keep(meta),
-            snapshot: SnapshotFiles::Own(self.clone()),
+            meta: self.record_newest_meta(meta),
+            snapshot: SnapshotFiles::Local(self.clone()),
         })
     }
 
     /// Creates an immutable checkpoint of the current state.
-    pub(crate) fn checkpoint(&self) -> Result<Files, StoreError> {
-        let number = self.shared.made.fetch_add(1, Ordering::Relaxed);
-        let files = Files {
-            path: self.shared.dir.join(format!("{SENDING}{number}")),
+    pub(crate) fn create_checkpoint(&self) -> Result<CheckpointDir, StoreError> {
+        let number = self.shared.checkpoint_count.fetch_add(1, Ordering::Relaxed);
+        let files = CheckpointDir {
+            path: self.shared.dir.join(format!("{CHECKPOINT_PREFIX}{number}")),
         };
-        self.shared.state.current().store.checkpoint(&files.path)?;
+        self.shared
+            .state
+            .current_generation()
+            .store
+            .checkpoint(&files.path)?;
         Ok(files)
     }
 
     /// Returns how many checkpoints have been started since the node started.
-    pub(crate) fn made(&self) -> u64 {
-        self.shared.made.load(Ordering::Relaxed)
+    pub(crate) fn checkpoint_count(&self) -> u64 {
+        self.shared.checkpoint_count.load(Ordering::Relaxed)
     }
 
-    /// Returns the directories of the checkpoints whose number is below `made`, including unfinished checkpoints.
-    pub(crate) fn checkpoints_before(&self, made: u64) -> io::Result<Vec<PathBuf>> {
+    /// Returns the directories of the checkpoints whose number is below `checkpoint_count`, including unfinished checkpoints.
+    pub(crate) fn checkpoints_before(&self, checkpoint_count: u64) -> io::Result<Vec<PathBuf>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.shared.dir)? {
             let path = entry?.path();
             let number = path
                 .file_stem()
-                .and_then(|name| name.to_str()?.strip_prefix(SENDING)?.parse().ok());
-            if number.is_some_and(|number: u64| number < made) {
+                .and_then(|name| name.to_str()?.strip_prefix(CHECKPOINT_PREFIX)?.parse().ok());
+            if number.is_some_and(|number: u64| number < checkpoint_count) {
                 found.push(path);
             }
         }
@@ -147,40 +151,41 @@ impl Snapshots {
     }
 
     /// Returns the directory into which a snapshot is downloaded.
-    pub(crate) fn arriving(&self) -> PathBuf {
-        self.shared.dir.join(ARRIVING)
+    pub(crate) fn downloading_dir(&self) -> PathBuf {
+        self.shared.dir.join(DOWNLOADING_DIR)
     }
 
     /// Marks the download as complete once all its files are synced. From now on it will be installed, even if the
     /// process restarts first.
-    pub(crate) fn arrive(&self) -> Result<Snapshot, StoreError> {
-        let (arriving, arrived) = (self.arriving(), self.arrived());
-        let meta = describe(&arriving)?;
+    pub(crate) fn finish_download(&self) -> Result<Snapshot, StoreError> {
+        let (downloading_dir, downloaded_dir) = (self.downloading_dir(), self.downloaded_dir());
+        let meta = read_checkpoint_meta(&downloading_dir)?;
         let name = || {
-            sync_dir(&arriving)?;
-            remove(&arrived)?;
-            fs::rename(&arriving, &arrived)?;
+            sync_dir(&downloading_dir)?;
+            remove_dir_if_exists(&downloaded_dir)?;
+            fs::rename(&downloading_dir, &downloaded_dir)?;
             sync_dir(&self.shared.dir)
         };
-        name().map_err(|error| io_error(format!("store the snapshot {}", arriving.display()), error))?;
+        name()
+            .map_err(|error| io_error(format!("store the snapshot {}", downloading_dir.display()), error))?;
         Ok(Snapshot {
             meta,
-            snapshot: SnapshotFiles::Arrived(arrived),
+            snapshot: SnapshotFiles::Downloaded(downloaded_dir),
         })
     }
 
     /// Replaces the state with the snapshot in `files`. The new database is created next to the old one.
     pub(crate) fn install(&self, meta: &SnapshotMeta, files: &SnapshotFiles) -> Result<(), StoreError> {
         let state = &self.shared.state;
-        let (made, path) = match files {
-            SnapshotFiles::Own(other) => {
-                let made = other.checkpoint()?;
-                let path = made.path.clone();
-                (Some(made), path)
+        let (checkpoint, path) = match files {
+            SnapshotFiles::Local(other) => {
+                let checkpoint = other.create_checkpoint()?;
+                let path = checkpoint.path.clone();
+                (Some(checkpoint), path)
             }
-            SnapshotFiles::Arrived(path) => (None, path.clone()),
+            SnapshotFiles::Downloaded(path) => (None, path.clone()),
         };
-        let found = describe(&path)?;
+        let found = read_checkpoint_meta(&path)?;
         if found != *meta {
             let text = format!("it contains {found}, but {meta} was expected");
             return Err(io_error(
@@ -189,55 +194,59 @@ impl Snapshots {
             ));
         }
         let (number, next) = state.next_generation()?;
-        copy(&path, &next)?;
-        state.switch(number)?;
-        drop(made);
-        self.keep(found);
-        self.forget_arrived()?;
-        state.sweep();
+        copy_checkpoint(&path, &next)?;
+        state.switch_generation(number)?;
+        drop(checkpoint);
+        self.record_newest_meta(found);
+        self.remove_finished_download()?;
+        state.remove_unused_generations();
         Ok(())
     }
 
     /// Removes all downloaded files and returns whether it did. If the downloaded snapshot is newer than the state, it
     /// is kept, because the Raft core may be installing it.
-    pub(crate) fn forget_fetched(&self) -> Result<bool, StoreError> {
-        let arrived = self.arrived();
-        if arrived.exists() && describe(&arrived)?.last_log_id > self.of_state()?.last_log_id {
+    pub(crate) fn remove_downloads(&self) -> Result<bool, StoreError> {
+        let downloaded_dir = self.downloaded_dir();
+        if downloaded_dir.exists()
+            && read_checkpoint_meta(&downloaded_dir)?.last_log_id > self.current_state_meta()?.last_log_id
+        {
             return Ok(false);
         }
-        self.forget_arrived()?;
-        self.forget_arriving()?;
+        self.remove_finished_download()?;
+        self.remove_partial_download()?;
         Ok(true)
     }
 
     /// Removes a partial download.
-    pub(crate) fn forget_arriving(&self) -> Result<(), StoreError> {
-        let arriving = self.arriving();
-        remove(&arriving).map_err(|error| io_error(format!("remove {}", arriving.display()), error))
+    pub(crate) fn remove_partial_download(&self) -> Result<(), StoreError> {
+        let downloading_dir = self.downloading_dir();
+        remove_dir_if_exists(&downloading_dir)
+            .map_err(|error| io_error(format!("remove {}", downloading_dir.display()), error))
     }
 
     /// Removes a complete download that has been installed or is older than the state.
-    pub(crate) fn forget_arrived(&self) -> Result<(), StoreError> {
-        let arrived = self.arrived();
-        remove(&arrived).map_err(|error| io_error(format!("remove {}", arrived.display()), error))
+    pub(crate) fn remove_finished_download(&self) -> Result<(), StoreError> {
+        let downloaded_dir = self.downloaded_dir();
+        remove_dir_if_exists(&downloaded_dir)
+            .map_err(|error| io_error(format!("remove {}", downloaded_dir.display()), error))
     }
 
-    fn arrived(&self) -> PathBuf {
-        self.shared.dir.join(ARRIVED)
+    fn downloaded_dir(&self) -> PathBuf {
+        self.shared.dir.join(DOWNLOADED_DIR)
     }
 
     /// Returns the metadata of the current state.
-    fn of_state(&self) -> Result<SnapshotMeta, StoreError> {
-        let rows = self.shared.state.current().store.view();
+    fn current_state_meta(&self) -> Result<SnapshotMeta, StoreError> {
+        let rows = self.shared.state.current_generation().store.view();
         Ok(SnapshotMeta {
-            last_log_id: state::applied(|key| rows.meta(key))?,
-            last_membership: state::membership(|key| rows.meta(key))?,
+            last_log_id: state::read_last_applied(|key| rows.meta(key))?,
+            last_membership: state::read_membership(|key| rows.meta(key))?,
         })
     }
 
     /// Records `meta` as the metadata of the newest flushed state, unless newer metadata is already recorded. Returns
     /// the newer of the two.
-    fn keep(&self, meta: SnapshotMeta) -> SnapshotMeta {
+    fn record_newest_meta(&self, meta: SnapshotMeta) -> SnapshotMeta {
         let mut newest = self.lock();
         match newest.as_ref() {
             Some(known) if known.last_log_id > meta.last_log_id => known.clone(),
@@ -251,25 +260,25 @@ impl Snapshots {
 }
 
 /// A checkpoint's files, which are deleted when this is dropped.
-pub(crate) struct Files {
+pub(crate) struct CheckpointDir {
     path: PathBuf,
 }
 
-impl Files {
+impl CheckpointDir {
     /// Returns the checkpoint's directory.
     pub(crate) fn path(&self) -> &Path {
         &self.path
     }
 
     /// Returns the checkpoint's metadata.
-    pub(crate) fn describe(&self) -> Result<SnapshotMeta, StoreError> {
-        describe(&self.path)
+    pub(crate) fn read_meta(&self) -> Result<SnapshotMeta, StoreError> {
+        read_checkpoint_meta(&self.path)
     }
 }
 
-impl Drop for Files {
+impl Drop for CheckpointDir {
     fn drop(&mut self) {
-        if let Err(error) = remove(&self.path) {
+        if let Err(error) = remove_dir_if_exists(&self.path) {
             // Only log the error. The files merely waste space, and the next start removes them.
             tracing::warn!(path = %self.path.display(), %error, "failed to delete a snapshot after sending it; the node deletes it at its next start");
         }
@@ -278,7 +287,7 @@ impl Drop for Files {
 
 /// Builds a snapshot for the Raft core.
 pub(crate) struct SnapshotBuilder {
-    pub(crate) snapshots: Snapshots,
+    pub(crate) snapshots: SnapshotStore,
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
@@ -286,12 +295,12 @@ impl RaftSnapshotBuilder<TypeConfig> for SnapshotBuilder {
 
     async fn build_snapshot(&mut self) -> io::Result<Snapshot> {
         let snapshots = self.snapshots.clone();
-        on_a_blocking_thread(move || snapshots.build()).await
+        run_blocking_io(move || snapshots.build()).await
     }
 }
 
 /// Runs blocking disk I/O on a blocking thread.
-pub(crate) async fn on_a_blocking_thread<T: Send + 'static>(
+pub(crate) async fn run_blocking_io<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> io::Result<T> {
     tokio::task::spawn_blocking(work)
@@ -301,15 +310,15 @@ pub(crate) async fn on_a_blocking_thread<T: Send + 'static>(
 }
 
 /// Reads the metadata of the checkpoint in `path`.
-fn describe(path: &Path) -> Result<SnapshotMeta, StoreError> {
+fn read_checkpoint_meta(path: &Path) -> Result<SnapshotMeta, StoreError> {
     let store = Checkpoint::new(path).open()?;
     Ok(SnapshotMeta {
-        last_log_id: state::applied(|key| store.meta(key))?,
-        last_membership: state::membership(|key| store.meta(key))?,
+        last_log_id: state::read_last_applied(|key| store.meta(key))?,
+        last_membership: state::read_membership(|key| store.meta(key))?,
     })
 }
 
-fn remove(dir: &Path) -> io::Result<()> {
+fn remove_dir_if_exists(dir: &Path) -> io::Result<()> {
     match fs::remove_dir_all(dir) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         Ok(()) | Err(_) => Ok(()),
@@ -317,7 +326,7 @@ fn remove(dir: &Path) -> io::Result<()> {
 }
 
 /// Copies a checkpoint. Its large files are immutable, so they are hard-linked if possible.
-fn copy(from: &Path, to: &Path) -> Result<(), StoreError> {
+fn copy_checkpoint(from: &Path, to: &Path) -> Result<(), StoreError> {
     let copy = || {
         fs::create_dir(to)?;
         for entry in fs::read_dir(from)? {

@@ -16,43 +16,43 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::config::{self, ReplicaConfig};
-use crate::directory::stores::{self, Stores};
-use crate::error::{Failure, RECOVERY, StartError};
+use crate::directory::stores::{self, NodeStores};
+use crate::error::{FatalError, RECOVERY_ADVICE, StartError};
 use crate::hints::HintSender;
 use crate::leadership::drain;
 use crate::leadership::handover::LeadershipTransfer;
 use crate::lease::leader_client::LeaderClient;
 use crate::lease::leader_service::LeaderService;
 use crate::lease::table::LeaseTable;
-use crate::lease::{self, LeaseKeeper};
+use crate::lease::{self, LeaseTracker};
 use crate::local::{DataDir, mark_outdated};
-use crate::log::history::History;
+use crate::log::divergence::DivergenceDetector;
 use crate::log::store::LogStore;
 use crate::membership;
-use crate::membership::bootstrap::{Bootstrapper, Duplicate};
-use crate::membership::steward::Steward;
+use crate::membership::bootstrap::{Bootstrapper, DuplicateProcess};
+use crate::membership::reconciler::MembershipReconciler;
 use crate::observe;
-use crate::peer::Network;
-use crate::peer::connections::Peers;
+use crate::peer::NetworkFactory;
+use crate::peer::connections::PeerRegistry;
 use crate::propose::forward::LeaderTransport;
 use crate::propose::proposer;
 use crate::propose::{self, BatcherHandle};
 use crate::runtime::OwnedRuntime;
-use crate::service::{self, Service};
-use crate::snapshot::Snapshots;
-use crate::snapshot::transfer::receive::Receiver;
+use crate::service::{self, PeerService};
+use crate::snapshot::SnapshotStore;
+use crate::snapshot::transfer::receive::SnapshotReceiver;
+use crate::state::local::LocalState;
 use crate::state::machine::Raft;
-use crate::state::own::OwnState;
-use crate::status::Build;
-use crate::supervisor::Supervisor;
-use crate::tasks::clockwatch::ClockWatch;
+use crate::status::BuildInfo;
+use crate::supervisor::TaskSupervisor;
+use crate::tasks::clock_monitor::ClockMonitor;
 use crate::tasks::disk;
-use crate::tasks::eraser::Eraser;
-use crate::tasks::reclaimer::Reclaimer;
-use crate::tasks::trim::Trimmer;
-use crate::tasks::verifier::Verifier;
+use crate::tasks::eraser::DiskEraser;
+use crate::tasks::reclaimer::SpaceReclaimer;
+use crate::tasks::trim::LogTrimmer;
+use crate::tasks::verifier::StateVerifier;
 use crate::time::clock::Clock;
-use crate::time::timekeeper::Timekeeper;
+use crate::time::leader_clock::LeaderClock;
 use crate::tls::PeerTls;
 use crate::types::StoredMembership;
 
@@ -60,31 +60,31 @@ mod stop;
 
 /// Returns the number of worker threads for the Raft core's runtime. On a small machine, waking a second thread costs
 /// more than it gains.
-fn core_threads() -> usize {
+fn raft_thread_count() -> usize {
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     (cores / 2).clamp(1, 2)
 }
 
 /// All components of a replica.
-pub(crate) struct Parts {
+pub(crate) struct ReplicaComponents {
     pub(crate) node: NodeId,
     pub(crate) boot: BootId,
-    pub(crate) build: Option<Build>,
+    pub(crate) build: Option<BuildInfo>,
     pub(crate) clock: Arc<dyn Clock>,
-    pub(crate) state: OwnState,
-    pub(crate) peers: Arc<Peers>,
+    pub(crate) state: LocalState,
+    pub(crate) peers: Arc<PeerRegistry>,
     pub(crate) lease_table: Arc<LeaseTable>,
-    pub(crate) lease: Arc<LeaseKeeper>,
-    pub(crate) questions: Arc<LeaderClient>,
+    pub(crate) lease: Arc<LeaseTracker>,
+    pub(crate) leader_client: Arc<LeaderClient>,
     pub(crate) bootstrapper: Arc<Bootstrapper>,
     pub(crate) batcher: BatcherHandle,
     pub(crate) hints: HintSender,
-    pub(crate) snapshots: Snapshots,
-    pub(crate) verifier: Arc<Verifier>,
+    pub(crate) snapshots: SnapshotStore,
+    pub(crate) verifier: Arc<StateVerifier>,
     // Set once the cluster is known to be in service, that is, not waiting to be resumed after a restore. It is never
     // cleared.
     in_service: AtomicBool,
-    pub(crate) failed: watch::Sender<Option<Failure>>,
+    pub(crate) failed: watch::Sender<Option<FatalError>>,
     // The log and the data directory are released when the replica stops, so that another process can use them.
     log: Mutex<Option<LogStore>>,
     dir: Arc<Mutex<Option<DataDir>>>,
@@ -94,26 +94,26 @@ pub(crate) struct Parts {
     runtime: Mutex<Option<Runtime>>,
 }
 
-impl Parts {
+impl ReplicaComponents {
     pub(crate) async fn start(config: ReplicaConfig, clock: Arc<dyn Clock>) -> Result<Self, StartError> {
-        let runtime = OwnedRuntime::new("raft", core_threads());
+        let runtime = OwnedRuntime::new("raft", raft_thread_count());
         let runtime = runtime.map_err(|error| StartError::Core(error.to_string()))?;
         let core = runtime.handle().clone();
-        let starting = Self::assemble(config, clock, core.clone());
+        let starting = Self::start_components(config, clock, core.clone());
         let mut parts = core
             .spawn(starting)
             .await
             .map_err(|error| StartError::Core(error.to_string()))??;
-        parts.runtime = Mutex::new(runtime.release());
+        parts.runtime = Mutex::new(runtime.into_inner());
         Ok(parts)
     }
 
-    async fn assemble(
+    async fn start_components(
         config: ReplicaConfig,
         clock: Arc<dyn Clock>,
         core: Handle,
     ) -> Result<Self, StartError> {
-        let core_config = Arc::new(config::core_config(&config.timings)?);
+        let core_config = Arc::new(config::openraft_config(&config.timings)?);
         let listener = TcpListener::bind(config.peer_listen)
             .await
             .map_err(|source| StartError::Listen {
@@ -123,64 +123,64 @@ impl Parts {
         let hints = HintSender::default();
         let opened = {
             let (config, hints) = (config.clone(), hints.clone());
-            core.spawn_blocking(move || Stores::open(&config.data_dir, config.node, config.scrub, hints))
+            core.spawn_blocking(move || NodeStores::open(&config.data_dir, config.node, config.scrub, hints))
                 .await
                 .map_err(|error| StartError::Core(error.to_string()))??
         };
         let boot = opened.dir.boot();
-        let peers = Peers::new(config.node, boot, Arc::clone(&config.filter));
-        let peers = peers.sending(config.snapshot_bytes_per_second);
-        let peers = Arc::new(peers.secured(config.tls.clone()));
+        let peers = PeerRegistry::new(config.node, boot, Arc::clone(&config.filter));
+        let peers = peers.with_snapshot_rate(config.snapshot_bytes_per_second);
+        let peers = Arc::new(peers.with_tls(config.tls.clone()));
         if let Some(cluster) = opened.dir.cluster() {
-            peers.name_cluster(cluster);
+            peers.set_cluster_id(cluster);
         }
-        if opened.dir.votes() {
+        if opened.dir.can_vote() {
             peers.allow_voting();
         }
         let (mut log, mut machine) = (opened.log.clone(), opened.machine);
         let snapshots = machine.snapshots().clone();
-        let not_started = |error: &dyn std::fmt::Display| {
+        let start_error = |error: &dyn std::fmt::Display| {
             // Prefer the error from the log or the state, which is more specific than the Raft core's.
-            let known = opened.log.failure().borrow().clone();
-            let known = known.or_else(|| opened.state.failure().borrow().clone());
+            let known = opened.log.watch_failure().borrow().clone();
+            let known = known.or_else(|| opened.state.watch_failure().borrow().clone());
             match known {
-                Some(failure) => stores::not_started(&config.data_dir, failure),
+                Some(failure) => stores::failure_to_start_error(&config.data_dir, failure),
                 None => StartError::Core(error.to_string()),
             }
         };
-        let members = membership::last_known(&mut log, &mut machine)
+        let members = membership::load_last_membership(&mut log, &mut machine)
             .await
-            .map_err(|error| not_started(&error))?;
+            .map_err(|error| start_error(&error))?;
         let raft = Raft::build(
             config.node.0,
             core_config,
-            Network::new(Arc::clone(&peers), log.clone()),
+            NetworkFactory::new(Arc::clone(&peers), log.clone()),
             log.clone(),
             machine,
         )
         .await
-        .map_err(|error| not_started(&error))?;
-        let state = OwnState::new(raft.clone(), opened.state.clone());
+        .map_err(|error| start_error(&error))?;
+        let state = LocalState::new(raft.clone(), opened.state.clone());
 
         let stop = CancellationToken::new();
         let tasks = TaskTracker::new();
-        let time = Arc::new(Timekeeper::new(
+        let time = Arc::new(LeaderClock::new(
             config.node,
             Arc::clone(&clock),
             config.clock_bound,
         ));
         let lease_table = Arc::new(LeaseTable::new());
-        let lease = Arc::new(LeaseKeeper::new(Arc::clone(&clock)));
+        let lease = Arc::new(LeaseTracker::new(Arc::clone(&clock)));
         // Order: measure the disk before the first lease request and the first publish.
-        disk::measure(config.data_dir.clone(), config.disk_reserve_bytes, &lease).await;
+        disk::measure_free_space(config.data_dir.clone(), config.disk_reserve_bytes, &lease).await;
         let failed = watch::Sender::new(None);
         let dir = Arc::new(Mutex::new(Some(opened.dir)));
         let (leader, leader_seen) = watch::channel(None);
 
-        let supervisor = Supervisor::new(failed.clone(), stop.clone());
+        let supervisor = TaskSupervisor::new(failed.clone(), stop.clone());
 
-        let (proposer, proposing) = proposer::spawn(raft.clone(), Arc::clone(&time));
-        tasks.spawn_on(supervisor.task("the proposer", proposing), &core);
+        let (proposer, proposing) = proposer::new_proposer_task(raft.clone(), Arc::clone(&time));
+        tasks.spawn_on(supervisor.supervise("the proposer", proposing), &core);
         let leader_service = Arc::new(LeaderService::new(
             state.clone(),
             Arc::clone(&lease_table),
@@ -189,20 +189,20 @@ impl Parts {
             Arc::clone(&clock),
             Arc::clone(&peers),
         ));
-        let questions = Arc::new(LeaderClient::new(
+        let leader_client = Arc::new(LeaderClient::new(
             Arc::clone(&leader_service),
             Arc::clone(&peers),
             leader_seen.clone(),
         ));
         let transport = LeaderTransport::new(Arc::clone(&peers), proposer.clone());
-        let (batcher, opening) = propose::spawn(
+        let (batcher, opening) = propose::new_batcher_task(
             config.node,
             boot,
             leader_seen.clone(),
             Box::new(transport),
             stop.clone(),
         );
-        tasks.spawn_on(supervisor.task("the proposal batcher", opening), &core);
+        tasks.spawn_on(supervisor.supervise("the proposal batcher", opening), &core);
 
         let bootstrapper = Arc::new(Bootstrapper::new(
             Arc::clone(&peers),
@@ -210,19 +210,20 @@ impl Parts {
             Arc::clone(&dir),
         ));
 
-        let receiver = Receiver::new(Arc::clone(&peers), state.clone(), snapshots.clone(), log.clone());
-        receiver.forget_unless_resumed();
-        let verifier = Arc::new(Verifier::new(
+        let receiver =
+            SnapshotReceiver::new(Arc::clone(&peers), state.clone(), snapshots.clone(), log.clone());
+        receiver.schedule_download_cleanup();
+        let verifier = Arc::new(StateVerifier::new(
             Arc::clone(&peers),
             Arc::clone(&clock),
             Arc::clone(&dir),
             opened.state.clone(),
         ));
         // Order: start the peer service before the Raft core can campaign.
-        let service = Service {
+        let service = PeerService {
             peers: Arc::clone(&peers),
             raft: raft.clone(),
-            history: History::new(log.clone(), state.clone()),
+            history: DivergenceDetector::new(log.clone(), state.clone()),
             receiver: receiver.clone(),
             proposer,
             leader_service,
@@ -230,16 +231,16 @@ impl Parts {
             verifier: Arc::clone(&verifier),
             stop: stop.clone(),
         };
-        let tls = config.tls.as_ref().map(PeerTls::port);
+        let tls = config.tls.as_ref().map(PeerTls::to_port_tls);
         let serving = service::serve(service, listener, tls);
-        tasks.spawn_on(supervisor.task("the peer listener", serving), &core);
+        tasks.spawn_on(supervisor.supervise("the peer listener", serving), &core);
         // Order: check for another process with this node ID before sending any Raft message.
-        if let Err(error) = alone(&bootstrapper, &members, &config, &dir).await {
+        if let Err(error) = check_no_duplicate_process(&bootstrapper, &members, &config, &dir).await {
             stop.cancel();
             return Err(error);
         }
         raft.run();
-        let trimmer = Trimmer {
+        let trimmer = LogTrimmer {
             state: state.clone(),
             log: log.clone(),
             limits: config.log,
@@ -247,9 +248,9 @@ impl Parts {
             dir: Arc::clone(&dir),
             stop: stop.clone(),
         };
-        for what in ErasureKind::ALL {
-            let eraser = Eraser {
-                what,
+        for kind in ErasureKind::ALL {
+            let eraser = DiskEraser {
+                kind,
                 within: config.erase_within,
                 state: opened.state.clone(),
                 trimmer: trimmer.clone(),
@@ -257,17 +258,17 @@ impl Parts {
                 receiver: receiver.clone(),
                 clock: Arc::clone(&clock),
             };
-            tasks.spawn_on(supervisor.task("the eraser", eraser.run()), &core);
+            tasks.spawn_on(supervisor.supervise("the eraser", eraser.run()), &core);
         }
-        tasks.spawn_on(supervisor.task("the log purger", trimmer.run()), &core);
-        let reclaimer = Reclaimer {
+        tasks.spawn_on(supervisor.supervise("the log purger", trimmer.run()), &core);
+        let reclaimer = SpaceReclaimer {
             state: opened.state.clone(),
             snapshots: snapshots.clone(),
             reserve_bytes: config.disk_reserve_bytes,
             stop: stop.clone(),
         };
-        tasks.spawn_on(supervisor.task("the reclaimer", reclaimer.run()), &core);
-        let watcher = observe::Watcher {
+        tasks.spawn_on(supervisor.supervise("the reclaimer", reclaimer.run()), &core);
+        let monitor = observe::RaftMonitor {
             state: state.clone(),
             log: log.clone(),
             lease_table: Arc::clone(&lease_table),
@@ -279,10 +280,10 @@ impl Parts {
             failed: failed.clone(),
             stop: stop.clone(),
         };
-        let leadership = watcher.clone().leadership(leader);
-        tasks.spawn_on(supervisor.task("the leadership watcher", leadership), &core);
+        let leadership = monitor.clone().track_leadership(leader);
+        tasks.spawn_on(supervisor.supervise("the leadership watcher", leadership), &core);
         tasks.spawn_on(
-            supervisor.task("the consensus core watcher", watcher.pulse()),
+            supervisor.supervise("the consensus core watcher", monitor.run_health_loop()),
             &core,
         );
         let leadership_transfer = LeadershipTransfer::new(
@@ -293,29 +294,32 @@ impl Parts {
             Arc::clone(&peers),
             Arc::clone(&lease),
         );
-        let steward = Steward {
+        let reconciler = MembershipReconciler {
             state: state.clone(),
             lease_table: Arc::clone(&lease_table),
             time: Arc::clone(&time),
             clock: Arc::clone(&clock),
             stop: stop.clone(),
         };
-        tasks.spawn_on(supervisor.task("the membership watcher", steward.run()), &core);
-        let clocks = ClockWatch::new(time, leadership_transfer, stop.clone());
-        tasks.spawn_on(supervisor.task("the clock watcher", clocks.run()), &core);
-        let drain = drain::keep_out(state.clone(), Arc::clone(&lease), stop.clone());
-        tasks.spawn_on(supervisor.task("the drain watcher", drain), &core);
+        tasks.spawn_on(
+            supervisor.supervise("the membership watcher", reconciler.run()),
+            &core,
+        );
+        let clocks = ClockMonitor::new(time, leadership_transfer, stop.clone());
+        tasks.spawn_on(supervisor.supervise("the clock watcher", clocks.run()), &core);
+        let drain = drain::run_candidacy_loop(state.clone(), Arc::clone(&lease), stop.clone());
+        tasks.spawn_on(supervisor.supervise("the drain watcher", drain), &core);
         let verifying = Arc::clone(&verifier).run(stop.clone());
-        tasks.spawn_on(supervisor.task("the verifier", verifying), &core);
-        let disk = disk::watch(
+        tasks.spawn_on(supervisor.supervise("the verifier", verifying), &core);
+        let disk = disk::monitor_free_space(
             config.data_dir.clone(),
             config.disk_reserve_bytes,
             Arc::clone(&lease),
             stop.clone(),
         );
-        tasks.spawn_on(supervisor.task("the disk watcher", disk), &core);
-        let asking = lease::keep_asking(
-            Arc::clone(&questions),
+        tasks.spawn_on(supervisor.supervise("the disk watcher", disk), &core);
+        let renewing = lease::run_renewal_loop(
+            Arc::clone(&leader_client),
             Arc::clone(&lease),
             state.clone(),
             (boot, config.build.clone()),
@@ -323,8 +327,8 @@ impl Parts {
             leader_seen,
             stop.clone(),
         );
-        tasks.spawn_on(supervisor.task("the lease client", asking), &core);
-        tracing::info!(node = %config.node, %boot, applied = %state.applied(), "the replica has started");
+        tasks.spawn_on(supervisor.supervise("the lease client", renewing), &core);
+        tracing::info!(node = %config.node, %boot, applied = %state.applied_index(), "the replica has started");
         Ok(Self {
             node: config.node,
             boot,
@@ -334,7 +338,7 @@ impl Parts {
             peers,
             lease_table,
             lease,
-            questions,
+            leader_client,
             bootstrapper,
             batcher,
             hints,
@@ -352,16 +356,16 @@ impl Parts {
 
     /// Returns the cluster ID once this node's state has it. From then on, messages from other clusters are rejected,
     /// even if the background task has not yet saved the ID in the data directory.
-    pub(crate) fn cluster(&self) -> Option<u128> {
+    pub(crate) fn cluster_id(&self) -> Option<u128> {
         self.peers.cluster().or_else(|| {
             let row = query::cluster(&self.state.view()).ok()??;
-            self.peers.name_cluster(row.cluster);
+            self.peers.set_cluster_id(row.cluster);
             Some(row.cluster)
         })
     }
 
     /// Whether the cluster was restored and has not been resumed yet. Also true if the state is unreadable.
-    pub(crate) fn awaits_resume(&self) -> bool {
+    pub(crate) fn is_awaiting_resume(&self) -> bool {
         if self.in_service.load(Ordering::Relaxed) {
             return false;
         }
@@ -378,28 +382,31 @@ impl Parts {
     /// Returns the log's size in bytes and its number of entries.
     pub(crate) fn log_size(&self) -> (u64, u64) {
         let log = self.log.lock().unwrap_or_else(PoisonError::into_inner);
-        log.as_ref().map_or((0, 0), |log| (log.bytes(), log.count()))
+        log.as_ref()
+            .map_or((0, 0), |log| (log.size_bytes(), log.entry_count()))
     }
 }
 
 /// Fails if another process with this node's ID is running at this node's address in the member list.
-async fn alone(
+async fn check_no_duplicate_process(
     bootstrapper: &Bootstrapper,
     members: &StoredMembership,
     config: &ReplicaConfig,
     dir: &Mutex<Option<DataDir>>,
 ) -> Result<(), StartError> {
-    let Some(mine) = members.membership().get_node(&config.node.0) else {
+    let Some(own_addresses) = members.membership().get_node(&config.node.0) else {
         return Ok(());
     };
-    let Err(Duplicate { is_member, why }) = bootstrapper.alone_at(&mine.peer).await else {
+    let Err(DuplicateProcess { is_member, reason }) =
+        bootstrapper.check_no_duplicate_process(&own_addresses.peer).await
+    else {
         return Ok(());
     };
     let path = config.data_dir.clone();
     if !is_member {
-        let why = format!("{why}; stop that process before you start this one");
-        return Err(StartError::Refused { path, why });
+        let reason = format!("{reason}; stop that process before you start this one");
+        return Err(StartError::Rejected { path, reason });
     }
-    let why = format!("{}; {RECOVERY}", mark_outdated(dir, &why));
-    Err(StartError::Damaged { path, why })
+    let reason = format!("{}; {RECOVERY_ADVICE}", mark_outdated(dir, &reason));
+    Err(StartError::Damaged { path, reason })
 }

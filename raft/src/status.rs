@@ -12,7 +12,7 @@ use crate::types::NodeAddresses;
 
 /// This node's local status.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Status {
+pub struct ReplicaStatus {
     /// This node's ID.
     pub node: NodeId,
     /// The boot number of the current start.
@@ -26,9 +26,9 @@ pub struct Status {
     pub contacted: bool,
     /// Whether this node takes part in elections. It does if it was one of the members that formed the cluster, or if
     /// it has ever caught up with a leader.
-    pub votes: bool,
+    pub can_vote: bool,
     /// This node's Raft role.
-    pub role: Role,
+    pub role: RaftRole,
     /// The current term.
     pub term: u64,
     /// The current leader, if known.
@@ -53,7 +53,7 @@ pub struct Status {
 
 /// A node's Raft role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Role {
+pub enum RaftRole {
     /// The node orders the log's entries and replicates them.
     Leader,
     /// The node replicates the log and votes.
@@ -84,7 +84,7 @@ pub struct ClusterStatus {
     /// How far the state's time is ahead of the median of a majority's clocks, in microseconds.
     pub time_ahead: Option<i64>,
     /// If clock skew is blocking writes, a description of which nodes differ and by how much.
-    pub clocks_apart: Option<String>,
+    pub clock_skew: Option<String>,
 }
 
 /// A member as the leader sees it.
@@ -99,18 +99,18 @@ pub struct MemberStatus {
     /// The member's last report to this leader, and its age.
     pub report: Option<(MemberReport, Duration)>,
     /// Whether the member definitely holds no lease, and so cannot start attempts.
-    pub lease_over: bool,
+    pub lease_expired: bool,
     /// The last index of the leader's log that the member has stored, if known.
     pub matched: Option<LogIndex>,
     /// How far the member's wall clock is ahead of the median of a majority's clocks, in microseconds, if known.
     pub clock_ahead: Option<i64>,
     /// The progress of a snapshot transfer to the member, if one is running.
-    pub copying: Option<Copying>,
+    pub snapshot_progress: Option<SnapshotProgress>,
 }
 
 /// The progress of a snapshot transfer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Copying {
+pub struct SnapshotProgress {
     /// The number of bytes that the member has received.
     pub sent: u64,
     /// The total size of the snapshot.
@@ -131,11 +131,11 @@ pub struct MemberReport {
     /// The newest data format that the member supports.
     pub format: u32,
     /// The pending work of the member's delivery loops.
-    pub work: Work,
+    pub work: PendingWork,
     /// Whether the member is about to stop or is drained, so that its shards should move.
     pub leaving: bool,
     /// Whether the leaving member has recorded all its attempts.
-    pub recorded: bool,
+    pub attempts_recorded: bool,
     /// Whether the member holds no lease and must catch up before it gets one.
     pub behind: bool,
     /// Whether the member is out of service until it is resumed or restarted.
@@ -143,7 +143,7 @@ pub struct MemberReport {
     /// The member's disk space, once it has been measured.
     pub disk: Option<DiskSpace>,
     /// The binary that the member runs. Versions before 0.2.0 do not report it.
-    pub build: Option<Build>,
+    pub build: Option<BuildInfo>,
     /// When the member's TLS certificates expire.
     pub certificates: CertificateExpiry,
     /// The number of destinations whose credentials the member cannot decrypt.
@@ -164,7 +164,7 @@ pub struct CertificateExpiry {
 
 /// Identifies the binary that a node runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Build {
+pub struct BuildInfo {
     /// The version, such as `0.2.0`.
     pub version: String,
     /// The abbreviated Git commit, or `unknown`.
@@ -173,7 +173,7 @@ pub struct Build {
 
 /// The pending work of a node's delivery loops.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Work {
+pub struct PendingWork {
     /// The number of scheduled deliveries in the node's shards.
     pub depth: u64,
     /// How long the oldest due delivery has been due, or zero if none is due.
@@ -197,14 +197,14 @@ pub struct DeliveryLoad {
 
 /// What the leader knows about its term and the members. The shard balancer bases its decisions on this.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Leadership {
+pub struct LeaderView {
     /// The leader's term. Shard moves are proposed only in this term.
     pub term: u64,
     /// When this node became the leader.
     pub since: Instant,
     /// Whether every lease from a previous leader has expired or been renewed by this leader. No shard may move before
     /// then.
-    pub settled: bool,
+    pub previous_leases_expired: bool,
     /// All members, sorted by ID.
     pub members: Vec<MemberView>,
 }
@@ -219,7 +219,7 @@ pub struct MemberView {
     /// When the member last reported to this leader.
     pub last_seen: Option<Instant>,
     /// Whether the member definitely holds no lease, so that its shards can be reassigned immediately.
-    pub lease_over: bool,
+    pub lease_expired: bool,
     /// The member's last report.
     pub report: Option<MemberReport>,
     /// Whether the member is leaving the cluster permanently, so that its shards should move.

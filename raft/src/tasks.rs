@@ -1,6 +1,6 @@
 //! The background tasks that maintain and check a node's log, state, disk and clock.
 
-pub(crate) mod clockwatch;
+pub(crate) mod clock_monitor;
 pub(crate) mod disk;
 pub(crate) mod eraser;
 pub(crate) mod reclaimer;

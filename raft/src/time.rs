@@ -2,5 +2,5 @@
 
 pub(crate) mod agreement;
 pub mod clock;
+pub(crate) mod leader_clock;
 pub(crate) mod state_clock;
-pub(crate) mod timekeeper;

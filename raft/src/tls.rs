@@ -13,12 +13,12 @@ use http::{Response, StatusCode};
 use rustls::{ClientConfig, ServerConfig};
 use tonic::Status;
 
-use self::accept::{PlainCallers, PortTls};
+use self::accept::{PlaintextClientPolicy, PortTls};
 
 pub mod accept;
+pub(crate) mod connect;
 pub mod connection;
-pub(crate) mod dial;
-pub mod refuse;
+pub mod reject;
 
 /// The metadata key that is set when a call is rejected for not using TLS.
 const TLS_REQUIRED: &str = "pushrail-tls-required";
@@ -36,31 +36,31 @@ pub struct PeerTls {
     /// The configuration for outbound connections, with this node's certificate.
     pub client: Arc<ArcSwap<ClientConfig>>,
     /// Whether connections to and from peers without TLS are allowed.
-    pub plain: PlainPeers,
+    pub plain: PlaintextPeerPolicy,
 }
 
 /// How peers without TLS are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum PlainPeers {
+pub enum PlaintextPeerPolicy {
     /// Plaintext connections are allowed in both directions, for migrating a cluster to TLS.
     Accepted,
     /// Plaintext connections are rejected.
-    Refused,
+    Rejected,
 }
 
 impl PeerTls {
     /// Returns the TLS settings of the peer port.
-    pub(crate) fn port(&self) -> PortTls {
-        let log_limit = LogLimit::default();
+    pub(crate) fn to_port_tls(&self) -> PortTls {
+        let log_limit = LogRateLimiter::default();
         PortTls {
             config: Arc::clone(&self.server),
             plain: match self.plain {
-                PlainPeers::Accepted => PlainCallers::Served("peer"),
-                PlainPeers::Refused => PlainCallers::Refused(Arc::new(refuse_plain)),
+                PlaintextPeerPolicy::Accepted => PlaintextClientPolicy::Served("peer"),
+                PlaintextPeerPolicy::Rejected => PlaintextClientPolicy::Rejected(Arc::new(reject_plaintext)),
             },
             failed: Arc::new(move |caller, error| {
                 // Limit the log rate, because an unknown client may retry continuously.
-                if log_limit.allows(&caller.to_string()) {
+                if log_limit.should_log(&caller.to_string()) {
                     tracing::warn!(%caller, %error, "rejected a connection to the peer port");
                 }
             }),
@@ -68,9 +68,9 @@ impl PeerTls {
     }
 }
 
-fn refuse_plain(request: &Parts) -> Response<String> {
-    let status = tls_required();
-    if refuse::is_grpc(request) {
+fn reject_plaintext(request: &Parts) -> Response<String> {
+    let status = tls_required_status();
+    if reject::is_grpc(request) {
         return status.into_http();
     }
     let mut response = Response::new(format!("{}\n", status.message()));
@@ -79,7 +79,7 @@ fn refuse_plain(request: &Parts) -> Response<String> {
 }
 
 /// Returns the status that rejects a plaintext call to a peer port that requires TLS.
-pub(crate) fn tls_required() -> Status {
+pub(crate) fn tls_required_status() -> Status {
     let mut status = Status::unavailable(
         "this is the peer port, which accepts only other nodes; they must use TLS and a certificate from the \
          cluster's CA",
@@ -88,7 +88,7 @@ pub(crate) fn tls_required() -> Status {
     status
 }
 
-/// Whether a status is the result of [`tls_required`].
+/// Whether a status is the result of [`tls_required_status`].
 pub(crate) fn is_tls_required(status: &Status) -> bool {
     status.metadata().contains_key(TLS_REQUIRED)
 }
@@ -103,11 +103,11 @@ impl fmt::Debug for PeerTls {
 
 /// Keeps repeated problems with connections from flooding the log.
 #[derive(Debug, Default)]
-pub(crate) struct LogLimit(Mutex<HashMap<String, Instant>>);
+pub(crate) struct LogRateLimiter(Mutex<HashMap<String, Instant>>);
 
-impl LogLimit {
+impl LogRateLimiter {
     /// Whether a problem with this address should be logged now.
-    pub(crate) fn allows(&self, address: &str) -> bool {
+    pub(crate) fn should_log(&self, address: &str) -> bool {
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         logged.retain(|_, at| at.elapsed() < LOG_INTERVAL);
         if logged.contains_key(address) || logged.len() >= LOGGED_MAX {
@@ -123,11 +123,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_problem_with_an_address_is_logged_once_a_minute() {
-        let limit = LogLimit::default();
+    fn logs_each_address_once_per_minute() {
+        let limit = LogRateLimiter::default();
 
-        assert!(limit.allows("10.0.0.1"));
-        assert!(!limit.allows("10.0.0.1"));
-        assert!(limit.allows("10.0.0.2"));
+        assert!(limit.should_log("10.0.0.1"));
+        assert!(!limit.should_log("10.0.0.1"));
+        assert!(limit.should_log("10.0.0.2"));
     }
 }

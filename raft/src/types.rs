@@ -15,8 +15,8 @@ pub use pushrail_model::member::NodeAddresses;
 openraft::declare_raft_types!(
     /// Pushrail's type configuration for openraft.
     pub TypeConfig:
-        D = Payload,
-        R = EntryAnswers,
+        D = EntryBytes,
+        R = EntryResponses,
         NodeId = u64,
         Node = NodeAddresses,
         Term = u64,
@@ -32,26 +32,26 @@ pub type LogId = openraft::impls::LogId<LeaderId>;
 /// One entry of the log.
 pub type LogEntry = openraft::Entry<LeaderId, LogPayload>;
 /// An entry's payload: blank, batches, or a membership.
-pub type LogPayload = EntryPayload<Payload, u64, NodeAddresses>;
+pub type LogPayload = EntryPayload<EntryBytes, u64, NodeAddresses>;
 /// The cluster's voters and learners.
 pub type Membership = openraft::Membership<u64, NodeAddresses>;
 /// A membership and the ID of its log entry.
 pub type StoredMembership = openraft::StoredMembership<LeaderId, u64, NodeAddresses>;
 
 /// The result of one append request, as passed to the Raft core.
-pub(crate) type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+pub(crate) type AppendResult = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// The bytes of one entry: a header with the state's time, followed by the nodes' batches.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Payload(pub Bytes);
+pub struct EntryBytes(pub Bytes);
 
-impl fmt::Debug for Payload {
+impl fmt::Debug for EntryBytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} bytes", self.0.len())
     }
 }
 
-impl fmt::Display for Payload {
+impl fmt::Display for EntryBytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         fmt::Debug::fmt(self, f)
     }
@@ -59,4 +59,4 @@ impl fmt::Display for Payload {
 
 /// The result of applying an entry: one response per batch, in order. It is empty for an entry without batches.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct EntryAnswers(pub Vec<BatchResult>);
+pub struct EntryResponses(pub Vec<BatchResult>);

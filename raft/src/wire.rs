@@ -10,7 +10,7 @@ use openraft::EntryPayload;
 use prost::Message;
 
 use crate::types::{
-    LeaderId, LogEntry, LogId, LogPayload, Membership, NodeAddresses, Payload, StoredMembership, Vote,
+    EntryBytes, LeaderId, LogEntry, LogId, LogPayload, Membership, NodeAddresses, StoredMembership, Vote,
 };
 
 /// The generated messages and services of `proto/raft.proto`.
@@ -30,19 +30,19 @@ pub mod proto {
 
 /// Data from a peer or from disk is malformed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{what} is missing or malformed")]
+#[error("{field} is missing or malformed")]
 pub struct WireError {
     /// The name of the affected message or field.
-    pub what: &'static str,
+    pub field: &'static str,
 }
 
 /// Returns the error for a missing or malformed field.
-pub(crate) fn missing(what: &'static str) -> WireError {
-    WireError { what }
+pub(crate) fn missing_field_error(field: &'static str) -> WireError {
+    WireError { field }
 }
 
 /// Converts a vote to protobuf.
-pub fn vote_to(vote: &Vote) -> proto::Vote {
+pub fn vote_to_proto(vote: &Vote) -> proto::Vote {
     proto::Vote {
         term: vote.leader_id.term,
         node: vote.leader_id.node_id,
@@ -51,7 +51,7 @@ pub fn vote_to(vote: &Vote) -> proto::Vote {
 }
 
 /// Converts a vote from protobuf.
-pub fn vote_from(vote: proto::Vote) -> Vote {
+pub fn vote_from_proto(vote: proto::Vote) -> Vote {
     Vote {
         leader_id: LeaderId {
             term: vote.term,
@@ -62,7 +62,7 @@ pub fn vote_from(vote: proto::Vote) -> Vote {
 }
 
 /// Converts a log ID to protobuf.
-pub fn log_id_to(id: &LogId) -> proto::LogId {
+pub fn log_id_to_proto(id: &LogId) -> proto::LogId {
     proto::LogId {
         term: id.leader_id.term,
         node: id.leader_id.node_id,
@@ -71,7 +71,7 @@ pub fn log_id_to(id: &LogId) -> proto::LogId {
 }
 
 /// Converts a log ID from protobuf.
-pub fn log_id_from(id: proto::LogId) -> LogId {
+pub fn log_id_from_proto(id: proto::LogId) -> LogId {
     LogId {
         leader_id: LeaderId {
             term: id.term,
@@ -82,17 +82,17 @@ pub fn log_id_from(id: proto::LogId) -> LogId {
 }
 
 /// Converts an optional log ID to protobuf.
-pub(crate) fn maybe_log_id_to(id: Option<&LogId>) -> Option<proto::LogId> {
-    id.map(log_id_to)
+pub(crate) fn optional_log_id_to_proto(id: Option<&LogId>) -> Option<proto::LogId> {
+    id.map(log_id_to_proto)
 }
 
 /// Converts an optional log ID from protobuf.
-pub(crate) fn maybe_log_id_from(id: Option<proto::LogId>) -> Option<LogId> {
-    id.map(log_id_from)
+pub(crate) fn optional_log_id_from_proto(id: Option<proto::LogId>) -> Option<LogId> {
+    id.map(log_id_from_proto)
 }
 
 /// Converts a member to protobuf.
-pub fn member_to(node: u64, addresses: &NodeAddresses) -> proto::Member {
+pub fn member_to_proto(node: u64, addresses: &NodeAddresses) -> proto::Member {
     proto::Member {
         node,
         peer: addresses.peer.clone(),
@@ -102,7 +102,7 @@ pub fn member_to(node: u64, addresses: &NodeAddresses) -> proto::Member {
 }
 
 /// Converts a member from protobuf.
-pub fn member_from(member: proto::Member) -> (u64, NodeAddresses) {
+pub fn member_from_proto(member: proto::Member) -> (u64, NodeAddresses) {
     (
         member.node,
         NodeAddresses {
@@ -114,7 +114,7 @@ pub fn member_from(member: proto::Member) -> (u64, NodeAddresses) {
 }
 
 /// Converts a membership to protobuf.
-pub fn membership_to(membership: &Membership) -> proto::Membership {
+pub fn membership_to_proto(membership: &Membership) -> proto::Membership {
     proto::Membership {
         configs: membership
             .get_joint_config()
@@ -125,102 +125,105 @@ pub fn membership_to(membership: &Membership) -> proto::Membership {
             .collect(),
         members: membership
             .nodes()
-            .map(|(&node, addresses)| member_to(node, addresses))
+            .map(|(&node, addresses)| member_to_proto(node, addresses))
             .collect(),
     }
 }
 
 /// Converts a membership from protobuf.
-pub fn membership_from(membership: proto::Membership) -> Result<Membership, WireError> {
+pub fn membership_from_proto(membership: proto::Membership) -> Result<Membership, WireError> {
     let configs: Vec<BTreeSet<u64>> = membership
         .configs
         .into_iter()
         .map(|voters| voters.nodes.into_iter().collect())
         .collect();
-    let nodes: BTreeMap<u64, NodeAddresses> = membership.members.into_iter().map(member_from).collect();
+    let nodes: BTreeMap<u64, NodeAddresses> = membership.members.into_iter().map(member_from_proto).collect();
     if configs.is_empty() && nodes.is_empty() {
         return Ok(Membership::default());
     }
-    Membership::new(configs, nodes).map_err(|_| missing("membership"))
+    Membership::new(configs, nodes).map_err(|_| missing_field_error("membership"))
 }
 
 /// Encodes a membership and the ID of its log entry for a metadata row.
 pub fn encode_stored_membership(stored: &StoredMembership) -> Vec<u8> {
     proto::StoredMembership {
-        log_id: maybe_log_id_to(stored.log_id().as_ref()),
-        membership: Some(membership_to(stored.membership())),
+        log_id: optional_log_id_to_proto(stored.log_id().as_ref()),
+        membership: Some(membership_to_proto(stored.membership())),
     }
     .encode_to_vec()
 }
 
 /// Decodes the output of [`encode_stored_membership`].
 pub fn decode_stored_membership(bytes: Bytes) -> Result<StoredMembership, WireError> {
-    let stored = proto::StoredMembership::decode(bytes).map_err(|_| missing("stored membership"))?;
-    let membership = membership_from(stored.membership.ok_or(missing("membership"))?)?;
+    let stored =
+        proto::StoredMembership::decode(bytes).map_err(|_| missing_field_error("stored membership"))?;
+    let membership = membership_from_proto(stored.membership.ok_or(missing_field_error("membership"))?)?;
     Ok(StoredMembership::new(
-        maybe_log_id_from(stored.log_id),
+        optional_log_id_from_proto(stored.log_id),
         membership,
     ))
 }
 
 /// Encodes a log ID for a metadata row or a log record.
 pub fn encode_log_id(id: &LogId) -> Vec<u8> {
-    log_id_to(id).encode_to_vec()
+    log_id_to_proto(id).encode_to_vec()
 }
 
 /// Decodes the output of [`encode_log_id`].
 pub fn decode_log_id(bytes: Bytes) -> Result<LogId, WireError> {
     proto::LogId::decode(bytes)
-        .map(log_id_from)
-        .map_err(|_| missing("log id"))
+        .map(log_id_from_proto)
+        .map_err(|_| missing_field_error("log id"))
 }
 
 /// Encodes a vote for a log record.
 pub fn encode_vote(vote: &Vote) -> Vec<u8> {
-    vote_to(vote).encode_to_vec()
+    vote_to_proto(vote).encode_to_vec()
 }
 
 /// Decodes the output of [`encode_vote`].
 pub fn decode_vote(bytes: Bytes) -> Result<Vote, WireError> {
     proto::Vote::decode(bytes)
-        .map(vote_from)
-        .map_err(|_| missing("vote"))
+        .map(vote_from_proto)
+        .map_err(|_| missing_field_error("vote"))
 }
 
 /// Encodes a membership for the log record of a membership entry.
 pub fn encode_membership(membership: &Membership) -> Vec<u8> {
-    membership_to(membership).encode_to_vec()
+    membership_to_proto(membership).encode_to_vec()
 }
 
 /// Decodes the output of [`encode_membership`].
 pub fn decode_membership(bytes: Bytes) -> Result<Membership, WireError> {
-    membership_from(proto::Membership::decode(bytes).map_err(|_| missing("membership"))?)
+    membership_from_proto(proto::Membership::decode(bytes).map_err(|_| missing_field_error("membership"))?)
 }
 
 /// Converts an entry to protobuf. The bytes of its batches are shared, not copied.
-pub fn entry_to(entry: &LogEntry) -> proto::Entry {
+pub fn entry_to_proto(entry: &LogEntry) -> proto::Entry {
     let payload = match &entry.payload {
         EntryPayload::Blank => proto::entry::Payload::Blank(proto::Blank {}),
-        EntryPayload::Normal(Payload(bytes)) => proto::entry::Payload::Batches(bytes.clone()),
-        EntryPayload::Membership(membership) => proto::entry::Payload::Membership(membership_to(membership)),
+        EntryPayload::Normal(EntryBytes(bytes)) => proto::entry::Payload::Batches(bytes.clone()),
+        EntryPayload::Membership(membership) => {
+            proto::entry::Payload::Membership(membership_to_proto(membership))
+        }
     };
     proto::Entry {
-        log_id: Some(log_id_to(&entry.log_id)),
+        log_id: Some(log_id_to_proto(&entry.log_id)),
         payload: Some(payload),
     }
 }
 
 /// Converts an entry from protobuf.
-pub fn entry_from(entry: proto::Entry) -> Result<LogEntry, WireError> {
-    let payload: LogPayload = match entry.payload.ok_or(missing("entry payload"))? {
+pub fn entry_from_proto(entry: proto::Entry) -> Result<LogEntry, WireError> {
+    let payload: LogPayload = match entry.payload.ok_or(missing_field_error("entry payload"))? {
         proto::entry::Payload::Blank(proto::Blank {}) => EntryPayload::Blank,
-        proto::entry::Payload::Batches(bytes) => EntryPayload::Normal(Payload(bytes)),
+        proto::entry::Payload::Batches(bytes) => EntryPayload::Normal(EntryBytes(bytes)),
         proto::entry::Payload::Membership(membership) => {
-            EntryPayload::Membership(membership_from(membership)?)
+            EntryPayload::Membership(membership_from_proto(membership)?)
         }
     };
     Ok(LogEntry {
-        log_id: log_id_from(entry.log_id.ok_or(missing("entry log id"))?),
+        log_id: log_id_from_proto(entry.log_id.ok_or(missing_field_error("entry log id"))?),
         payload,
     })
 }
@@ -229,7 +232,7 @@ pub fn entry_from(entry: proto::Entry) -> Result<LogEntry, WireError> {
 mod tests {
     use super::*;
 
-    fn id(index: u64) -> LogId {
+    fn log_id_at(index: u64) -> LogId {
         LogId {
             leader_id: LeaderId { term: 7, node_id: 2 },
             index,
@@ -250,30 +253,30 @@ mod tests {
     }
 
     #[test]
-    fn entries_of_every_kind_come_back_as_they_went() {
+    fn all_entry_kinds_round_trip() {
         let payloads = [
             EntryPayload::Blank,
-            EntryPayload::Normal(Payload(Bytes::from_static(b"any bytes"))),
+            EntryPayload::Normal(EntryBytes(Bytes::from_static(b"any bytes"))),
             EntryPayload::Membership(membership()),
         ];
         for payload in payloads {
             let entry = LogEntry {
-                log_id: id(12),
+                log_id: log_id_at(12),
                 payload,
             };
 
-            let bytes = entry_to(&entry).encode_to_vec();
-            let back = entry_from(proto::Entry::decode(Bytes::from(bytes)).unwrap()).unwrap();
+            let bytes = entry_to_proto(&entry).encode_to_vec();
+            let decoded = entry_from_proto(proto::Entry::decode(Bytes::from(bytes)).unwrap()).unwrap();
 
-            assert_eq!(back, entry);
+            assert_eq!(decoded, entry);
         }
     }
 
     #[test]
-    fn a_stored_membership_comes_back_even_when_it_is_empty() {
+    fn stored_membership_round_trips_even_if_empty() {
         for stored in [
             StoredMembership::default(),
-            StoredMembership::new(Some(id(3)), membership()),
+            StoredMembership::new(Some(log_id_at(3)), membership()),
         ] {
             let bytes = Bytes::from(encode_stored_membership(&stored));
 
@@ -282,10 +285,10 @@ mod tests {
     }
 
     #[test]
-    fn what_a_peer_leaves_out_is_an_error_and_not_a_panic() {
-        assert!(entry_from(proto::Entry::default()).is_err());
+    fn missing_fields_return_errors() {
+        assert!(entry_from_proto(proto::Entry::default()).is_err());
         assert!(
-            membership_from(proto::Membership {
+            membership_from_proto(proto::Membership {
                 configs: vec![proto::Voters { nodes: vec![1] }],
                 members: Vec::new(),
             })

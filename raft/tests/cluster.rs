@@ -14,7 +14,7 @@ mod partition;
 mod proposals;
 #[path = "cluster/reads.rs"]
 mod reads;
+#[path = "cluster/test_cluster.rs"]
+mod test_cluster;
 #[path = "cluster/time.rs"]
 mod time;
-#[path = "cluster/world.rs"]
-mod world;

@@ -112,7 +112,7 @@ fn raft_modules_import_only_lower_layers() {
                  state snapshot peer propose lease leadership membership directory tasks observe service start replica";
     let exceptions = [
         // Detecting a diverged log requires the applied index.
-        ("log/history.rs", "state"),
+        ("log/divergence.rs", "state"),
         // openraft builds and installs snapshots through the state machine.
         ("state/machine.rs", "snapshot"),
         // A transfer uses the connections to peers, and openraft starts it through its network interface.

@@ -17,7 +17,7 @@ use pushrail_api::access::{self, Method};
 use pushrail_api::v1::Access;
 use pushrail_api::{NODE_HEADER, shape};
 use pushrail_model::limits::{IMPORT_BYTES_MAX, REQUEST_BYTES_MAX};
-use pushrail_raft::port::Client;
+use pushrail_raft::port::ClientConnection;
 use tonic::Status;
 
 use crate::admission::body::{Framing, GRPC_PREFIX_BYTES};
@@ -79,7 +79,7 @@ impl Admission {
     /// Reserves memory for a request of an authorized caller, and records that the connection belongs to this caller.
     pub(crate) fn reserve(&self, caller: Option<&Caller>, request: &Parts) -> Result<Share, Status> {
         let holder = caller.map(Caller::holder);
-        match (request.extensions.get::<Client>(), &holder) {
+        match (request.extensions.get::<ClientConnection>(), &holder) {
             (Some(client), Some(holder)) => client.identify(holder),
             (Some(client), None) => client.identify_by_address(),
             (None, _) => {}

@@ -226,7 +226,7 @@ impl Guard {
         let key = api_keys::find(&view, id)?;
         // Until a restored cluster is resumed, API keys from before the restore are rejected. Unknown keys get the same
         // error, so that a caller cannot find out which keys exist.
-        if self.0.replica.awaits_resume()
+        if self.0.replica.is_awaiting_resume()
             && let Some(restored) = query::restore_origin(&view)?
             && key.as_ref().is_none_or(|key| key.created <= restored.data_time)
         {

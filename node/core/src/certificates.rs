@@ -13,10 +13,10 @@ use pushrail_model::ids::NodeId;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::status::CertificateExpiry;
-use pushrail_raft::supervisor::joined;
+use pushrail_raft::supervisor::propagate_panic;
 use pushrail_raft::time::clock::Clock;
-use pushrail_raft::tls::accept::{PlainCallers, PortTls};
-use pushrail_raft::tls::{PeerTls, PlainPeers};
+use pushrail_raft::tls::accept::{PlaintextClientPolicy, PortTls};
+use pushrail_raft::tls::{PeerTls, PlaintextPeerPolicy};
 use rustls::ServerConfig;
 use tokio::task::spawn_blocking;
 use tokio::time::sleep;
@@ -174,8 +174,10 @@ impl Certificates {
         PortTls {
             config: Arc::clone(config),
             plain: match self.accept_plain {
-                true => PlainCallers::Served(port.kind()),
-                false => PlainCallers::Refused(Arc::new(move |request| refuse(request, node, port))),
+                true => PlaintextClientPolicy::Served(port.kind()),
+                false => {
+                    PlaintextClientPolicy::Rejected(Arc::new(move |request| refuse(request, node, port)))
+                }
             },
             failed: Arc::new(|caller, error| debug!(%caller, %error, "TLS connection failed")),
         }
@@ -188,8 +190,8 @@ impl Certificates {
             server: Arc::clone(&peer.server),
             client: Arc::clone(&peer.client),
             plain: match self.accept_plain {
-                true => PlainPeers::Accepted,
-                false => PlainPeers::Refused,
+                true => PlaintextPeerPolicy::Accepted,
+                false => PlaintextPeerPolicy::Rejected,
             },
         })
     }
@@ -207,7 +209,9 @@ impl Certificates {
                 self.remind(now);
                 self
             });
-            let Some(back) = joined(looked.await) else { return };
+            let Some(back) = propagate_panic(looked.await) else {
+                return;
+            };
             self = back;
         }
         std::future::pending().await

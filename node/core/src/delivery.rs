@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::runtime::OwnedRuntime;
-use pushrail_raft::supervisor::Supervisor;
+use pushrail_raft::supervisor::TaskSupervisor;
 use pushrail_scripts::Scripts;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -93,7 +93,7 @@ impl Delivery {
         links: LinkCache,
         scripts: Scripts,
         config: &DeliveryConfig,
-        supervisor: &Supervisor,
+        supervisor: &TaskSupervisor,
     ) -> io::Result<Self> {
         // Attempts have their own threads, so that they do not queue behind publish calls.
         let attempts = OwnedRuntime::new(
@@ -108,7 +108,7 @@ impl Delivery {
         });
         let recorder = attempts
             .handle()
-            .spawn(supervisor.task("the attempt recorder", recording));
+            .spawn(supervisor.supervise("the attempt recorder", recording));
         let context = AttemptContext {
             node,
             replica,
@@ -141,7 +141,7 @@ impl Delivery {
             tell_ended.send(outcome).ok();
             why.unwrap_or_else(|| "the replica has stopped".to_owned())
         };
-        let delivering = supervisor.fallible_task("delivery", delivering);
+        let delivering = supervisor.supervise_fallible("delivery", delivering);
         std::thread::Builder::new()
             .name(format!("deliver-{node}"))
             .spawn(move || runtime.block_on(delivering))?;

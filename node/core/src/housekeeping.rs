@@ -14,9 +14,9 @@ use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination::Destination;
 use pushrail_model::hint::{DestinationRef, Hint};
 use pushrail_model::time::Timestamp;
-use pushrail_raft::hints::Changes;
+use pushrail_raft::hints::ChangeSubscription;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::supervisor::joined;
+use pushrail_raft::supervisor::propagate_panic;
 use tracing::{error, warn};
 
 use crate::keyring::{Keyring, SealState};
@@ -45,7 +45,7 @@ pub(crate) async fn run(
     keyless: KeylessCount,
     handle: &'static PrometheusHandle,
 ) {
-    let mut totals = Totals::new(replica.changes());
+    let mut totals = Totals::new(replica.subscribe_changes());
     loop {
         // Moves collected samples into the histograms' buckets.
         handle.run_upkeep();
@@ -55,7 +55,7 @@ pub(crate) async fn run(
             update_store_metrics(&own)?;
             totals.update(&own, &keyring).map(|()| totals)
         });
-        totals = match joined(updated.await) {
+        totals = match propagate_panic(updated.await) {
             Some(Ok(totals)) => {
                 let count = totals.keyless.as_ref().map_or(0, HashSet::len);
                 keyless.0.store(count as u64, Ordering::Relaxed);
@@ -63,9 +63,9 @@ pub(crate) async fn run(
             }
             Some(Err(error)) => {
                 warn!(error = %chain(&error), "failed to read the state to update the metrics");
-                Totals::new(replica.changes())
+                Totals::new(replica.subscribe_changes())
             }
-            None => Totals::new(replica.changes()),
+            None => Totals::new(replica.subscribe_changes()),
         };
         tokio::time::sleep(INTERVAL).await;
     }
@@ -86,14 +86,14 @@ fn update_store_metrics(replica: &Replica) -> Result<(), StoreError> {
     gauge!(names::ROCKSDB_BACKGROUND_ERRORS).set(properties.background_errors as f64);
     let stalled = properties.write_stopped || properties.delayed_write_rate > 0;
     gauge!(names::ROCKSDB_WRITES_STALLED).set(if stalled { 1.0 } else { 0.0 });
-    gauge!(names::AWAITS_RESUME).set(u8::from(replica.awaits_resume()));
+    gauge!(names::AWAITS_RESUME).set(u8::from(replica.is_awaiting_resume()));
     Ok(())
 }
 
 /// Totals over all destinations. All destinations are read at the start, and whenever hints were missed. Otherwise,
 /// only the destinations that change are read again.
 struct Totals {
-    changes: Changes,
+    changes: ChangeSubscription,
     dead_letters: HashMap<DestinationRef, u64>,
     /// For each destination, the worst encryption state of its credentials, and whether any of them conflicts with this
     /// node's keys.
@@ -104,7 +104,7 @@ struct Totals {
 }
 
 impl Totals {
-    fn new(changes: Changes) -> Self {
+    fn new(changes: ChangeSubscription) -> Self {
         Self {
             changes,
             dead_letters: HashMap::new(),

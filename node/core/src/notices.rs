@@ -16,7 +16,7 @@ use pushrail_machine::store::StoreError;
 use pushrail_model::hint::Hint;
 use pushrail_model::ids::TenantId;
 use pushrail_model::time::{Span, Timestamp};
-use pushrail_raft::supervisor::joined;
+use pushrail_raft::supervisor::propagate_panic;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use tracing::{debug, warn};
@@ -55,12 +55,12 @@ struct Watch {
 /// the reason. If `operator` names a tenant, that tenant also receives the notices of all other tenants.
 pub(crate) async fn run(operations: Operations, operator: Option<TenantId>) -> String {
     let mut watch: Option<Watch> = None;
-    let mut changes = operations.replica().changes();
+    let mut changes = operations.replica().subscribe_changes();
     loop {
         tokio::time::sleep(INTERVAL).await;
         let hints = changes.take();
         let now = operations.replica().lease().state_now();
-        let works = now > Timestamp::ZERO && !operations.replica().awaits_resume();
+        let works = now > Timestamp::ZERO && !operations.replica().is_awaiting_resume();
         let Some(leadership) = operations.replica().leadership().filter(|_| works) else {
             watch = None;
             continue;
@@ -117,7 +117,7 @@ async fn look(
         Ok((notices, candidates, query::clock(&view)?))
     });
     let found: Result<(Vec<Notice>, NoticeCandidates, Timestamp), StoreError> =
-        joined(found.await).ok_or(Interrupted::Refused)?;
+        propagate_panic(found.await).ok_or(Interrupted::Refused)?;
     let (notices, mut candidates, clock) = found.map_err(Interrupted::Store)?;
     let mut events = Vec::new();
     for notice in &notices {

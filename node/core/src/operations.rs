@@ -201,7 +201,7 @@ impl Operations {
     /// events before it is resumed. The restore may be only a test, and the events would be lost when that cluster is
     /// deleted.
     fn publish_refusal(&self) -> Option<error::ApiError> {
-        if self.replica().awaits_resume() {
+        if self.replica().is_awaiting_resume() {
             return Some(error::ApiError::Restored);
         }
         self.replica()

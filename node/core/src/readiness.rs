@@ -8,7 +8,7 @@ use pushrail_api::advice::{NO_CLUSTER, NO_MAJORITY};
 use pushrail_model::ids::NodeId;
 use pushrail_raft::lease::LeaseView;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::status::Status;
+use pushrail_raft::status::ReplicaStatus;
 
 /// A node counts as caught up if it is at most this many log entries behind. About this many entries are in flight at
 /// full load.
@@ -85,7 +85,7 @@ impl Readiness {
     }
 }
 
-fn why_unavailable(stopping: bool, status: &Status) -> Option<String> {
+fn why_unavailable(stopping: bool, status: &ReplicaStatus) -> Option<String> {
     if let Some(why) = &status.failed {
         return Some(format!(
             "the node's Raft replica has failed: {why}; see the node's log"
@@ -94,7 +94,7 @@ fn why_unavailable(stopping: bool, status: &Status) -> Option<String> {
     stopping.then(|| "the node is stopping".to_owned())
 }
 
-fn why_no_quorum(stopping: bool, status: &Status, lease: &LeaseView) -> Option<String> {
+fn why_no_quorum(stopping: bool, status: &ReplicaStatus, lease: &LeaseView) -> Option<String> {
     if let Some(why) = why_unavailable(stopping, status) {
         return Some(why);
     }

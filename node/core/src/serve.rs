@@ -10,12 +10,12 @@ use futures::future::BoxFuture;
 use pushrail_adapters::drivers::DriverConfig;
 use pushrail_adapters::net::{Names, Net, NetConfig, NetError};
 use pushrail_console::{self, Console};
-use pushrail_raft::config::{LogLimits, OpenFilter, PeerFilter, ReplicaConfig, ScrubPolicy, Timings};
-use pushrail_raft::error::{Failure, StartError};
-use pushrail_raft::port::Port;
+use pushrail_raft::config::{AllowAllFilter, LogLimits, PeerFilter, RaftTimings, ReplicaConfig, ScrubPolicy};
+use pushrail_raft::error::{FatalError, StartError};
+use pushrail_raft::port::PortKind;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::status::Build;
-use pushrail_raft::supervisor::Supervisor;
+use pushrail_raft::status::BuildInfo;
+use pushrail_raft::supervisor::TaskSupervisor;
 use pushrail_raft::time::clock::{Clock, SystemClock};
 use pushrail_raft::tls::PeerTls;
 use pushrail_scripts::Scripts;
@@ -110,14 +110,14 @@ pub struct Environment {
     /// The page of the sandbox's receiver, to which the console links.
     pub receiver_page: Option<String>,
     /// The version and commit of the binary that runs the node.
-    pub build: Option<Build>,
+    pub build: Option<BuildInfo>,
 }
 
 impl Default for Environment {
     fn default() -> Self {
         Self {
             clock: Arc::new(SystemClock),
-            peers: Arc::new(OpenFilter),
+            peers: Arc::new(AllowAllFilter),
             names: Names::System,
             receiver_page: None,
             build: None,
@@ -134,7 +134,7 @@ pub struct Running {
     services: grpc::health::Health,
     guard: Guard,
     // Watches the tasks that must keep running until the node stops.
-    supervisor: Supervisor,
+    supervisor: TaskSupervisor,
     health_follower: JoinHandle<()>,
     background: Vec<JoinHandle<()>>,
     api_listener: Listener,
@@ -196,7 +196,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         let listens = [config.peer_listen, api_listener.1, http_listener.1];
         Box::pin(single_node.form(&replica, listens)).await?;
     }
-    let supervisor = Supervisor::default();
+    let supervisor = TaskSupervisor::default();
     let scripts = Scripts::default();
     let delivery = Delivery::start(
         config.node_id,
@@ -212,7 +212,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     let mut background = background(&supervisor, &replica, &keyring, clock);
     let verifying = upkeep::verify::run(replica.clone(), config.state.verify_every);
     background.push(tokio::spawn(
-        supervisor.fallible_task("the state comparison scheduler", verifying),
+        supervisor.supervise_fallible("the state comparison scheduler", verifying),
     ));
     let limits = OperationLimits {
         payload_bytes_max: config.publish.payload_bytes_max,
@@ -228,11 +228,13 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     );
     let keyless = operations.keyless_without_issuer().clone();
     let housekeeping = housekeeping::run(replica.clone(), Arc::clone(&keyring), keyless, metrics_handle);
-    background.push(tokio::spawn(supervisor.task("housekeeping", housekeeping)));
+    background.push(tokio::spawn(supervisor.supervise("housekeeping", housekeeping)));
     let jobs = upkeep::jobs::run(operations.clone());
-    background.push(tokio::spawn(supervisor.fallible_task("the job runner", jobs)));
+    background.push(tokio::spawn(
+        supervisor.supervise_fallible("the job runner", jobs),
+    ));
     let notices = notices::run(operations.clone(), config.notices.tenant.clone());
-    background.push(tokio::spawn(supervisor.fallible_task("notices", notices)));
+    background.push(tokio::spawn(supervisor.supervise_fallible("notices", notices)));
     let guard = Guard::new(
         replica.clone(),
         config.asks_for_keys(),
@@ -258,12 +260,12 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     };
     // The HTTP API calls the same services as the gRPC port.
     let http_api = http::router(in_process, admission, console.is_local);
-    let recording = supervisor.task("the denied request recorder", guard.clone().record());
+    let recording = supervisor.supervise("the denied request recorder", guard.clone().record());
     background.push(tokio::spawn(recording));
     let api_tls = certificates.grpc_port(config.node_id);
-    let api_listener = Listener::start(Port::Grpc, api_listener, api_tls, routes, &supervisor);
+    let api_listener = Listener::start(PortKind::Grpc, api_listener, api_tls, routes, &supervisor);
     let health_follower = services.clone().follow(readiness.clone());
-    let health_follower = tokio::spawn(supervisor.task("the health service", health_follower));
+    let health_follower = tokio::spawn(supervisor.supervise("the health service", health_follower));
     let health = Health {
         readiness: readiness.clone(),
         metrics_handle,
@@ -274,13 +276,13 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         .merge(http_api);
     let http_routes = http::discovery::in_front_of(http_routes, replica.clone());
     let http_listener = Listener::start(
-        Port::Http,
+        PortKind::Http,
         http_listener,
         http_tls,
         http_routes.into(),
         &supervisor,
     );
-    let certificates = supervisor.task(
+    let certificates = supervisor.supervise(
         "the certificate watcher",
         certificates.follow(replica.clone(), environment.clock),
     );
@@ -314,7 +316,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
 
 /// Starts the background tasks.
 fn background(
-    supervisor: &Supervisor,
+    supervisor: &TaskSupervisor,
     replica: &Replica,
     keyring: &Arc<Keyring>,
     clock: Arc<dyn Clock>,
@@ -322,15 +324,15 @@ fn background(
     let balancer = balancer::run(replica.clone(), clock);
     let upkeep = upkeep::run(replica.clone(), Arc::clone(keyring));
     vec![
-        tokio::spawn(supervisor.fallible_task("shard balancing", balancer)),
-        tokio::spawn(supervisor.fallible_task("upkeep", upkeep)),
+        tokio::spawn(supervisor.supervise_fallible("shard balancing", balancer)),
+        tokio::spawn(supervisor.supervise_fallible("upkeep", upkeep)),
     ]
 }
 
 fn replica_config(config: &Config, peers: Arc<dyn PeerFilter>, tls: Option<PeerTls>) -> ReplicaConfig {
     let data_dir = config.data_dir.clone();
     ReplicaConfig {
-        timings: Timings {
+        timings: RaftTimings {
             heartbeat: config.raft.heartbeat,
             election_min: config.raft.election_min,
             election_max: config.raft.election_max,
@@ -373,8 +375,8 @@ impl Running {
 
     /// Resolves with the reason when the node has a fatal failure. The caller must then drop the node and exit with a
     /// non-zero code.
-    pub fn failed(&self) -> impl Future<Output = Failure> + Send + 'static {
-        let (replica, a_moment_later) = (self.replica.failed(), self.replica.failed());
+    pub fn failed(&self) -> impl Future<Output = FatalError> + Send + 'static {
+        let (replica, a_moment_later) = (self.replica.wait_for_failure(), self.replica.wait_for_failure());
         let supervisor = self.supervisor.clone();
         async move {
             let failure = tokio::select! {
@@ -382,7 +384,7 @@ impl Running {
                 // cause.
                 biased;
                 failure = replica => return failure,
-                failure = supervisor.failed() => failure,
+                failure = supervisor.wait_for_failure() => failure,
             };
             // Wait briefly for the replica to report a failure too. A store failure can stop another component just
             // before it stops the replica, and only the replica's error describes the underlying cause.

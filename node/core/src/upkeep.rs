@@ -31,7 +31,7 @@ use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::supervisor::joined;
+use pushrail_raft::supervisor::propagate_panic;
 use tracing::{debug, info, warn};
 
 use crate::keyring::Keyring;
@@ -76,7 +76,7 @@ async fn run_retention(replica: Replica) -> String {
         }
         let due = last_run.due(leadership.term, now);
         // A restored cluster's data is not changed until the cluster is resumed.
-        if !due.any || replica.awaits_resume() {
+        if !due.any || replica.is_awaiting_resume() {
             continue;
         }
         match apply_retention(&replica, leadership.term, now, due.daily).await {
@@ -197,7 +197,7 @@ impl RetentionRun {
     ) -> Result<T, Interrupted> {
         let (view, keepers, now) = (self.replica.view(), Arc::clone(&self.keepers), self.now);
         let asked = tokio::task::spawn_blocking(move || query(&keepers, &view, now)).await;
-        joined(asked)
+        propagate_panic(asked)
             .ok_or(Interrupted::Refused)?
             .map_err(Interrupted::from)
     }
@@ -225,7 +225,7 @@ impl RetentionRun {
     /// Proposes a command, and then pauses for as long as it took, up to [`PAUSE_MAX`].
     async fn carry_out(&self, what: &'static str, command: Command) -> Result<Response, Interrupted> {
         let begun = Instant::now();
-        let proposed = match self.replica.propose_leading(self.term, command).await {
+        let proposed = match self.replica.propose_as_leader(self.term, command).await {
             Ok(proposed) => proposed,
             Err(error) => {
                 debug!(%error, what, "a background command failed; retrying");

@@ -23,7 +23,7 @@ use pushrail_machine::digest::digest;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
 use pushrail_model::format::NEWEST;
-use pushrail_raft::state::view::View;
+use pushrail_raft::state::view::StateView;
 use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -102,7 +102,7 @@ pub(crate) struct Summary {
 
 impl Summary {
     /// Computes the summary of a state. This reads every row, so it also verifies the database's checksums.
-    pub(crate) fn of(view: &View) -> Result<Self, StoreError> {
+    pub(crate) fn of(view: &StateView) -> Result<Self, StoreError> {
         Ok(Self {
             term: view.token().term,
             index: view.applied().0,

@@ -22,7 +22,7 @@ use pushrail_core::config::{Config, LogConfig, LogFormat};
 use pushrail_core::serve::{self, Environment, Running, ServeError, exit, open_files};
 use pushrail_core::telemetry::{self, chain, say};
 use pushrail_model::ids::NodeId;
-use pushrail_raft::supervisor::Supervisor;
+use pushrail_raft::supervisor::TaskSupervisor;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::sandbox::directory::{Directory, NODES, NodePorts};
@@ -192,13 +192,13 @@ fn signals() -> Result<tokio::sync::mpsc::Receiver<()>, SandboxError> {
 /// The running nodes and receiver of a sandbox.
 struct Sandbox {
     receiver: Receiver,
-    supervisor: Supervisor,
+    supervisor: TaskSupervisor,
     nodes: Vec<Running>,
 }
 
 impl Sandbox {
     async fn start(directory: &Directory) -> Result<Self, SandboxError> {
-        let supervisor = Supervisor::default();
+        let supervisor = TaskSupervisor::default();
         let receiver = Receiver::start(loopback(directory.ports.page), &supervisor)
             .await
             .map_err(SandboxError::Receiver)?;
@@ -224,8 +224,8 @@ impl Sandbox {
     async fn failed(&self) -> String {
         let nodes = self.nodes.iter().map(|node| Box::pin(node.failed()));
         tokio::select! {
-            (failure, ..) = select_all(nodes) => failure.why,
-            failure = self.supervisor.failed() => failure.why,
+            (failure, ..) = select_all(nodes) => failure.reason,
+            failure = self.supervisor.wait_for_failure() => failure.reason,
         }
     }
 

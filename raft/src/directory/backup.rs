@@ -7,16 +7,16 @@ use std::io::{self, Read as _, Seek as _, SeekFrom};
 use pushrail_machine::store::StoreError;
 
 use crate::error::io_error;
-use crate::snapshot::Files;
+use crate::snapshot::CheckpointDir;
 
 /// A checkpoint of this node's state.
 pub struct BackupSource {
-    checkpoint: Files,
+    checkpoint: CheckpointDir,
     files: Vec<(String, u64)>,
 }
 
 impl BackupSource {
-    pub(crate) fn new(checkpoint: Files) -> Result<Self, StoreError> {
+    pub(crate) fn new(checkpoint: CheckpointDir) -> Result<Self, StoreError> {
         let list = || {
             let entries = fs::read_dir(checkpoint.path())?.map(|entry| {
                 let entry = entry?;
@@ -39,7 +39,7 @@ impl BackupSource {
     /// Reads up to `bytes_max` bytes of a file, starting at `offset`. Returns `None` if the checkpoint has no such
     /// file.
     pub fn read(&self, name: &str, offset: u64, bytes_max: u64) -> io::Result<Option<Vec<u8>>> {
-        let Some((name, bytes)) = self.files.iter().find(|(known, _)| known == name) else {
+        let Some((name, bytes)) = self.files.iter().find(|(file_name, _)| file_name == name) else {
             return Ok(None);
         };
         let mut file = File::open(self.checkpoint.path().join(name))?;

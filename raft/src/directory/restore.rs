@@ -15,24 +15,24 @@ use pushrail_model::ids::{LogIndex, NodeId};
 use pushrail_rocks::RocksOptions;
 
 use crate::config::ScrubPolicy;
-use crate::directory::stores::{Stores, refused};
+use crate::directory::stores::{NodeStores, log_start_error};
 use crate::error::StartError;
 use crate::hints::HintSender;
 use crate::local::DataDir;
 use crate::log::store::{LogOptions, LogStore};
 use crate::state::applier::apply_group;
-use crate::state::{self, Standing, State};
+use crate::state::{self, OpenMode, StateHandle};
 use crate::types::{LeaderId, LogId, Membership, NodeAddresses, StoredMembership, Vote};
 
 /// How many bytes of log entries are applied at a time when restoring from a stopped node's data directory.
-const GROUP_BYTES: usize = 2 * 1024 * 1024;
+const APPLY_BATCH_BYTES: usize = 2 * 1024 * 1024;
 
 /// A restore in progress. If it is dropped before it finishes, the directory is emptied again.
-pub struct Restore {
+pub struct ClusterRestore {
     dir: DataDir,
 }
 
-impl Restore {
+impl ClusterRestore {
     /// Locks the empty directory `root` for `node`.
     pub fn begin(root: &Path, node: NodeId) -> Result<Self, StartError> {
         DataDir::open_empty(root, node).map(|dir| Self { dir })
@@ -40,45 +40,45 @@ impl Restore {
 
     /// Returns the directory for the state files. It does not exist initially.
     pub fn state_path(&self) -> PathBuf {
-        state::database(&self.dir.state(), 1)
+        state::database_dir(&self.dir.state_path(), 1)
     }
 
     /// Loads the state from a stopped node's directory and applies that node's whole log. This includes entries that
     /// the node does not know to be committed, because the leader may already have acknowledged them to clients.
-    pub fn load_survivor(&self, root: &Path) -> Result<(), StartError> {
+    pub fn load_from_stopped_node(&self, root: &Path) -> Result<(), StartError> {
         let survivor = DataDir::open_stopped(root)?;
-        let copy = self.dir.snapshots().join("survivor");
+        let copy = self.dir.snapshots_path().join("survivor");
         let failed = |source| StartError::Directory {
             path: self.dir.root().to_path_buf(),
             source,
         };
         fs::create_dir(&copy).map_err(failed)?;
-        for part in survivor.parts() {
+        for part in survivor.required_paths() {
             copy_into(&part, &copy).map_err(failed)?;
         }
-        let stores = Stores::open(&copy, survivor.node(), ScrubPolicy::Never, HintSender::default())
+        let stores = NodeStores::open(&copy, survivor.node(), ScrubPolicy::Never, HintSender::default())
             .map_err(|error| {
-                let StartError::Damaged { why, .. } = error else {
+                let StartError::Damaged { reason, .. } = error else {
                     return error;
                 };
                 // Report the file's path in the stopped node's directory, because the copy made for the restore is
                 // about to be removed.
                 StartError::Damaged {
                     path: root.to_path_buf(),
-                    why: why.replace(&*copy.to_string_lossy(), &root.to_string_lossy()),
+                    reason: reason.replace(&*copy.to_string_lossy(), &root.to_string_lossy()),
                 }
             })?;
         let end = stores.log.extent().end;
         loop {
             let next = stores
                 .state
-                .progress()
+                .watch_progress()
                 .borrow()
                 .applied
                 .map_or(0, |id| id.index + 1);
             let entries = stores
                 .log
-                .entries(next, end, GROUP_BYTES)
+                .entries(next, end, APPLY_BATCH_BYTES)
                 .map_err(StartError::Log)?;
             if entries.is_empty() {
                 break;
@@ -89,15 +89,22 @@ impl Restore {
             )?;
         }
         stores.state.flush()?;
-        stores.state.current().store.checkpoint(&self.state_path())?;
+        stores
+            .state
+            .current_generation()
+            .store
+            .checkpoint(&self.state_path())?;
         drop(stores);
         fs::remove_dir_all(&copy).map_err(failed)
     }
 
     /// Loads only the state that a stopped node had flushed, and ignores its log. Use this if the log is corrupt.
-    pub fn load_survivors_state(&self, root: &Path) -> Result<(), StartError> {
+    pub fn load_state_without_log(&self, root: &Path) -> Result<(), StartError> {
         let survivor = DataDir::open_stopped(root)?;
-        let (source, target) = (state::current_database(&survivor.state())?, self.state_path());
+        let (source, target) = (
+            state::current_database_dir(&survivor.state_path())?,
+            self.state_path(),
+        );
         let copy = || {
             fs::create_dir(&target)?;
             fs::read_dir(source)?.try_for_each(|entry| copy_into(&entry?.path(), &target))?;
@@ -114,9 +121,9 @@ impl Restore {
     pub async fn finish(mut self, source: ClusterRow, addresses: NodeAddresses) -> Result<u128, StartError> {
         let (dir, cluster) = (&mut self.dir, rand::random());
         let node_id = dir.node().0;
-        let state = State::open(
-            &dir.state(),
-            Standing::Fresh,
+        let state = StateHandle::open(
+            &dir.state_path(),
+            OpenMode::Create,
             RocksOptions::default(),
             HintSender::default(),
         )?;
@@ -132,30 +139,35 @@ impl Restore {
             BTreeMap::from([(node_id, addresses)]),
         );
         let members = StoredMembership::new(Some(first), members.expect("the only voter is a member"));
-        let store = state.current().store.clone();
+        let store = state.current_generation().store.clone();
         let mut txn = Txn::new(&store);
         restore(&mut txn, source, cluster, term, LogIndex(index))?;
-        store.commit(&txn.into_changes(), &state::meta(&first, Some(&members)))?;
+        store.commit(&txn.into_changes(), &state::meta_rows(&first, Some(&members)))?;
         store.flush()?;
 
-        let options = LogOptions::new(dir.origin(), dir.log(), dir.watermark(), dir.seals());
-        let mut log = LogStore::open(options).map_err(|error| refused(dir.root(), error))?;
+        let options = LogOptions::new(
+            dir.origin(),
+            dir.log_path(),
+            dir.watermark_path(),
+            dir.seals_path(),
+        );
+        let mut log = LogStore::open(options).map_err(|error| log_start_error(dir.root(), error))?;
         log.save_vote(&Vote::new(term, node_id))
             .await
             .map_err(StartError::Log)?;
-        log.begin_after(first).map_err(StartError::Log)?;
-        log.flushed().await.map_err(StartError::Log)?;
+        log.reset_after(first).map_err(StartError::Log)?;
+        log.wait_for_flush().await.map_err(StartError::Log)?;
         drop(log);
 
-        dir.join(cluster)?;
-        dir.raise(query::format(&store)?)?;
+        dir.set_cluster_id(cluster)?;
+        dir.raise_format(query::format(&store)?)?;
         dir.allow_voting()?;
-        dir.complete()?;
+        dir.mark_complete()?;
         Ok(cluster)
     }
 }
 
-impl Drop for Restore {
+impl Drop for ClusterRestore {
     fn drop(&mut self) {
         // Ignore a failed cleanup. A node or a later restore will refuse to use the leftover files, and will explain
         // why.
@@ -171,10 +183,10 @@ fn copy_into(source: &Path, dir: &Path) -> io::Result<()> {
         fs::create_dir(&target)?;
         return fs::read_dir(source)?.try_for_each(|entry| copy_into(&entry?.path(), &target));
     }
-    let unchanging = source
+    let immutable = source
         .extension()
         .is_some_and(|kind| kind == "sst" || kind == "blob");
-    if !unchanging || fs::hard_link(source, &target).is_err() {
+    if !immutable || fs::hard_link(source, &target).is_err() {
         fs::copy(source, &target)?;
     }
     fs::File::open(&target)?.sync_all()

@@ -9,19 +9,19 @@ use pushrail_model::ids::NodeId;
 use pushrail_rocks::RocksOptions;
 
 use crate::config::ScrubPolicy;
-use crate::error::{Cause, Failure, RECOVERY, StartError, in_full};
+use crate::error::{FailureCause, FatalError, RECOVERY_ADVICE, StartError, format_error_chain};
 use crate::hints::HintSender;
 use crate::local::DataDir;
-use crate::log::check::{LogDamage, LogError, words};
-use crate::log::seal::SealsError;
+use crate::log::check::{LogDamage, LogError, format_optional};
+use crate::log::seal::ChecksumFileError;
 use crate::log::store::{LogOptions, LogStore};
 use crate::log::watermark::{Watermark, WatermarkError};
 use crate::state::machine::{StateMachine, StateOptions};
 use crate::state::persist::FlushPolicy;
-use crate::state::{Standing, State};
+use crate::state::{OpenMode, StateHandle};
 
 /// The open contents of a node's data directory.
-pub(crate) struct Stores {
+pub(crate) struct NodeStores {
     /// The directory's identity and lock. It must not be dropped while the log or the state is in use.
     pub(crate) dir: DataDir,
     /// The log, used by the Raft core.
@@ -29,10 +29,10 @@ pub(crate) struct Stores {
     /// The state machine, used by the Raft core.
     pub(crate) machine: StateMachine,
     /// The handle to the state for all other components.
-    pub(crate) state: State,
+    pub(crate) state: StateHandle,
 }
 
-impl Stores {
+impl NodeStores {
     /// Opens the data directory `root` of `node`, creating it if necessary.
     pub(crate) fn open(
         root: &Path,
@@ -43,7 +43,7 @@ impl Stores {
         Self::open_with(root, node, scrub, hints, |_| {})
     }
 
-    /// Like [`Stores::open`], but can change the log's options. Tests use it to get many small log files.
+    /// Like [`NodeStores::open`], but can change the log's options. Tests use it to get many small log files.
     fn open_with(
         root: &Path,
         node: NodeId,
@@ -52,27 +52,34 @@ impl Stores {
         change: impl FnOnce(&mut LogOptions),
     ) -> Result<Self, StartError> {
         let mut dir = DataDir::open(root, node)?;
-        Watermark::open(&dir.watermark(), &dir.origin()).map_err(|error| refused(root, error.into()))?;
-        dir.begin()?;
-        let mut log = LogOptions::new(dir.origin(), dir.log(), dir.watermark(), dir.seals());
+        Watermark::open(&dir.watermark_path(), &dir.origin())
+            .map_err(|error| log_start_error(root, error.into()))?;
+        dir.record_boot()?;
+        let mut log = LogOptions::new(
+            dir.origin(),
+            dir.log_path(),
+            dir.watermark_path(),
+            dir.seals_path(),
+        );
         change(&mut log);
-        let log = LogStore::open(log).map_err(|error| refused(root, error))?;
+        let log = LogStore::open(log).map_err(|error| log_start_error(root, error))?;
         let options = StateOptions {
-            dir: dir.state(),
-            standing: if dir.is_fresh() {
-                Standing::Fresh
+            dir: dir.state_path(),
+            mode: if dir.is_fresh() {
+                OpenMode::Create
             } else {
-                Standing::Made
+                OpenMode::Existing
             },
-            snapshots: dir.snapshots(),
+            snapshots: dir.snapshots_path(),
             rocks: RocksOptions::default(),
             flush: FlushPolicy::default(),
             scrub,
         };
-        let (machine, state) = StateMachine::open(options, hints).map_err(|error| unusable(root, error))?;
-        same_cluster(&dir, &state)?;
-        fit(root, &log, &state)?;
-        dir.complete()?;
+        let (machine, state) =
+            StateMachine::open(options, hints).map_err(|error| state_start_error(root, error))?;
+        check_same_cluster(&dir, &state)?;
+        reconcile_log_and_state(root, &log, &state)?;
+        dir.mark_complete()?;
         Ok(Self {
             dir,
             log,
@@ -84,16 +91,16 @@ impl Stores {
 
 /// Checks that the state belongs to this directory's cluster. A state from another node of the same cluster is
 /// harmless, because replicated data is identical on all nodes.
-fn same_cluster(dir: &DataDir, state: &State) -> Result<(), StartError> {
-    let unusable = |error| unusable(dir.root(), error);
-    let row = query::cluster(&state.view().map_err(unusable)?).map_err(unusable)?;
+fn check_same_cluster(dir: &DataDir, state: &StateHandle) -> Result<(), StartError> {
+    let to_start_error = |error| state_start_error(dir.root(), error);
+    let row = query::cluster(&state.view().map_err(to_start_error)?).map_err(to_start_error)?;
     match (dir.cluster(), row) {
-        (Some(ours), Some(row)) if row.cluster != ours => Err(StartError::Damaged {
+        (Some(own_cluster), Some(row)) if row.cluster != own_cluster => Err(StartError::Damaged {
             path: dir.root().to_path_buf(),
-            why: format!(
-                "the state in {} belongs to cluster {:032x}, but the other files belong to cluster {ours:032x}; \
-                 put the original files back if you still have them; otherwise, {RECOVERY}",
-                dir.state().display(),
+            reason: format!(
+                "the state in {} belongs to cluster {:032x}, but the other files belong to cluster {own_cluster:032x}; \
+                 put the original files back if you still have them; otherwise, {RECOVERY_ADVICE}",
+                dir.state_path().display(),
                 row.cluster
             ),
         }),
@@ -106,18 +113,18 @@ fn same_cluster(dir: &DataDir, state: &State) -> Result<(), StartError> {
 /// This can happen after a crash: once other nodes have synced an entry, this node can apply it before flushing its own
 /// log. The Raft core cannot start from such a log. If the log has never been purged, the state is rebuilt from the
 /// log. Otherwise, the log restarts after the last entry that the state has applied.
-fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
-    let applied = state.progress().borrow().applied;
-    let (last, purged) = (log.last(), log.purged());
+fn reconcile_log_and_state(root: &Path, log: &LogStore, state: &StateHandle) -> Result<(), StartError> {
+    let applied = state.watch_progress().borrow().applied;
+    let (last, purged) = (log.last_log_id(), log.last_purged_id());
     if applied < purged {
         return Err(StartError::Damaged {
             path: root.to_path_buf(),
-            why: format!(
+            reason: format!(
                 "entries are missing between the stored state and the Raft log: the state in {} ends at {}, but \
-                 the log begins only after {}; {RECOVERY}",
-                state.current().store.path().display(),
-                words(applied),
-                words(purged),
+                 the log begins only after {}; {RECOVERY_ADVICE}",
+                state.current_generation().store.path().display(),
+                format_optional(applied),
+                format_optional(purged),
             ),
         });
     }
@@ -133,7 +140,9 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
             "the stored state is newer than the Raft log, which can happen after a crash; rebuilding the state \
              from the log; no action is needed"
         );
-        return state.begin_anew().map_err(|error| unusable(root, error));
+        return state
+            .reset_to_empty()
+            .map_err(|error| state_start_error(root, error));
     }
     tracing::warn!(
         applied,
@@ -141,62 +150,67 @@ fn fit(root: &Path, log: &LogStore, state: &State) -> Result<(), StartError> {
         "the stored state is newer than the Raft log, which can happen after a crash; discarding the outdated \
          log and continuing from the state; no action is needed"
     );
-    log.begin_after(ahead).map_err(StartError::Log)
+    log.reset_after(ahead).map_err(StartError::Log)
 }
 
 /// Converts a log error into a start error. A log that has lost data counts as a damaged directory, because the node
 /// could no longer honor its votes and acknowledgements.
-pub(crate) fn refused(root: &Path, error: LogError) -> StartError {
+pub(crate) fn log_start_error(root: &Path, error: LogError) -> StartError {
     match &error {
         LogError::Watermark(WatermarkError::Version { .. }) => StartError::Version {
             path: root.to_path_buf(),
-            why: in_full(&error),
+            reason: format_error_chain(&error),
         },
         LogError::Io { source, .. } if source.kind() == io::ErrorKind::InvalidData => {
-            damaged_directory(root, &error)
+            damaged_directory_error(root, &error)
         }
         LogError::Io { .. }
         | LogError::Watermark(WatermarkError::Io { .. })
-        | LogError::Seals(SealsError::Io { .. })
+        | LogError::Seals(ChecksumFileError::Io { .. })
         | LogError::Damage(LogDamage::Io { .. }) => StartError::Log(io::Error::other(error)),
         LogError::Watermark(_) | LogError::Seals(_) | LogError::Damage(_) | LogError::Lost { .. } => {
-            damaged_directory(root, &error)
+            damaged_directory_error(root, &error)
         }
     }
 }
 
 /// Converts a state error into a start error. Only corruption counts as a damaged directory, because other errors may
 /// be fixable without discarding the directory.
-pub(crate) fn unusable(root: &Path, error: StoreError) -> StartError {
-    match Failure::of_store(&error).cause {
-        Cause::Damage => damaged_directory(root, &error),
-        Cause::Disk | Cause::Parted | Cause::Outdated | Cause::Internal | Cause::Removed | Cause::Other => {
-            StartError::State(error)
-        }
+pub(crate) fn state_start_error(root: &Path, error: StoreError) -> StartError {
+    match FatalError::from_store_error(&error).cause {
+        FailureCause::Damage => damaged_directory_error(root, &error),
+        FailureCause::Disk
+        | FailureCause::Diverged
+        | FailureCause::Outdated
+        | FailureCause::Internal
+        | FailureCause::Removed
+        | FailureCause::Other => StartError::State(error),
     }
 }
 
 /// Converts a failure of the log or the state into a `StartError`. It is used for failures that occur while the Raft
 /// core is starting.
-pub(crate) fn not_started(root: &Path, failure: Failure) -> StartError {
+pub(crate) fn failure_to_start_error(root: &Path, failure: FatalError) -> StartError {
     match failure.cause {
-        Cause::Damage => damaged_directory(root, &failure),
-        Cause::Disk => StartError::Log(io::Error::other(failure)),
-        Cause::Parted | Cause::Outdated | Cause::Internal | Cause::Removed | Cause::Other => {
-            StartError::Core(failure.why)
-        }
+        FailureCause::Damage => damaged_directory_error(root, &failure),
+        FailureCause::Disk => StartError::Log(io::Error::other(failure)),
+        FailureCause::Diverged
+        | FailureCause::Outdated
+        | FailureCause::Internal
+        | FailureCause::Removed
+        | FailureCause::Other => StartError::Core(failure.reason),
     }
 }
 
-fn damaged_directory(root: &Path, error: &dyn std::error::Error) -> StartError {
+fn damaged_directory_error(root: &Path, error: &dyn std::error::Error) -> StartError {
     StartError::Damaged {
         path: root.to_path_buf(),
-        why: format!("{}; {RECOVERY}", in_full(error)),
+        reason: format!("{}; {RECOVERY_ADVICE}", format_error_chain(error)),
     }
 }
 
 #[cfg(test)]
-mod damage;
+mod corruption;
 #[cfg(test)]
 mod purged;
 #[cfg(test)]

@@ -10,42 +10,42 @@ use std::time::Duration;
 use tokio::time::MissedTickBehavior;
 use tokio_util::sync::CancellationToken;
 
-use crate::lease::LeaseKeeper;
-use crate::state::own::OwnState;
+use crate::lease::LeaseTracker;
+use crate::state::local::LocalState;
 
 /// How often a node checks whether it may stand for election. This is well below the election timeout.
-const LOOK: Duration = Duration::from_millis(100);
+const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// After this long without a leader, a drained node stands for election. The other nodes have held several elections by
 /// then.
-const NEEDED: Duration = Duration::from_secs(4);
+const LEADERLESS_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Enables or disables this node's candidacy as needed, until `stop` is cancelled.
-pub(crate) async fn keep_out(state: OwnState, lease: Arc<LeaseKeeper>, stop: CancellationToken) {
-    let mut tick = tokio::time::interval(LOOK);
+pub(crate) async fn run_candidacy_loop(state: LocalState, lease: Arc<LeaseTracker>, stop: CancellationToken) {
+    let mut tick = tokio::time::interval(CHECK_INTERVAL);
     tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut stands = true;
+    let mut campaigns = true;
     loop {
         tokio::select! {
             _ = tick.tick() => {}
             () = stop.cancelled() => return,
         }
-        let drained = lease.reported().drained;
-        let may_stand = stands_for_election(drained, lease.unanswered());
-        if may_stand != stands {
-            if drained && may_stand {
+        let drained = lease.local_status().drained;
+        let may_campaign = should_campaign(drained, lease.time_since_response());
+        if may_campaign != campaigns {
+            if drained && may_campaign {
                 tracing::warn!(
                     "no leader is responding, so this node is taking part in leader elections again even though \
                      it is drained"
                 );
             }
-            state.raft().runtime_config().elect(may_stand);
-            stands = may_stand;
+            state.raft().runtime_config().elect(may_campaign);
+            campaigns = may_campaign;
         }
     }
 }
 
-fn stands_for_election(drained: bool, unanswered: Option<Duration>) -> bool {
-    !drained || unanswered.is_none_or(|unanswered| unanswered >= NEEDED)
+fn should_campaign(drained: bool, since_response: Option<Duration>) -> bool {
+    !drained || since_response.is_none_or(|since_response| since_response >= LEADERLESS_TIMEOUT)
 }
 
 #[cfg(test)]
@@ -53,11 +53,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_drained_node_stands_for_election_only_where_no_leader_answers() {
-        assert!(stands_for_election(false, Some(Duration::ZERO)));
-        assert!(!stands_for_election(true, Some(Duration::ZERO)));
-        assert!(!stands_for_election(true, Some(Duration::from_secs(3))));
-        assert!(stands_for_election(true, Some(NEEDED)));
-        assert!(stands_for_election(true, None));
+    fn drained_node_campaigns_only_without_leader() {
+        assert!(should_campaign(false, Some(Duration::ZERO)));
+        assert!(!should_campaign(true, Some(Duration::ZERO)));
+        assert!(!should_campaign(true, Some(Duration::from_secs(3))));
+        assert!(should_campaign(true, Some(LEADERLESS_TIMEOUT)));
+        assert!(should_campaign(true, None));
     }
 }

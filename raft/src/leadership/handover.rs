@@ -12,42 +12,42 @@ use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::Instant;
 
 use crate::leadership::candidates::{self, TransferCandidate};
-use crate::lease::LeaseKeeper;
+use crate::lease::LeaseTracker;
 use crate::lease::table::LeaseTable;
-use crate::peer::connections::Peers;
-use crate::state::own::OwnState;
-use crate::time::agreement::Agreement;
+use crate::peer::connections::PeerRegistry;
+use crate::state::local::LocalState;
+use crate::time::agreement::ClockAgreement;
 use crate::time::clock::Clock;
-use crate::time::timekeeper::{Sight, Timekeeper};
+use crate::time::leader_clock::{ClockObservation, LeaderClock};
 
 /// If the chosen successor has not become leader after this long, the leadership transfer is requested again, possibly
 /// with another successor.
-const AGAIN: Duration = Duration::from_secs(2);
+const RETRY_AFTER: Duration = Duration::from_secs(2);
 /// If a new leader has not applied the entries of earlier terms after this long, it looks for a successor that has
 /// applied more entries. The delay gives all members time to report their progress.
-const LATE: Duration = Duration::from_secs(3);
+const NEW_LEADER_GRACE: Duration = Duration::from_secs(3);
 
 /// The state of a node's leadership transfer.
 pub(crate) struct LeadershipTransfer {
-    state: OwnState,
+    state: LocalState,
     lease_table: Arc<LeaseTable>,
-    time: Arc<Timekeeper>,
+    time: Arc<LeaderClock>,
     clock: Arc<dyn Clock>,
-    peers: Arc<Peers>,
+    peers: Arc<PeerRegistry>,
     // Used to check whether this node is drained.
-    lease: Arc<LeaseKeeper>,
+    lease: Arc<LeaseTracker>,
     // The term in which the transfer began, and when a candidate was last asked to take over.
-    begun: Option<(u64, Instant)>,
+    last_transfer: Option<(u64, Instant)>,
 }
 
 impl LeadershipTransfer {
     pub(crate) fn new(
-        state: OwnState,
+        state: LocalState,
         lease_table: Arc<LeaseTable>,
-        time: Arc<Timekeeper>,
+        time: Arc<LeaderClock>,
         clock: Arc<dyn Clock>,
-        peers: Arc<Peers>,
-        lease: Arc<LeaseKeeper>,
+        peers: Arc<PeerRegistry>,
+        lease: Arc<LeaseTracker>,
     ) -> Self {
         Self {
             state,
@@ -56,51 +56,54 @@ impl LeadershipTransfer {
             clock,
             peers,
             lease,
-            begun: None,
+            last_transfer: None,
         }
     }
 
     /// Checks whether there is a reason to transfer leadership, and if so asks the best candidate to take over.
-    pub(crate) async fn look(&mut self, sight: &Sight) {
-        let begun = self.begun.filter(|(term, _)| *term == sight.term);
-        if begun.is_some_and(|(_, asked)| asked.elapsed() < AGAIN) {
+    pub(crate) async fn transfer_if_needed(&mut self, observation: &ClockObservation) {
+        let last_transfer = self.last_transfer.filter(|(term, _)| *term == observation.term);
+        if last_transfer.is_some_and(|(_, requested_at)| requested_at.elapsed() < RETRY_AFTER) {
             return;
         }
         let raft = self.state.raft();
-        let mut others = candidates::others(raft, &self.lease_table, self.clock.monotonic());
+        let mut others = candidates::list_candidates(raft, &self.lease_table, self.clock.monotonic());
         let voters = others.len() + 1;
-        let lost_log = self.peers.lost_log();
+        let lost_log = self.peers.nodes_with_lost_log();
         others.retain(|candidate| !lost_log.contains(&candidate.node));
-        let why = match (&sight.agreement, begun) {
+        let reason = match (&observation.agreement, last_transfer) {
             (
-                Agreement::Apart {
+                ClockAgreement::Skewed {
                     transfer_candidates, ..
                 },
                 _,
             ) => {
                 others.retain(|candidate| transfer_candidates.contains(&candidate.node));
-                sight.apart.clone().unwrap_or_default()
+                observation.skew_message.clone().unwrap_or_default()
             }
             (_, Some(_)) => String::new(),
             // This leader cannot assign timestamps yet, so look for a successor with a smaller backlog. Skip candidates
             // with a wrong clock, which would only transfer leadership back.
-            (_, None) if !self.time.has_begun(sight.term) => {
-                let left = self.left_to_apply(sight.term);
+            (_, None) if !self.time.is_started(observation.term) => {
+                let unapplied = self.unapplied_entries(observation.term);
                 others.retain(|candidate| {
-                    is_nearer(candidate, left) && !sight.off.contains_key(&candidate.node)
+                    has_much_smaller_backlog(candidate, unapplied)
+                        && !observation.skewed.contains_key(&candidate.node)
                 });
                 format!(
-                    "this node must apply {left} more log entries before it can assign timestamps to new writes"
+                    "this node must apply {unapplied} more log entries before it can assign timestamps to new writes"
                 )
             }
-            (_, None) if self.lease.reported().drained => {
-                others.retain(|candidate| candidate.is_level() && !sight.off.contains_key(&candidate.node));
+            (_, None) if self.lease.local_status().drained => {
+                others.retain(|candidate| {
+                    candidate.is_up_to_date() && !observation.skewed.contains_key(&candidate.node)
+                });
                 "this node is drained".to_owned()
             }
             (_, None) => {
-                let wanted = !lost_log.is_empty() && self.is_settled(sight.term);
+                let needed = !lost_log.is_empty() && self.has_led_long_enough(observation.term);
                 others.retain(|candidate| {
-                    wanted && candidate.is_level() && !sight.off.contains_key(&candidate.node)
+                    needed && candidate.is_up_to_date() && !observation.skewed.contains_key(&candidate.node)
                 });
                 if (others.len() + 1) * 2 <= voters {
                     return;
@@ -108,44 +111,46 @@ impl LeadershipTransfer {
                 "a node has lost acknowledged log entries, and only a new leader can resend them".to_owned()
             }
         };
-        let Some(TransferCandidate { node: candidate, .. }) = candidates::best(&others) else {
+        let Some(TransferCandidate { node: candidate, .. }) = candidates::best_candidate(&others) else {
             return;
         };
-        if begun.is_none() {
-            tracing::warn!(node = %raft.node_id(), %candidate, why, "handing over leadership");
+        if last_transfer.is_none() {
+            tracing::warn!(node = %raft.node_id(), %candidate, why = reason, "handing over leadership");
         }
-        self.begun = Some((sight.term, Instant::now()));
+        self.last_transfer = Some((observation.term, Instant::now()));
         // This fails only if the Raft core has stopped, which other tasks detect.
         raft.trigger().transfer_leader(candidate.0).await.ok();
     }
 
     /// Returns how many entries the leader must apply before it can assign timestamps. Always returns 0 during the
     /// first few seconds of its leadership.
-    fn left_to_apply(&self, term: u64) -> u64 {
-        if !self.is_settled(term) {
+    fn unapplied_entries(&self, term: u64) -> u64 {
+        if !self.has_led_long_enough(term) {
             return 0;
         }
         let committed = self.state.raft().metrics().borrow_watched().cluster_committed;
         committed
             .map_or(0, |id| id.index)
-            .saturating_sub(self.state.applied().0)
+            .saturating_sub(self.state.applied_index().0)
     }
 
     /// Whether this node has led for a few seconds, so that its information about the members is from its own term.
-    fn is_settled(&self, term: u64) -> bool {
+    fn has_led_long_enough(&self, term: u64) -> bool {
         let now = self.clock.monotonic();
-        let led = self.lease_table.leading();
-        led.is_some_and(|(led, since)| led == term && now.saturating_duration_since(since) >= LATE)
+        let leadership = self.lease_table.current_leadership();
+        leadership.is_some_and(|(leader_term, since)| {
+            leader_term == term && now.saturating_duration_since(since) >= NEW_LEADER_GRACE
+        })
     }
 }
 
-/// Whether `candidate` has at most half as many unapplied entries as the leader. `left` is the leader's number of
+/// Whether `candidate` has at most half as many unapplied entries as the leader. `unapplied` is the leader's number of
 /// unapplied entries.
 ///
 /// This rule keeps leadership from moving back and forth: each transfer at least halves the backlog, and no entries are
 /// added until a leader has applied the backlog.
-fn is_nearer(candidate: &TransferCandidate, left: u64) -> bool {
-    left > 0 && candidate.heard && !candidate.leaving && candidate.unapplied <= left / 2
+fn has_much_smaller_backlog(candidate: &TransferCandidate, unapplied: u64) -> bool {
+    unapplied > 0 && candidate.recently_seen && !candidate.leaving && candidate.unapplied <= unapplied / 2
 }
 
 #[cfg(test)]
@@ -155,23 +160,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_leader_gives_way_only_to_whoever_has_half_as_much_to_apply() {
+    fn transfer_requires_half_the_apply_backlog() {
         let candidate = |unapplied| TransferCandidate {
             node: NodeId(2),
-            heard: true,
+            recently_seen: true,
             leaving: false,
             unwritten: 0,
             unapplied,
         };
 
-        assert!(is_nearer(&candidate(500), 1000));
-        assert!(!is_nearer(&candidate(501), 1000));
-        assert!(is_nearer(&candidate(0), 1));
-        assert!(!is_nearer(&candidate(0), 0), "nothing keeps it");
+        assert!(has_much_smaller_backlog(&candidate(500), 1000));
+        assert!(!has_much_smaller_backlog(&candidate(501), 1000));
+        assert!(has_much_smaller_backlog(&candidate(0), 1));
+        assert!(!has_much_smaller_backlog(&candidate(0), 0), "nothing keeps it");
         let gone = TransferCandidate {
-            heard: false,
+            recently_seen: false,
             ..candidate(0)
         };
-        assert!(!is_nearer(&gone, 1000));
+        assert!(!has_much_smaller_backlog(&gone, 1000));
     }
 }

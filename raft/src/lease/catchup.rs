@@ -11,27 +11,27 @@ use pushrail_model::ids::LogIndex;
 
 /// A node has caught up if a catch-up round took at most this long. So few entries are committed in that time that the
 /// node can apply them almost immediately.
-const SHORT: Duration = Duration::from_secs(1);
+const CAUGHT_UP_ROUND_MAX: Duration = Duration::from_secs(1);
 
 /// A node's progress in catching up.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct CatchUp {
-    round: Option<Round>,
+pub(crate) struct CatchUpProgress {
+    round: Option<CatchUpRound>,
     // How long the last round took.
     before: Option<Duration>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Round {
+struct CatchUpRound {
     goal: LogIndex,
     since: Instant,
 }
 
-impl CatchUp {
+impl CatchUpProgress {
     /// Starts a catch-up round whose goal is to apply the leader's commit index. Does nothing if a round is in
     /// progress.
-    pub(crate) fn told(&mut self, committed: LogIndex, now: Instant) {
-        self.round.get_or_insert(Round {
+    pub(crate) fn observe_commit(&mut self, committed: LogIndex, now: Instant) {
+        self.round.get_or_insert(CatchUpRound {
             goal: committed,
             since: now,
         });
@@ -42,13 +42,13 @@ impl CatchUp {
         let Some(round) = self.round.filter(|round| round.goal <= applied) else {
             return false;
         };
-        let took = now.saturating_duration_since(round.since);
-        if took <= SHORT || self.before.is_some_and(|before| took >= before) {
+        let elapsed = now.saturating_duration_since(round.since);
+        if elapsed <= CAUGHT_UP_ROUND_MAX || self.before.is_some_and(|before| elapsed >= before) {
             return true;
         }
         *self = Self {
             round: None,
-            before: Some(took),
+            before: Some(elapsed),
         };
         false
     }
@@ -60,15 +60,15 @@ mod tests {
 
     /// Returns how many seconds a node needs to catch up. It starts `behind` entries behind and applies `applies`
     /// entries per second, while the cluster commits `committed` entries per second.
-    fn lasts(mut behind: u64, applies: u64, committed: u64) -> Option<u64> {
-        let (start, mut catching) = (Instant::now(), CatchUp::default());
+    fn seconds_to_catch_up(mut behind: u64, applies: u64, committed: u64) -> Option<u64> {
+        let (start, mut progress) = (Instant::now(), CatchUpProgress::default());
         let mut applied = 0;
         for second in 0..10_000 {
             let now = start + Duration::from_secs(second);
-            if catching.is_done(LogIndex(applied), now) {
+            if progress.is_done(LogIndex(applied), now) {
                 return Some(second);
             }
-            catching.told(LogIndex(applied + behind), now);
+            progress.observe_commit(LogIndex(applied + behind), now);
             let step = applies.min(behind + committed);
             applied += step;
             behind = behind + committed - step;
@@ -77,28 +77,28 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_known_before_the_leader_has_answered() {
-        let mut catching = CatchUp::default();
+    fn not_caught_up_before_first_response() {
+        let mut progress = CatchUpProgress::default();
         let now = Instant::now();
 
-        assert!(!catching.is_done(LogIndex(9), now));
-        catching.told(LogIndex(9), now);
-        assert!(!catching.is_done(LogIndex(8), now));
-        assert!(catching.is_done(LogIndex(9), now));
+        assert!(!progress.is_done(LogIndex(9), now));
+        progress.observe_commit(LogIndex(9), now);
+        assert!(!progress.is_done(LogIndex(8), now));
+        assert!(progress.is_done(LogIndex(9), now));
     }
 
     #[test]
-    fn what_was_committed_during_a_long_round_is_applied_too() {
+    fn long_catch_up_round_starts_another() {
         // The backlog shrinks by 50 entries per second, so the node needs 200 seconds.
-        let lasted = lasts(10_000, 100, 50).unwrap();
+        let lasted = seconds_to_catch_up(10_000, 100, 50).unwrap();
 
         assert!((190..=205).contains(&lasted), "{lasted}");
     }
 
     #[test]
-    fn a_node_that_comes_no_nearer_is_let_in_all_the_same() {
+    fn catch_up_ends_when_lag_stops_shrinking() {
         // The node stays 50 seconds behind forever.
-        let lasted = lasts(5_000, 100, 100).unwrap();
+        let lasted = seconds_to_catch_up(5_000, 100, 100).unwrap();
 
         assert!(lasted <= 110, "{lasted}");
     }

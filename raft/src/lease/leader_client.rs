@@ -14,39 +14,40 @@ use tokio::time::{Instant, timeout, timeout_at};
 use tonic::{Code, Status};
 
 use crate::error::ReadError;
-use crate::lease::Grant;
-use crate::lease::leader_service::{Fenced, LeaderService};
+use crate::lease::LeaseGrant;
+use crate::lease::leader_service::{FenceResult, LeaderService};
 use crate::peer::channel::PeerChannel;
-use crate::peer::connections::{Peers, Purpose};
-use crate::propose::transport::LeaderSeen;
+use crate::peer::connections::{ConnectionPurpose, PeerRegistry};
+use crate::propose::transport::KnownLeader;
 use crate::status::{
-    Build, CertificateExpiry, ClusterStatus, Copying, DeliveryLoad, MemberReport, MemberStatus, Work,
+    BuildInfo, CertificateExpiry, ClusterStatus, DeliveryLoad, MemberReport, MemberStatus, PendingWork,
+    SnapshotProgress,
 };
 use crate::wire::{self, proto};
 
 /// The timeout for one request, in addition to any time that the request itself asks to wait.
-const ANSWER: Duration = Duration::from_millis(1_500);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The usual upper bound on the network delay of the leader's response.
 const ROUND_TRIP: Duration = Duration::from_millis(150);
 /// The delay between retries, which gives an election or a new leader time to make progress.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_DELAY: Duration = Duration::from_millis(50);
 
 /// Sends requests to the current leader.
 pub(crate) struct LeaderClient {
-    me: NodeId,
+    local_id: NodeId,
     leader_service: Arc<LeaderService>,
-    peers: Arc<Peers>,
-    leader: watch::Receiver<Option<LeaderSeen>>,
+    peers: Arc<PeerRegistry>,
+    leader: watch::Receiver<Option<KnownLeader>>,
 }
 
 impl LeaderClient {
     pub(crate) fn new(
         leader_service: Arc<LeaderService>,
-        peers: Arc<Peers>,
-        leader: watch::Receiver<Option<LeaderSeen>>,
+        peers: Arc<PeerRegistry>,
+        leader: watch::Receiver<Option<KnownLeader>>,
     ) -> Self {
         Self {
-            me: peers.me(),
+            local_id: peers.local_id(),
             leader_service,
             peers,
             leader,
@@ -54,21 +55,21 @@ impl LeaderClient {
     }
 
     /// Sends one lease request. A failed request is not retried, because the next periodic request follows soon.
-    pub(crate) async fn lease(&self, report: &MemberReport) -> Result<Grant, ReadError> {
-        let leader = self.present()?;
-        if leader.node == self.me {
+    pub(crate) async fn request_lease(&self, report: &MemberReport) -> Result<LeaseGrant, ReadError> {
+        let leader = self.current_leader()?;
+        if leader.node == self.local_id {
             return self
                 .leader_service
-                .lease(self.me, report.clone())
+                .grant_lease(self.local_id, report.clone())
                 .await
                 .map_err(|error| error.into_read_error());
         }
-        self.lease_of(leader.node, &leader.peer, report).await
+        self.request_lease_from(leader.node, &leader.peer, report).await
     }
 
     /// Signals that this node was removed from the cluster, so the process must exit.
-    pub(crate) fn be_removed(&self) {
-        self.peers.be_removed();
+    pub(crate) fn signal_removed(&self) {
+        self.peers.mark_removed();
     }
 
     /// Asks all other members whether this node was removed from the cluster. A node that was offline during its
@@ -76,55 +77,63 @@ impl LeaderClient {
     pub(crate) async fn is_removed(&self, report: &MemberReport) -> bool {
         let others = self
             .peers
-            .places()
+            .addresses()
             .into_iter()
-            .filter(|(node, _)| *node != self.me);
-        let asked = others.map(|(node, place)| async move { self.lease_of(node, &place, report).await });
-        let answers = join_all(asked).await;
-        answers.contains(&Err(ReadError::Removed))
+            .filter(|(node, _)| *node != self.local_id);
+        let requests = others
+            .map(|(node, address)| async move { self.request_lease_from(node, &address, report).await });
+        let responses = join_all(requests).await;
+        responses.contains(&Err(ReadError::Removed))
     }
 
-    async fn lease_of(&self, node: NodeId, place: &str, report: &MemberReport) -> Result<Grant, ReadError> {
-        let client = self.peers.client(node, place, Purpose::Batcher);
-        let mut client = client.map_err(|status| unanswered(&status))?;
-        let question = self.peers.request(node, question_to(self.me, report));
-        let asking = async {
-            let answer = client.lease(question).await;
+    async fn request_lease_from(
+        &self,
+        node: NodeId,
+        address: &str,
+        report: &MemberReport,
+    ) -> Result<LeaseGrant, ReadError> {
+        let client = self.peers.client(node, address, ConnectionPurpose::Batcher);
+        let mut client = client.map_err(|status| status_to_read_error(&status))?;
+        let request = self
+            .peers
+            .build_request(node, report_to_proto(self.local_id, report));
+        let call = async {
+            let response = client.lease(request).await;
             // Check whether the error says that this process is a duplicate (another process is or was running as
             // this node) and must exit. The check is here because lease requests are the only calls that every node
             // sends continuously.
-            answer.inspect_err(|status| self.peers.heard(status))
+            response.inspect_err(|status| self.peers.inspect_peer_error(status))
         };
-        let answer = within(ANSWER, asking).await?;
-        if answer.removed {
+        let response = call_with_timeout(REQUEST_TIMEOUT, call).await?;
+        if response.removed {
             return Err(ReadError::Removed);
         }
-        Ok(Grant {
-            term: answer.term,
-            state_time: Timestamp(answer.state_time),
-            time_of_day: Timestamp(answer.time_of_day),
-            commit: LogIndex(answer.commit),
-            length: Span(answer.length).as_duration(),
-            delivery_lag: Span(answer.delivery_lag).as_duration(),
-            disk_reserve_reached: (!answer.disk_reserve_undecided).then_some(answer.disk_reserve_reached),
+        Ok(LeaseGrant {
+            term: response.term,
+            state_time: Timestamp(response.state_time),
+            time_of_day: Timestamp(response.time_of_day),
+            commit: LogIndex(response.commit),
+            length: Span(response.length).as_duration(),
+            delivery_lag: Span(response.delivery_lag).as_duration(),
+            disk_reserve_reached: (!response.disk_reserve_undecided).then_some(response.disk_reserve_reached),
         })
     }
 
     /// Returns the term and the log index up to which this node must apply the log before it serves a linearizable
     /// read.
     pub(crate) async fn read_index(&self, deadline: Instant) -> Result<(u64, LogIndex), ReadError> {
-        self.until(deadline, |leader| async move {
-            if leader.node == self.me {
+        self.retry_on_leader(deadline, |leader| async move {
+            if leader.node == self.local_id {
                 return self
                     .leader_service
-                    .confirm()
+                    .confirm_leadership()
                     .await
                     .map_err(|error| error.into_read_error());
             }
             let mut client = self.client(&leader)?;
-            let request = self.peers.request(leader.node, proto::ReadIndexRequest {});
-            let answer = within(ANSWER, client.read_index(request)).await?;
-            Ok((answer.term, LogIndex(answer.index)))
+            let request = self.peers.build_request(leader.node, proto::ReadIndexRequest {});
+            let response = call_with_timeout(REQUEST_TIMEOUT, client.read_index(request)).await?;
+            Ok((response.term, LogIndex(response.index)))
         })
         .await
     }
@@ -137,38 +146,42 @@ impl LeaderClient {
         deadline: Instant,
     ) -> Result<(), ReadError> {
         let fenced = self
-            .until(deadline, |leader| async move {
-                let left = deadline.saturating_duration_since(Instant::now());
-                if leader.node == self.me {
-                    let fenced = self.leader_service.await_fence(shard, index, left).await;
+            .retry_on_leader(deadline, |leader| async move {
+                let remaining = deadline.saturating_duration_since(Instant::now());
+                if leader.node == self.local_id {
+                    let fenced = self.leader_service.await_fence(shard, index, remaining).await;
                     return fenced.map_err(|error| error.into_read_error());
                 }
                 let mut client = self.client(&leader)?;
                 // Ask the leader to stop waiting slightly before our deadline. Its response then arrives in time to
                 // tell us which shard owner has not confirmed the index.
-                let waits = left.saturating_sub(ROUND_TRIP);
+                let waits = remaining.saturating_sub(ROUND_TRIP);
                 let request = proto::AwaitFenceRequest {
                     shard: u32::from(shard.number()),
                     index: index.0,
                     within: Span::from_duration(waits).0,
                 };
-                let request = self.peers.request(leader.node, request);
-                let answer = within(left + ANSWER, client.await_fence(request)).await?;
-                Ok(answer
-                    .silent_owner
-                    .map_or(Fenced::Yes, |owner| Fenced::SilentOwner(NodeId(owner))))
+                let request = self.peers.build_request(leader.node, request);
+                let response =
+                    call_with_timeout(remaining + REQUEST_TIMEOUT, client.await_fence(request)).await?;
+                Ok(response.silent_owner.map_or(FenceResult::Confirmed, |owner| {
+                    FenceResult::SilentOwner(NodeId(owner))
+                }))
             })
             .await?;
         match fenced {
-            Fenced::Yes => Ok(()),
-            Fenced::SilentOwner(owner) => Err(ReadError::Fence { owner, wanted: index }),
+            FenceResult::Confirmed => Ok(()),
+            FenceResult::SilentOwner(owner) => Err(ReadError::Fence {
+                owner,
+                requested: index,
+            }),
         }
     }
 
     /// Returns the leader's view of all members.
     pub(crate) async fn cluster_status(&self, deadline: Instant) -> Result<ClusterStatus, ReadError> {
-        self.until(deadline, |leader| async move {
-            if leader.node == self.me {
+        self.retry_on_leader(deadline, |leader| async move {
+            if leader.node == self.local_id {
                 return self
                     .leader_service
                     .cluster_status()
@@ -176,17 +189,21 @@ impl LeaderClient {
                     .map_err(|error| error.into_read_error());
             }
             let mut client = self.client(&leader)?;
-            let request = self.peers.request(leader.node, proto::ClusterStatusRequest {});
-            Ok(status_from(within(ANSWER, client.cluster_status(request)).await?))
+            let request = self
+                .peers
+                .build_request(leader.node, proto::ClusterStatusRequest {});
+            Ok(status_from_proto(
+                call_with_timeout(REQUEST_TIMEOUT, client.cluster_status(request)).await?,
+            ))
         })
         .await
     }
 
     /// Retries a request against the current leader until a leader responds or the deadline passes.
-    async fn until<T, F>(
+    async fn retry_on_leader<T, F>(
         &self,
         deadline: Instant,
-        leader_client: impl Fn(LeaderSeen) -> F,
+        call: impl Fn(KnownLeader) -> F,
     ) -> Result<T, ReadError>
     where
         F: Future<Output = Result<T, ReadError>>,
@@ -195,66 +212,64 @@ impl LeaderClient {
         loop {
             let seen = leader.borrow_and_update().clone();
             let result = match seen {
-                Some(seen) => timeout_at(deadline, leader_client(seen))
-                    .await
-                    .unwrap_or_else(|_| {
-                        Err(ReadError::NoLeader {
-                            why: "the leader did not respond in time".to_owned(),
-                        })
-                    }),
-                None => Err(no_leader()),
+                Some(seen) => timeout_at(deadline, call(seen)).await.unwrap_or_else(|_| {
+                    Err(ReadError::NoLeader {
+                        reason: "the leader did not respond in time".to_owned(),
+                    })
+                }),
+                None => Err(no_leader_error()),
             };
             match result {
-                Err(ReadError::NoLeader { .. }) if Instant::now() + PAUSE < deadline => {
-                    // Wait until the leader changes or `PAUSE` has passed, whichever comes first. If the channel is
+                Err(ReadError::NoLeader { .. }) if Instant::now() + RETRY_DELAY < deadline => {
+                    // Wait until the leader changes or `RETRY_DELAY` has passed, whichever comes first. If the channel is
                     // closed, the next iteration handles that.
-                    timeout(PAUSE, leader.changed()).await.ok();
+                    timeout(RETRY_DELAY, leader.changed()).await.ok();
                 }
                 other => return other,
             }
         }
     }
 
-    fn present(&self) -> Result<LeaderSeen, ReadError> {
-        self.leader.borrow().clone().ok_or_else(no_leader)
+    fn current_leader(&self) -> Result<KnownLeader, ReadError> {
+        self.leader.borrow().clone().ok_or_else(no_leader_error)
     }
 
-    fn client(&self, leader: &LeaderSeen) -> Result<proto::peer_client::PeerClient<PeerChannel>, ReadError> {
+    fn client(&self, leader: &KnownLeader) -> Result<proto::peer_client::PeerClient<PeerChannel>, ReadError> {
         self.peers
-            .client(leader.node, &leader.peer, Purpose::Batcher)
-            .map_err(|status| unanswered(&status))
+            .client(leader.node, &leader.peer, ConnectionPurpose::Batcher)
+            .map_err(|status| status_to_read_error(&status))
     }
 }
 
-fn no_leader() -> ReadError {
+fn no_leader_error() -> ReadError {
     ReadError::NoLeader {
-        why: "no leader is known".to_owned(),
+        reason: "no leader is known".to_owned(),
     }
 }
 
-async fn within<T>(
+async fn call_with_timeout<T>(
     time: Duration,
     call: impl Future<Output = Result<tonic::Response<T>, Status>>,
 ) -> Result<T, ReadError> {
     match timeout(time, call).await {
         Ok(Ok(response)) => Ok(response.into_inner()),
-        Ok(Err(status)) => Err(unanswered(&status)),
+        Ok(Err(status)) => Err(status_to_read_error(&status)),
         Err(_) => Err(ReadError::NoLeader {
-            why: "the leader did not respond in time".to_owned(),
+            reason: "the leader did not respond in time".to_owned(),
         }),
     }
 }
 
-fn unanswered(status: &Status) -> ReadError {
+fn status_to_read_error(status: &Status) -> ReadError {
     if status.code() == Code::Internal {
         return ReadError::State(status.message().to_owned());
     }
     ReadError::NoLeader {
-        why: status.message().to_owned(),
+        reason: status.message().to_owned(),
     }
 }
 
-fn question_to(node: NodeId, report: &MemberReport) -> proto::LeaseQuestion {
+fn report_to_proto(node: NodeId, report: &MemberReport) -> proto::LeaseQuestion {
     proto::LeaseQuestion {
         node: node.0,
         boot: report.boot.0,
@@ -265,44 +280,44 @@ fn question_to(node: NodeId, report: &MemberReport) -> proto::LeaseQuestion {
         depth: report.work.depth,
         oldest_due_age: Span::from_duration(report.work.oldest_due_age).0,
         shards: report.work.shards,
-        load: report.work.load.as_ref().map(load_to),
+        load: report.work.load.as_ref().map(load_to_proto),
         leaving: report.leaving,
-        recorded: report.recorded,
+        recorded: report.attempts_recorded,
         behind: report.behind,
         drained: report.drained,
         disk: report.disk.map(Into::into),
-        build: report.build.clone().map(build_to),
-        certificates: Some(certificates_to(report.certificates)),
+        build: report.build.clone().map(build_to_proto),
+        certificates: Some(certificates_to_proto(report.certificates)),
         locked_destinations: report.locked_destinations,
     }
 }
 
 /// Extracts a member's report from its lease request.
-pub(crate) fn question_from(question: &proto::LeaseQuestion) -> MemberReport {
+pub(crate) fn report_from_proto(request: &proto::LeaseQuestion) -> MemberReport {
     MemberReport {
-        boot: BootId(question.boot),
-        applied: LogIndex(question.applied),
-        fence: LogIndex(question.fence),
-        clock: Timestamp(question.clock),
-        format: question.format,
-        work: Work {
-            depth: question.depth,
-            oldest_due_age: Span(question.oldest_due_age).as_duration(),
-            shards: question.shards,
-            load: question.load.as_ref().map(load_from),
+        boot: BootId(request.boot),
+        applied: LogIndex(request.applied),
+        fence: LogIndex(request.fence),
+        clock: Timestamp(request.clock),
+        format: request.format,
+        work: PendingWork {
+            depth: request.depth,
+            oldest_due_age: Span(request.oldest_due_age).as_duration(),
+            shards: request.shards,
+            load: request.load.as_ref().map(load_from_proto),
         },
-        leaving: question.leaving,
-        recorded: question.recorded,
-        behind: question.behind,
-        drained: question.drained,
-        disk: question.disk.map(Into::into),
-        build: question.build.clone().map(build_from),
-        certificates: certificates_from(question.certificates.unwrap_or_default()),
-        locked_destinations: question.locked_destinations,
+        leaving: request.leaving,
+        attempts_recorded: request.recorded,
+        behind: request.behind,
+        drained: request.drained,
+        disk: request.disk.map(Into::into),
+        build: request.build.clone().map(build_from_proto),
+        certificates: certificates_from_proto(request.certificates.unwrap_or_default()),
+        locked_destinations: request.locked_destinations,
     }
 }
 
-fn load_to(load: &DeliveryLoad) -> proto::DeliveryLoad {
+fn load_to_proto(load: &DeliveryLoad) -> proto::DeliveryLoad {
     let busiest = load.busiest.iter();
     proto::DeliveryLoad {
         deliveries_per_second: load.deliveries_per_second,
@@ -313,24 +328,24 @@ fn load_to(load: &DeliveryLoad) -> proto::DeliveryLoad {
     }
 }
 
-fn load_from(load: &proto::DeliveryLoad) -> DeliveryLoad {
-    let of_shard = |(shard, rate): (&u32, &u32)| Some((ShardId::new(u16::try_from(*shard).ok()?)?, *rate));
+fn load_from_proto(load: &proto::DeliveryLoad) -> DeliveryLoad {
+    let shard_rate = |(shard, rate): (&u32, &u32)| Some((ShardId::new(u16::try_from(*shard).ok()?)?, *rate));
     DeliveryLoad {
         deliveries_per_second: load.deliveries_per_second,
-        busiest: load.busiest.iter().filter_map(of_shard).collect(),
+        busiest: load.busiest.iter().filter_map(shard_rate).collect(),
         lag: Span(load.lag).as_duration(),
     }
 }
 
-fn build_to(Build { version, commit }: Build) -> proto::Build {
+fn build_to_proto(BuildInfo { version, commit }: BuildInfo) -> proto::Build {
     proto::Build { version, commit }
 }
 
-fn build_from(proto::Build { version, commit }: proto::Build) -> Build {
-    Build { version, commit }
+fn build_from_proto(proto::Build { version, commit }: proto::Build) -> BuildInfo {
+    BuildInfo { version, commit }
 }
 
-fn certificates_to(expiry: CertificateExpiry) -> proto::CertificateExpiry {
+fn certificates_to_proto(expiry: CertificateExpiry) -> proto::CertificateExpiry {
     proto::CertificateExpiry {
         api: expiry.api.map(|at| at.0),
         peer: expiry.peer.map(|at| at.0),
@@ -338,7 +353,7 @@ fn certificates_to(expiry: CertificateExpiry) -> proto::CertificateExpiry {
     }
 }
 
-fn certificates_from(expiry: proto::CertificateExpiry) -> CertificateExpiry {
+fn certificates_from_proto(expiry: proto::CertificateExpiry) -> CertificateExpiry {
     CertificateExpiry {
         api: expiry.api.map(Timestamp),
         peer: expiry.peer.map(Timestamp),
@@ -347,14 +362,14 @@ fn certificates_from(expiry: proto::CertificateExpiry) -> CertificateExpiry {
 }
 
 /// Converts the cluster status to its protobuf message.
-pub(crate) fn status_to(status: ClusterStatus) -> proto::ClusterStatusResponse {
+pub(crate) fn status_to_proto(status: ClusterStatus) -> proto::ClusterStatusResponse {
     let members = status.members.into_iter().map(|member| {
         let (report, ago) = match member.report {
             Some((report, ago)) => (report, Some(Span::from_duration(ago).0)),
             None => (MemberReport::default(), None),
         };
         proto::MemberStatus {
-            member: Some(wire::member_to(member.node.0, &member.addresses)),
+            member: Some(wire::member_to_proto(member.node.0, &member.addresses)),
             voter: member.voter,
             reported_ago: ago,
             applied: report.applied.0,
@@ -365,19 +380,19 @@ pub(crate) fn status_to(status: ClusterStatus) -> proto::ClusterStatusResponse {
             depth: report.work.depth,
             oldest_due_age: Span::from_duration(report.work.oldest_due_age).0,
             shards: report.work.shards,
-            load: report.work.load.as_ref().map(load_to),
-            lease_over: member.lease_over,
+            load: report.work.load.as_ref().map(load_to_proto),
+            lease_over: member.lease_expired,
             matched: member.matched.map(|index| index.0),
             boot: report.boot.0,
             leaving: report.leaving,
-            recorded: report.recorded,
+            recorded: report.attempts_recorded,
             behind: report.behind,
             drained: report.drained,
             disk: report.disk.map(Into::into),
-            build: report.build.map(build_to),
-            certificates: Some(certificates_to(report.certificates)),
+            build: report.build.map(build_to_proto),
+            certificates: Some(certificates_to_proto(report.certificates)),
             locked_destinations: report.locked_destinations,
-            copying: member.copying.map(|copying| proto::Copying {
+            copying: member.snapshot_progress.map(|copying| proto::Copying {
                 sent: copying.sent,
                 bytes: copying.bytes,
             }),
@@ -391,32 +406,32 @@ pub(crate) fn status_to(status: ClusterStatus) -> proto::ClusterStatusResponse {
         last_log: status.last_log.0,
         members: members.collect(),
         time_ahead: status.time_ahead,
-        clocks_apart: status.clocks_apart,
+        clocks_apart: status.clock_skew,
     }
 }
 
-fn status_from(status: proto::ClusterStatusResponse) -> ClusterStatus {
+fn status_from_proto(status: proto::ClusterStatusResponse) -> ClusterStatus {
     let members = status.members.into_iter().map(|member| {
-        let (node, addresses) = wire::member_from(member.member.unwrap_or_default());
+        let (node, addresses) = wire::member_from_proto(member.member.unwrap_or_default());
         let report = MemberReport {
             boot: BootId(member.boot),
             applied: LogIndex(member.applied),
             fence: LogIndex(member.fence),
             clock: Timestamp(member.clock),
             format: member.format,
-            work: Work {
+            work: PendingWork {
                 depth: member.depth,
                 oldest_due_age: Span(member.oldest_due_age).as_duration(),
                 shards: member.shards,
-                load: member.load.as_ref().map(load_from),
+                load: member.load.as_ref().map(load_from_proto),
             },
             leaving: member.leaving,
-            recorded: member.recorded,
+            attempts_recorded: member.recorded,
             behind: member.behind,
             drained: member.drained,
             disk: member.disk.map(Into::into),
-            build: member.build.map(build_from),
-            certificates: certificates_from(member.certificates.unwrap_or_default()),
+            build: member.build.map(build_from_proto),
+            certificates: certificates_from_proto(member.certificates.unwrap_or_default()),
             locked_destinations: member.locked_destinations,
         };
         MemberStatus {
@@ -424,10 +439,10 @@ fn status_from(status: proto::ClusterStatusResponse) -> ClusterStatus {
             addresses,
             voter: member.voter,
             report: member.reported_ago.map(|ago| (report, Span(ago).as_duration())),
-            lease_over: member.lease_over,
+            lease_expired: member.lease_over,
             matched: member.matched.map(LogIndex),
             clock_ahead: member.clock_ahead,
-            copying: member.copying.map(|copying| Copying {
+            snapshot_progress: member.copying.map(|copying| SnapshotProgress {
                 sent: copying.sent,
                 bytes: copying.bytes,
             }),
@@ -441,7 +456,7 @@ fn status_from(status: proto::ClusterStatusResponse) -> ClusterStatus {
         last_log: LogIndex(status.last_log),
         members: members.collect(),
         time_ahead: status.time_ahead,
-        clocks_apart: status.clocks_apart,
+        clock_skew: status.clocks_apart,
     }
 }
 

@@ -17,33 +17,33 @@ use pushrail_model::shard::{Ownership, ShardId};
 use pushrail_model::time::Timestamp;
 use tokio::time::{timeout, timeout_at};
 
-use crate::config::{LEASE, REACHED_WITHIN};
+use crate::config::{LEASE_DURATION, REACHABILITY_TIMEOUT};
 use crate::disk;
 use crate::error::ReadError;
 use crate::lease::table::LeaseTable;
-use crate::lease::{Grant, LeaseKeeper};
+use crate::lease::{LeaseGrant, LeaseTracker};
 use crate::membership;
-use crate::peer::connections::Peers;
-use crate::state::own::OwnState;
+use crate::peer::connections::PeerRegistry;
+use crate::state::local::LocalState;
 use crate::status::{ClusterStatus, MemberReport, MemberStatus};
 use crate::time::clock::Clock;
-use crate::time::timekeeper::Timekeeper;
+use crate::time::leader_clock::LeaderClock;
 
 /// How long a majority may take to confirm the leader.
-const CONFIRM: Duration = Duration::from_millis(1_200);
+const CONFIRM_TIMEOUT: Duration = Duration::from_millis(1_200);
 /// While the leader waits for a fence, this is how often it checks whether a lease has expired.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Serves the members' requests to the leader. Every node has this service, but it rejects requests while the node is
 /// not the leader.
 pub(crate) struct LeaderService {
-    state: OwnState,
+    state: LocalState,
     lease_table: Arc<LeaseTable>,
-    time: Arc<Timekeeper>,
+    time: Arc<LeaderClock>,
     // This node's own lease. It provides the state's time that the previous leader last announced.
-    told: Arc<LeaseKeeper>,
+    own_lease: Arc<LeaseTracker>,
     clock: Arc<dyn Clock>,
-    peers: Arc<Peers>,
+    peers: Arc<PeerRegistry>,
 }
 
 /// The reason that a request to the leader failed.
@@ -52,7 +52,7 @@ pub(crate) enum LeaderError {
     /// This node is not the leader, or cannot confirm that it is.
     NotLeading {
         /// The reason.
-        why: String,
+        reason: String,
     },
     /// The requesting node was removed from the cluster.
     Removed,
@@ -70,7 +70,7 @@ impl LeaderError {
     /// Converts this error into the one that the caller receives.
     pub(crate) fn into_read_error(self) -> ReadError {
         match self {
-            Self::NotLeading { why } => ReadError::NoLeader { why },
+            Self::NotLeading { reason } => ReadError::NoLeader { reason },
             Self::Removed => ReadError::Removed,
             Self::Failed(error) => error,
         }
@@ -79,41 +79,41 @@ impl LeaderError {
 
 /// The result of waiting for a fence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Fenced {
+pub(crate) enum FenceResult {
     /// The fence is in place: no attempt can start any more on a state older than the requested index.
-    Yes,
+    Confirmed,
     /// This owner did not report the fence in time.
     SilentOwner(NodeId),
 }
 
 impl LeaderService {
     pub(crate) fn new(
-        state: OwnState,
+        state: LocalState,
         lease_table: Arc<LeaseTable>,
-        time: Arc<Timekeeper>,
-        told: Arc<LeaseKeeper>,
+        time: Arc<LeaderClock>,
+        own_lease: Arc<LeaseTracker>,
         clock: Arc<dyn Clock>,
-        peers: Arc<Peers>,
+        peers: Arc<PeerRegistry>,
     ) -> Self {
         Self {
             state,
             lease_table,
             time,
-            told,
+            own_lease,
             clock,
             peers,
         }
     }
 
     /// Confirms leadership with a majority. Returns the term and the index that must be applied before a read.
-    pub(crate) async fn confirm(&self) -> Result<(u64, LogIndex), LeaderError> {
+    pub(crate) async fn confirm_leadership(&self) -> Result<(u64, LogIndex), LeaderError> {
         let confirming = self.state.raft().get_read_linearizer(ReadPolicy::ReadIndex);
-        let linearizer = match timeout(CONFIRM, confirming).await {
+        let linearizer = match timeout(CONFIRM_TIMEOUT, confirming).await {
             Ok(Ok(linearizer)) => linearizer,
-            Ok(Err(error)) => return Err(not_leading(error)),
+            Ok(Err(error)) => return Err(not_leading_error(error)),
             Err(_) => {
                 return Err(LeaderError::NotLeading {
-                    why: "the leader could not reach a majority of the nodes in time".to_owned(),
+                    reason: "the leader could not reach a majority of the nodes in time".to_owned(),
                 });
             }
         };
@@ -126,27 +126,34 @@ impl LeaderService {
     /// While the clocks disagree, attempts cannot be recorded, so none may be started. A node that is behind receives
     /// the time and the commit index but no lease. With a lease it would be assigned shards, and callers of
     /// `await_fence` would have to wait for it to catch up.
-    pub(crate) async fn lease(&self, node: NodeId, report: MemberReport) -> Result<Grant, LeaderError> {
+    pub(crate) async fn grant_lease(
+        &self,
+        node: NodeId,
+        report: MemberReport,
+    ) -> Result<LeaseGrant, LeaderError> {
         // This check is valid even if this node is not the leader, because a committed removal is final.
         if self.has_removed(node)? {
             return Err(LeaderError::Removed);
         }
         // Order: record the member's clock reading before waiting for anything. A reading that is recorded late would
         // make the member's clock appear slow.
-        self.time.hear(node, report.clock, self.clock.monotonic());
-        let taken = self.lease_table.take_up();
-        let (term, commit) = self.confirm().await?;
+        self.time
+            .record_reading(node, report.clock, self.clock.monotonic());
+        let reassignments = self.lease_table.reassignment_count();
+        let (term, commit) = self.confirm_leadership().await?;
         // Order: record the report even if the request fails below, because a leadership transfer uses these reports to
         // choose the next leader.
         self.lease_table
-            .note(term, node, report.clone(), self.clock.monotonic());
-        self.begin_time(term, commit).await?;
+            .record_report(term, node, report.clone(), self.clock.monotonic());
+        self.start_state_clock(term, commit).await?;
         let stamp = self
             .time
-            .stamp_within(Some(term), CONFIRM)
+            .wait_for_timestamp(Some(term), CONFIRM_TIMEOUT)
             .await
-            .map_err(|why| LeaderError::NotLeading { why: why.to_string() })?;
-        let told = Grant {
+            .map_err(|reason| LeaderError::NotLeading {
+                reason: reason.to_string(),
+            })?;
+        let base_grant = LeaseGrant {
             term,
             state_time: stamp.time,
             time_of_day: stamp.time_of_day,
@@ -155,88 +162,95 @@ impl LeaderService {
             disk_reserve_reached: self.disk_reserve_reached(),
             delivery_lag: self.delivery_lag(),
         };
-        if report.behind || !self.reaches(node) {
-            return Ok(told);
+        if report.behind || !self.is_reachable(node) {
+            return Ok(base_grant);
         }
         if !self
             .lease_table
-            .grant(term, node, report, taken, self.clock.monotonic())
+            .grant(term, node, report, reassignments, self.clock.monotonic())
         {
             return Err(LeaderError::NotLeading {
-                why: format!(
+                reason: format!(
                     "no lease was granted, because the leader of term {term} is new or has stepped down, or the \
                      node's shards are being reassigned"
                 ),
             });
         }
-        Ok(Grant {
-            length: LEASE,
-            ..told
+        Ok(LeaseGrant {
+            length: LEASE_DURATION,
+            ..base_grant
         })
     }
 
     /// Returns the highest delivery lag that any live member reports.
     fn delivery_lag(&self) -> Duration {
         let (known, now) = (self.lease_table.members(), self.clock.monotonic());
-        let live = known.values().filter(|known| age(now, known.at) < LEASE);
+        let live = known.values().filter(|known| age(now, known.at) < LEASE_DURATION);
         let lags = live.filter_map(|known| Some(known.report.work.load.as_ref()?.lag));
         lags.max().unwrap_or_default()
     }
 
     fn disk_reserve_reached(&self) -> Option<bool> {
         let (known, now) = (self.lease_table.members(), self.clock.monotonic());
-        let led = age(now, self.lease_table.leading().map_or(now, |(_, since)| since));
-        let (mut reports, mut awaited) = (Vec::new(), 0);
-        for voter in membership::present(self.state.raft()).voter_ids() {
+        let leader_age = age(
+            now,
+            self.lease_table
+                .current_leadership()
+                .map_or(now, |(_, since)| since),
+        );
+        let (mut reports, mut unreported) = (Vec::new(), 0);
+        for voter in membership::effective_membership(self.state.raft()).voter_ids() {
             match known.get(&NodeId(voter)) {
                 Some(known) => reports.push((known.report.disk, age(now, known.at))),
-                None if led < disk::COUNTS_FOR => awaited += 1,
-                None => reports.push((None, led)),
+                None if leader_age < disk::REPORT_TTL => unreported += 1,
+                None => reports.push((None, leader_age)),
             }
         }
-        disk::reserve_reached(&reports, awaited)
+        disk::is_reserve_reached(&reports, unreported)
     }
 
     /// Whether `node` has been permanently removed from the cluster.
     fn has_removed(&self, node: NodeId) -> Result<bool, LeaderError> {
-        let membership = membership::present(self.state.raft());
+        let membership = membership::effective_membership(self.state.raft());
         let is_member = membership.get_node(&node.0).is_some();
-        let applied = membership.log_id().map_or(0, |id| id.index) <= self.state.applied().0;
+        let applied = membership.log_id().map_or(0, |id| id.index) <= self.state.applied_index().0;
         if is_member || !applied {
             return Ok(false);
         }
-        let wishes = query::members::desired_members(&self.state.view()).map_err(unreadable)?;
-        Ok(wishes.get(&node).is_some_and(DesiredMember::is_retired))
+        let desired = query::members::desired_members(&self.state.view()).map_err(state_read_error)?;
+        Ok(desired.get(&node).is_some_and(DesiredMember::is_retired))
     }
 
     /// Whether `node` has recently responded to this leader. A node that can send messages but not receive them must
     /// get no lease, because it would own shards without ever learning of their due deliveries.
-    fn reaches(&self, node: NodeId) -> bool {
-        let answered = self.peers.since_answer(node);
+    fn is_reachable(&self, node: NodeId) -> bool {
+        let since_response = self.peers.time_since_response(node);
         // A leader that was only just elected may have no responses yet, so treat the election as a response from the
         // node.
-        let led = self
+        let leader_age = self
             .lease_table
-            .leading()
+            .current_leadership()
             .map(|(_, since)| age(self.clock.monotonic(), since));
-        node == self.peers.me()
-            || [answered, led]
+        node == self.peers.local_id()
+            || [since_response, leader_age]
                 .into_iter()
                 .flatten()
-                .any(|ago| ago < REACHED_WITHIN)
+                .any(|ago| ago < REACHABILITY_TIMEOUT)
     }
 
     /// Starts the state's clock, once per term. The clock never starts behind the time stored in the state, nor behind
     /// the time that the previous leader announced.
-    async fn begin_time(&self, term: u64, commit: LogIndex) -> Result<(), LeaderError> {
-        if self.time.has_begun(term) {
+    async fn start_state_clock(&self, term: u64, commit: LogIndex) -> Result<(), LeaderError> {
+        if self.time.is_started(term) {
             return Ok(());
         }
-        self.state.await_applied(commit, CONFIRM).await?;
-        let state_clock = query::clock(&self.state.view()).map_err(unreadable)?;
-        let followed = self.told.view(self.state.applied(), self.state.generation());
-        let followed = Some(followed.state_now()).filter(|time| *time > Timestamp::ZERO);
-        self.time.begin(term, state_clock, followed);
+        self.state.await_applied(commit, CONFIRM_TIMEOUT).await?;
+        let state_clock = query::clock(&self.state.view()).map_err(state_read_error)?;
+        let follower_time = self
+            .own_lease
+            .view(self.state.applied_index(), self.state.generation());
+        let follower_time = Some(follower_time.state_now()).filter(|time| *time > Timestamp::ZERO);
+        self.time.start_term(term, state_clock, follower_time);
         Ok(())
     }
 
@@ -247,27 +261,27 @@ impl LeaderService {
         shard: ShardId,
         index: LogIndex,
         within: Duration,
-    ) -> Result<Fenced, LeaderError> {
+    ) -> Result<FenceResult, LeaderError> {
         let deadline = tokio::time::Instant::now() + within;
-        self.confirm().await?;
+        self.confirm_leadership().await?;
         self.state.await_applied(index, within).await?;
-        let mut changes = self.lease_table.changes();
+        let mut changes = self.lease_table.subscribe();
         let Some(first) = self.owner(shard)? else {
-            return Ok(Fenced::Yes);
+            return Ok(FenceResult::Confirmed);
         };
         loop {
             // Check every lease holder, not only the current owner. If a previous owner's lease was renewed while its
             // shards were being reassigned, that node still believes that it owns them.
             if !self.may_start_before(index, first.owner).await? {
-                return Ok(Fenced::Yes);
+                return Ok(FenceResult::Confirmed);
             }
             if tokio::time::Instant::now() >= deadline {
-                return Ok(Fenced::SilentOwner(first.owner));
+                return Ok(FenceResult::SilentOwner(first.owner));
             }
             // Wake up periodically as well as on changes, because a lease expires without any notification. The result
             // is ignored, because the loop checks again in any case.
-            let look = (tokio::time::Instant::now() + LOOK).min(deadline);
-            timeout_at(look, changes.changed()).await.ok();
+            let next_poll = (tokio::time::Instant::now() + POLL_INTERVAL).min(deadline);
+            timeout_at(next_poll, changes.changed()).await.ok();
         }
     }
 
@@ -277,7 +291,7 @@ impl LeaderService {
         nodes.insert(owner);
         for node in nodes {
             let fenced = self.lease_table.fence(node).is_some_and(|fence| fence >= index);
-            if !fenced && !self.is_silenced(node).await? {
+            if !fenced && !self.holds_no_lease(node).await? {
                 return Ok(true);
             }
         }
@@ -286,20 +300,20 @@ impl LeaderService {
 
     /// Whether `node` definitely holds no lease, and so cannot start attempts. This needs a majority to confirm this
     /// leader, because a deposed leader gets no lease requests and would consider every lease expired.
-    async fn is_silenced(&self, node: NodeId) -> Result<bool, LeaderError> {
+    async fn holds_no_lease(&self, node: NodeId) -> Result<bool, LeaderError> {
         // Order: read the term, check the lease, then confirm leadership. If both terms match, no other leader can have
         // granted a lease in between.
-        let led = self.lease_table.leading().map(|(term, _)| term);
-        if !self.lease_table.is_over(node, self.clock.monotonic()) {
+        let leader_term = self.lease_table.current_leadership().map(|(term, _)| term);
+        if !self.lease_table.is_expired(node, self.clock.monotonic()) {
             return Ok(false);
         }
-        let (term, _) = self.confirm().await?;
-        Ok(led == Some(term))
+        let (term, _) = self.confirm_leadership().await?;
+        Ok(leader_term == Some(term))
     }
 
-    fn owner(&self, shard: ShardId) -> Result<Option<Owned>, LeaderError> {
-        let ownership = query::assignment::for_shard(&self.state.view(), shard).map_err(unreadable)?;
-        Ok(ownership.map(|Ownership { owner, epoch, .. }| Owned {
+    fn owner(&self, shard: ShardId) -> Result<Option<ShardOwner>, LeaderError> {
+        let ownership = query::assignment::for_shard(&self.state.view(), shard).map_err(state_read_error)?;
+        Ok(ownership.map(|Ownership { owner, epoch, .. }| ShardOwner {
             owner,
             epoch: epoch.0,
         }))
@@ -309,15 +323,15 @@ impl LeaderService {
     pub(crate) async fn cluster_status(&self) -> Result<ClusterStatus, LeaderError> {
         // Order: read the time, then confirm leadership. Otherwise a leader that is suspended and deposed between the
         // two steps would wake up and consider all leases expired.
-        let led = self.lease_table.leading().map(|(term, _)| term);
+        let leader_term = self.lease_table.current_leadership().map(|(term, _)| term);
         let now = self.clock.monotonic();
-        let (term, _) = self.confirm().await?;
+        let (term, _) = self.confirm_leadership().await?;
         let metrics = self.state.raft().metrics().borrow_watched().clone();
         let granted = self.lease_table.members();
         let voters: Vec<u64> = metrics.membership_config.voter_ids().collect();
         let replication = metrics.replication.unwrap_or_default();
         let last_log = LogIndex(metrics.last_log_index.unwrap_or(0));
-        let clocks = self.time.sight();
+        let clocks = self.time.observe_clocks();
         let members = metrics.membership_config.nodes().map(|(&id, addresses)| {
             let node = NodeId(id);
             let known = granted.get(&node);
@@ -333,18 +347,18 @@ impl LeaderService {
                 addresses: addresses.clone(),
                 voter: voters.contains(&id),
                 report: known.map(|known| (known.report.clone(), age(now, known.at))),
-                lease_over: led == Some(term) && self.lease_table.is_over(node, now),
+                lease_expired: leader_term == Some(term) && self.lease_table.is_expired(node, now),
                 matched,
                 clock_ahead: clocks
                     .as_ref()
                     .and_then(|clocks| clocks.ahead.get(&node).copied()),
-                copying: self.peers.transfers().to(node),
+                snapshot_progress: self.peers.transfers().progress_for(node),
             }
         });
         Ok(ClusterStatus {
             leader: NodeId(metrics.id),
             term,
-            applied: self.state.applied(),
+            applied: self.state.applied_index(),
             committed: LogIndex(metrics.cluster_committed.map_or(0, |id| id.index)),
             last_log,
             members: members
@@ -353,14 +367,14 @@ impl LeaderService {
                 .into_values()
                 .collect(),
             time_ahead: clocks.as_ref().and_then(|clocks| clocks.time_ahead),
-            clocks_apart: clocks.and_then(|clocks| clocks.apart),
+            clock_skew: clocks.and_then(|clocks| clocks.skew_message),
         })
     }
 }
 
 /// A shard's owner and epoch. A pending request to move the shard does not change them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Owned {
+struct ShardOwner {
     owner: NodeId,
     epoch: u64,
 }
@@ -369,16 +383,16 @@ fn age(now: Instant, earlier: Instant) -> Duration {
     now.saturating_duration_since(earlier)
 }
 
-fn unreadable(error: pushrail_machine::store::StoreError) -> LeaderError {
+fn state_read_error(error: pushrail_machine::store::StoreError) -> LeaderError {
     LeaderError::Failed(ReadError::State(error.to_string()))
 }
 
-fn not_leading(
+fn not_leading_error(
     error: RaftError<crate::types::TypeConfig, LinearizableReadError<crate::types::TypeConfig>>,
 ) -> LeaderError {
     match error {
         RaftError::APIError(error) => LeaderError::NotLeading {
-            why: error.to_string(),
+            reason: error.to_string(),
         },
         RaftError::Fatal(_) => LeaderError::Failed(ReadError::Stopped),
     }

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 
 use pushrail_model::ids::NodeId;
 
-use super::{DataDir, IDENTITY, LOCK, first_foreign, read};
+use super::{DataDir, IDENTITY_FILE, LOCK_FILE, find_foreign_file, read_identity};
 use crate::error::StartError;
 
 /// Whether a node has been created in `root`, even if only partly.
 pub fn has_identity(root: &Path) -> bool {
-    root.join(IDENTITY).exists()
+    root.join(IDENTITY_FILE).exists()
 }
 
 /// Removes a node's files from `root` if their creation was interrupted, so that a node can be created there again.
@@ -20,12 +20,15 @@ pub fn discard_interrupted(root: &Path) -> io::Result<()> {
     if !has_identity(root) {
         return Ok(());
     }
-    let lock = File::options().append(true).create(true).open(root.join(LOCK))?;
+    let lock = File::options()
+        .append(true)
+        .create(true)
+        .open(root.join(LOCK_FILE))?;
     if lock.try_lock().is_err() {
         return Ok(());
     }
-    match read(&root.join(IDENTITY))? {
-        Ok((_, identity)) if !identity.complete => discard(root),
+    match read_identity(&root.join(IDENTITY_FILE))? {
+        Ok((_, identity)) if !identity.complete => remove_node_files(root),
         Ok(_) | Err(_) => Ok(()),
     }
 }
@@ -34,7 +37,7 @@ pub fn discard_interrupted(root: &Path) -> io::Result<()> {
 ///
 /// Order: the identity record is removed last. It marks the directory as incomplete, so the remaining files are still
 /// recognized as incomplete if the removal is interrupted.
-fn discard(root: &Path) -> io::Result<()> {
+fn remove_node_files(root: &Path) -> io::Result<()> {
     for entry in fs::read_dir(root)? {
         let path = entry?.path();
         if ["log", "state", "snapshots"]
@@ -47,19 +50,19 @@ fn discard(root: &Path) -> io::Result<()> {
         }
     }
     File::open(root)?.sync_all()?;
-    fs::remove_file(root.join(IDENTITY))
+    fs::remove_file(root.join(IDENTITY_FILE))
 }
 
 impl DataDir {
     /// Locks the directory of any stopped node without modifying it.
     pub(crate) fn open_stopped(root: &Path) -> Result<Self, StartError> {
         let path = root.to_path_buf();
-        match read(&root.join(IDENTITY)) {
+        match read_identity(&root.join(IDENTITY_FILE)) {
             // If the record is unreadable, `open` reports why.
             Ok(found) => Self::open(root, NodeId(found.map_or(0, |(_, identity)| identity.node))),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Err(StartError::Refused {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Err(StartError::Rejected {
                 path,
-                why: format!("it has no file `{IDENTITY}`, so it is not a node's data directory"),
+                reason: format!("it has no file `{IDENTITY_FILE}`, so it is not a node's data directory"),
             }),
             Err(source) => Err(StartError::Directory { path, source }),
         }
@@ -68,30 +71,30 @@ impl DataDir {
     /// Creates a directory for `node`. Fails if `root` is not empty.
     pub(crate) fn open_empty(root: &Path, node: NodeId) -> Result<Self, StartError> {
         let path = root.to_path_buf();
-        let refused = |name: &str| StartError::Refused {
+        let rejected = |name: &str| StartError::Rejected {
             path: path.clone(),
-            why: format!("it contains `{name}`; use an empty directory"),
+            reason: format!("it contains `{name}`; use an empty directory"),
         };
-        match first_foreign(root) {
-            Ok(Some(name)) => Err(refused(&name)),
+        match find_foreign_file(root) {
+            Ok(Some(name)) => Err(rejected(&name)),
             // Check again that the directory is unused, now that the lock is held. Another process may have created a
             // node in it meanwhile.
             Ok(None) => Some(Self::open(root, node)?)
                 .filter(Self::is_fresh)
-                .ok_or_else(|| refused(IDENTITY)),
+                .ok_or_else(|| rejected(IDENTITY_FILE)),
             Err(source) => Err(StartError::Directory { path, source }),
         }
     }
 
     /// Returns the files and directories that a node needs.
-    pub(crate) fn parts(&self) -> [PathBuf; 6] {
+    pub(crate) fn required_paths(&self) -> [PathBuf; 6] {
         [
-            self.root.join(IDENTITY),
-            self.log(),
-            self.watermark(),
-            self.seals(),
-            self.state(),
-            self.snapshots(),
+            self.root.join(IDENTITY_FILE),
+            self.log_path(),
+            self.watermark_path(),
+            self.seals_path(),
+            self.state_path(),
+            self.snapshots_path(),
         ]
     }
 
@@ -100,6 +103,6 @@ impl DataDir {
         if !self.is_fresh() {
             return Ok(());
         }
-        discard(&self.root)
+        remove_node_files(&self.root)
     }
 }

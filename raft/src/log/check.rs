@@ -10,8 +10,8 @@ use std::sync::Arc;
 use raft_log::{ChunkId, Dump, DumpApi, RaftLog, chunked_wal};
 
 use crate::log::record::LogTypes;
-use crate::log::seal::{Sealed, SealsError, sum_up};
-use crate::log::watermark::{Mark, WatermarkError};
+use crate::log::seal::{ChecksumFileError, ChunkChecksum, checksum_prefix};
+use crate::log::watermark::{SyncedPosition, WatermarkError};
 
 /// Damage found in a log file.
 #[derive(Debug, thiserror::Error)]
@@ -21,16 +21,20 @@ pub(crate) enum LogDamage {
     Missing { path: PathBuf },
     /// The file is truncated.
     #[error(
-        "the log file {path} ends at byte {length}, but {wanted} bytes had been written to disk: acknowledged \
+        "the log file {path} ends at byte {length}, but {expected} bytes had been written to disk: acknowledged \
          data is lost on this node"
     )]
-    Short { path: PathBuf, length: u64, wanted: u64 },
+    Short {
+        path: PathBuf,
+        length: u64,
+        expected: u64,
+    },
     /// The file's contents are corrupt.
-    #[error("the log file {path} is damaged at byte {offset}: {what}")]
+    #[error("the log file {path} is damaged at byte {offset}: {detail}")]
     Damaged {
         path: PathBuf,
         offset: u64,
-        what: String,
+        detail: String,
     },
     /// The file could not be read.
     #[error("failed to read the log file {path}")]
@@ -54,7 +58,7 @@ pub(crate) enum LogError {
     #[error(transparent)]
     Watermark(#[from] WatermarkError),
     #[error(transparent)]
-    Seals(#[from] SealsError),
+    Seals(#[from] ChecksumFileError),
     /// A log file is damaged.
     #[error(transparent)]
     Damage(#[from] LogDamage),
@@ -66,10 +70,10 @@ pub(crate) enum LogError {
 /// Verifies each full log file against its checksum in `seals`, and the newest file against `newest`.
 ///
 /// The oldest files may be missing because they were purged. In that case, returns the path of the last missing file.
-pub(crate) fn check(
+pub(crate) fn verify_log_files(
     config: &Arc<raft_log::Config>,
-    seals: &[Sealed],
-    newest: &Sealed,
+    seals: &[ChunkChecksum],
+    newest: &ChunkChecksum,
 ) -> Result<Option<PathBuf>, LogDamage> {
     let mut missing = None;
     let mut found = false;
@@ -82,68 +86,68 @@ pub(crate) fn check(
             continue;
         }
         found = true;
-        let length = length_of(&path)?;
+        let length = file_length(&path)?;
         if length > seal.upto - seal.chunk {
             return Err(LogDamage::Damaged {
                 path,
                 offset: seal.upto - seal.chunk,
-                what: format!("the file should end there, but continues to byte {length}"),
+                detail: format!("the file should end there, but continues to byte {length}"),
             });
         }
-        hold(config, &path, seal)?;
+        verify_file(config, &path, seal)?;
     }
     if newest.upto > newest.chunk {
-        hold(config, &chunk_path(&config.wal, newest.chunk), newest)?;
+        verify_file(config, &chunk_path(&config.wal, newest.chunk), newest)?;
     }
     Ok(missing)
 }
 
-fn hold(config: &Arc<raft_log::Config>, path: &Path, seal: &Sealed) -> Result<(), LogDamage> {
-    let wanted = seal.upto - seal.chunk;
-    let length = length_of(path)?;
-    let summed = File::open(path)
-        .and_then(|file| sum_up(&file, wanted))
+fn verify_file(config: &Arc<raft_log::Config>, path: &Path, seal: &ChunkChecksum) -> Result<(), LogDamage> {
+    let expected = seal.upto - seal.chunk;
+    let length = file_length(path)?;
+    let checksum = File::open(path)
+        .and_then(|file| checksum_prefix(&file, expected))
         .map_err(|source| LogDamage::Io {
             path: path.to_path_buf(),
             source,
         })?;
-    match summed {
+    match checksum {
         Ok(sum) if sum == seal.sum => Ok(()),
-        Ok(_) => Err(first_damage(config, path, seal)),
+        Ok(_) => Err(find_first_damage(config, path, seal)),
         Err(_) => Err(LogDamage::Short {
             path: path.to_path_buf(),
             length,
-            wanted,
+            expected,
         }),
     }
 }
 
 /// Locates the first unreadable record in a file that failed verification. If all its records are readable, the file
 /// must belong to another log.
-fn first_damage(config: &Arc<raft_log::Config>, path: &Path, seal: &Sealed) -> LogDamage {
-    let (offset, what) = match unreadable(config, Some(seal.chunk)) {
-        Some((_, offset, what)) if offset < seal.upto - seal.chunk => (offset, what),
+fn find_first_damage(config: &Arc<raft_log::Config>, path: &Path, seal: &ChunkChecksum) -> LogDamage {
+    let (offset, detail) = match first_unreadable_record(config, Some(seal.chunk)) {
+        Some((_, offset, detail)) if offset < seal.upto - seal.chunk => (offset, detail),
         Some(_) | None => (0, "its records differ from those that were written".to_owned()),
     };
     LogDamage::Damaged {
         path: path.to_path_buf(),
         offset,
-        what,
+        detail,
     }
 }
 
 /// Returns the file and offset of the first unreadable record in a log that could not be opened.
-pub(crate) fn locate(config: &Arc<raft_log::Config>) -> Option<LogDamage> {
-    let (chunk, offset, what) = unreadable(config, None)?;
+pub(crate) fn locate_damage(config: &Arc<raft_log::Config>) -> Option<LogDamage> {
+    let (chunk, offset, detail) = first_unreadable_record(config, None)?;
     Some(LogDamage::Damaged {
         path: chunk_path(&config.wal, chunk),
         offset,
-        what,
+        detail,
     })
 }
 
 /// Returns the file, offset and error of the first unreadable record.
-fn unreadable(config: &Arc<raft_log::Config>, only: Option<u64>) -> Option<(u64, u64, String)> {
+fn first_unreadable_record(config: &Arc<raft_log::Config>, only: Option<u64>) -> Option<(u64, u64, String)> {
     let mut found = None;
     let mut at = (None, 0);
     let dump = Dump::<LogTypes>::new(Arc::clone(config)).ok()?;
@@ -166,17 +170,20 @@ fn unreadable(config: &Arc<raft_log::Config>, only: Option<u64>) -> Option<(u64,
 }
 
 /// Returns a description of any synced data that the log has lost. `mark` records how far the log was synced.
-pub(crate) fn lost(log: &RaftLog<LogTypes>, mark: &Mark) -> io::Result<Option<String>> {
+pub(crate) fn describe_lost_data(
+    log: &RaftLog<LogTypes>,
+    mark: &SyncedPosition,
+) -> io::Result<Option<String>> {
     let state = log.log_state();
     let vote = state.vote().map(|vote| vote.0);
     if vote < mark.vote {
-        let (present, wanted) = (words(vote), words(mark.vote));
+        let (current, expected) = (format_optional(vote), format_optional(mark.vote));
         return Ok(Some(format!(
-            "records the election vote {present}, but the later vote {wanted} had been written to disk"
+            "records the election vote {current}, but the later vote {expected} had been written to disk"
         )));
     }
-    if let Some(why) = begins_late(log)? {
-        return Ok(Some(why));
+    if let Some(reason) = describe_gap_at_start(log)? {
+        return Ok(Some(reason));
     }
     let Some(marked) = mark.log else {
         return Ok(None);
@@ -187,43 +194,46 @@ pub(crate) fn lost(log: &RaftLog<LogTypes>, mark: &Mark) -> io::Result<Option<St
     {
         return Ok(None);
     }
-    let held = log
+    let stored = log
         .read(marked.index, marked.index.saturating_add(1))
         .next()
         .transpose()?
         .map(|(id, _)| id.0);
-    if held == Some(marked) {
+    if stored == Some(marked) {
         return Ok(None);
     }
-    let last = words(state.last().map(|id| id.0));
+    let last = format_optional(state.last().map(|id| id.0));
     Ok(Some(format!(
         "ends at {last}, but had been written to disk up to {marked}"
     )))
 }
 
 /// Describes any gap at the start of the log. Old entries may be missing only if the log records them as purged.
-fn begins_late(log: &RaftLog<LogTypes>) -> io::Result<Option<String>> {
+fn describe_gap_at_start(log: &RaftLog<LogTypes>) -> io::Result<Option<String>> {
     let state = log.log_state();
-    let wanted = state.purged().map_or(0, |purged| purged.0.index + 1);
+    let expected = state.purged().map_or(0, |purged| purged.0.index + 1);
     let Some(last) = state
         .last()
         .map(|last| last.0.index)
-        .filter(|last| *last >= wanted)
+        .filter(|last| *last >= expected)
     else {
         return Ok(None);
     };
-    let first = log.read(wanted, last + 1).next().transpose()?;
+    let first = log.read(expected, last + 1).next().transpose()?;
     Ok(match first {
-        Some((id, _)) if id.0.index == wanted => None,
-        Some((id, _)) => Some(format!("begins at {}, but should begin at index {wanted}", id.0)),
-        None => Some(format!("has no entries from index {wanted} to {last}")),
+        Some((id, _)) if id.0.index == expected => None,
+        Some((id, _)) => Some(format!(
+            "begins at {}, but should begin at index {expected}",
+            id.0
+        )),
+        None => Some(format!("has no entries from index {expected} to {last}")),
     })
 }
 
 /// Returns how many bytes have been truncated from the log files. `before` lists the start offset and the earlier
 /// length of each file. Files that are not in that list are not counted.
-pub(crate) fn cut_since(before: &[(u64, u64)], dir: &Path) -> io::Result<u64> {
-    let now: BTreeMap<u64, u64> = files_in(dir)?.into_iter().collect();
+pub(crate) fn truncated_bytes(before: &[(u64, u64)], dir: &Path) -> io::Result<u64> {
+    let now: BTreeMap<u64, u64> = list_log_files(dir)?.into_iter().collect();
     let cut = before
         .iter()
         .map(|(chunk, length)| length.saturating_sub(now.get(chunk).copied().unwrap_or(0)));
@@ -232,8 +242,8 @@ pub(crate) fn cut_since(before: &[(u64, u64)], dir: &Path) -> io::Result<u64> {
 
 /// Syncs the log file that starts at offset `newest`, and all later files. `newest` identifies the last file that is
 /// known to contain flushed data.
-pub(crate) fn sync_from(wal: &chunked_wal::Config, dir: &Path, newest: u64) -> io::Result<()> {
-    for (chunk, _) in files_in(dir)? {
+pub(crate) fn sync_files_from(wal: &chunked_wal::Config, dir: &Path, newest: u64) -> io::Result<()> {
+    for (chunk, _) in list_log_files(dir)? {
         if chunk >= newest {
             File::open(chunk_path(wal, chunk))?.sync_all()?;
         }
@@ -242,13 +252,15 @@ pub(crate) fn sync_from(wal: &chunked_wal::Config, dir: &Path, newest: u64) -> i
 }
 
 /// Returns the end offset of the newest file, measured from the start of the whole log.
-pub(crate) fn end_in(dir: &Path) -> io::Result<u64> {
-    let ends = files_in(dir)?.into_iter().map(|(chunk, length)| chunk + length);
+pub(crate) fn log_end_offset(dir: &Path) -> io::Result<u64> {
+    let ends = list_log_files(dir)?
+        .into_iter()
+        .map(|(chunk, length)| chunk + length);
     Ok(ends.max().unwrap_or(0))
 }
 
 /// Returns the start offset and length of each log file.
-pub(crate) fn files_in(dir: &Path) -> io::Result<Vec<(u64, u64)>> {
+pub(crate) fn list_log_files(dir: &Path) -> io::Result<Vec<(u64, u64)>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(dir)? {
         let entry = entry?;
@@ -261,11 +273,11 @@ pub(crate) fn files_in(dir: &Path) -> io::Result<Vec<(u64, u64)>> {
 }
 
 /// Formats an optional value, using "nothing" for `None`.
-pub(crate) fn words(what: Option<impl std::fmt::Display>) -> String {
-    what.map_or_else(|| "nothing".to_owned(), |what| what.to_string())
+pub(crate) fn format_optional(value: Option<impl std::fmt::Display>) -> String {
+    value.map_or_else(|| "nothing".to_owned(), |value| value.to_string())
 }
 
-fn length_of(path: &Path) -> Result<u64, LogDamage> {
+fn file_length(path: &Path) -> Result<u64, LogDamage> {
     match std::fs::metadata(path) {
         Ok(metadata) => Ok(metadata.len()),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Err(LogDamage::Missing {

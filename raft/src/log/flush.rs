@@ -2,8 +2,8 @@
 //!
 //! Invariant: at most one flush is in progress. Writes that arrive during it share the next flush, in order. A single
 //! entry is flushed without delay.
-//! Order: lock the log before the `Group`. Flushes complete on the log's own thread, which locks the `Sealer` and then
-//! the `Group`, but never the log. No other thread needs the `Sealer` during that time.
+//! Order: lock the log before the `GroupCommit`. Flushes complete on the log's own thread, which locks the `LogChecksummer` and then
+//! the `GroupCommit`, but never the log. No other thread needs the `LogChecksummer` during that time.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,20 +16,20 @@ use raft_log::RaftLog;
 use raft_log::api::raft_log_writer::RaftLogWriter;
 use tokio::sync::{oneshot, watch};
 
-use crate::error::{Cause, Failure, in_full};
-use crate::faulty::{self, Bug};
+use crate::error::{FailureCause, FatalError, format_error_chain};
+use crate::faulty::{self, InjectedBug};
 use crate::log::record::LogTypes;
-use crate::log::seal::Sealer;
+use crate::log::seal::LogChecksummer;
 use crate::log::watermark::Watermark;
 use crate::metrics::RAFT_FSYNC_DURATION_SECONDS;
-use crate::supervisor::tell_first;
+use crate::supervisor::report_first_failure;
 use crate::types::{LogId, TypeConfig, Vote};
 
 /// A hook that runs after each flush, before waiters are notified. Tests use it to delay or fail flushes.
 pub(crate) type FlushHook = Arc<dyn Fn() -> io::Result<()> + Send + Sync>;
 
 /// A caller that is waiting for a flush.
-pub(crate) enum Waiter {
+pub(crate) enum FlushWaiter {
     /// The Raft core, waiting for appended entries.
     Append(IOFlushed<TypeConfig>),
     /// A caller waiting for a vote to be synced. The vote is also written to the watermark file.
@@ -37,38 +37,38 @@ pub(crate) enum Waiter {
     /// A caller waiting for everything written so far to be synced.
     All(oneshot::Sender<io::Result<()>>),
     /// No caller is waiting, but `raft-log` needs a flush to remove purged files.
-    Nobody,
+    Detached,
 }
 
 /// A task for the log's background thread.
-pub(crate) enum Task {
+pub(crate) enum FlushTask {
     /// Start the next flush, for writes that arrived during the previous one.
     Flush,
     /// Sync the watermark file, because one log file's worth of data has been flushed since its last sync.
-    SyncMark,
+    SyncWatermark,
     /// Stop the thread.
     Stop,
 }
 
 /// The group commit state: the waiting callers and the metadata that each flush updates.
-pub(crate) struct Group {
-    gathered: Mutex<Gathered>,
-    sealer: Mutex<Sealer>,
+pub(crate) struct GroupCommit {
+    pending: Mutex<PendingFlush>,
+    sealer: Mutex<LogChecksummer>,
     // The end offset of the log, including data that is still in memory.
     end: AtomicU64,
     // The start offset of the oldest log file. It is updated when the watermark is synced because of a purge.
-    begins: AtomicU64,
+    start_offset: AtomicU64,
     watermark: Watermark,
-    failure: watch::Sender<Option<Failure>>,
-    tasks: Sender<Task>,
+    failure: watch::Sender<Option<FatalError>>,
+    tasks: Sender<FlushTask>,
     chunk_bytes: u64,
     hook: Option<FlushHook>,
 }
 
 #[derive(Default)]
-struct Gathered {
-    under_way: bool,
-    waiting: Vec<Waiter>,
+struct PendingFlush {
+    in_progress: bool,
+    waiting: Vec<FlushWaiter>,
     /// Whether there is buffered data to write that no caller is waiting for.
     unwritten: bool,
     /// The end offset of the log when the watermark was last synced.
@@ -76,20 +76,20 @@ struct Gathered {
     failed: Option<String>,
 }
 
-impl Group {
+impl GroupCommit {
     pub(crate) fn new(
         watermark: Watermark,
-        sealer: Sealer,
+        sealer: LogChecksummer,
         end: u64,
-        tasks: Sender<Task>,
+        tasks: Sender<FlushTask>,
         chunk_bytes: u64,
         hook: Option<FlushHook>,
     ) -> Self {
         Self {
-            gathered: Mutex::default(),
+            pending: Mutex::default(),
             sealer: Mutex::new(sealer),
             end: AtomicU64::new(end),
-            begins: AtomicU64::new(0),
+            start_offset: AtomicU64::new(0),
             watermark,
             failure: watch::Sender::new(None),
             tasks,
@@ -104,54 +104,58 @@ impl Group {
 
     /// Records the log's new end offset.
     /// Order: call this while holding the log's lock, before starting the flush that writes up to this offset.
-    pub(crate) fn ends_at(&self, end: u64) {
+    pub(crate) fn set_end_offset(&self, end: u64) {
         self.end.fetch_max(end, Ordering::AcqRel);
     }
 
     /// Returns a receiver for the log's fatal error. After such an error the process must exit.
-    pub(crate) fn failure(&self) -> watch::Receiver<Option<Failure>> {
+    pub(crate) fn watch_failure(&self) -> watch::Receiver<Option<FatalError>> {
         self.failure.subscribe()
     }
 
     /// Reports a fatal error of the log, unless an error was already reported. The process then exits immediately,
     /// regardless of how the Raft core reacts.
-    pub(crate) fn tell_failure(&self, failure: Failure) {
-        tell_first(&self.failure, failure);
+    pub(crate) fn report_failure(&self, failure: FatalError) {
+        report_first_failure(&self.failure, failure);
     }
 
-    fn sealer(&self) -> MutexGuard<'_, Sealer> {
+    fn sealer(&self) -> MutexGuard<'_, LogChecksummer> {
         self.sealer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns an error if any flush has failed. A failed flush is never retried.
-    pub(crate) fn check(&self) -> io::Result<()> {
+    pub(crate) fn check_not_failed(&self) -> io::Result<()> {
         match &self.lock().failed {
-            Some(why) => Err(io::Error::other(why.clone())),
+            Some(reason) => Err(io::Error::other(reason.clone())),
             None => Ok(()),
         }
     }
 
     /// Syncs everything appended to `log`, now or with the next flush, and then notifies `waiter`.
-    pub(crate) fn flush(self: &Arc<Self>, log: &mut RaftLog<LogTypes>, waiter: Waiter) -> io::Result<()> {
+    pub(crate) fn flush(
+        self: &Arc<Self>,
+        log: &mut RaftLog<LogTypes>,
+        waiter: FlushWaiter,
+    ) -> io::Result<()> {
         let waiters = {
-            let mut gathered = self.lock();
-            gathered.waiting.push(waiter);
-            if gathered.under_way {
+            let mut pending = self.lock();
+            pending.waiting.push(waiter);
+            if pending.in_progress {
                 return Ok(());
             }
-            gathered.under_way = true;
-            gathered.unwritten = false;
-            std::mem::take(&mut gathered.waiting)
+            pending.in_progress = true;
+            pending.unwritten = false;
+            std::mem::take(&mut pending.waiting)
         };
-        self.begin(log, waiters)
+        self.begin_flush(log, waiters)
     }
 
     /// Writes everything appended to `log` to the file system, now or with the next flush, without waiting for a sync.
     pub(crate) fn write(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
         {
-            let mut gathered = self.lock();
-            if gathered.under_way {
-                gathered.unwritten = true;
+            let mut pending = self.lock();
+            if pending.in_progress {
+                pending.unwritten = true;
                 return Ok(());
             }
         }
@@ -161,17 +165,17 @@ impl Group {
     /// Starts the next flush for the waiters that arrived during the previous one.
     pub(crate) fn flush_next(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
         let waiters = {
-            let mut gathered = self.lock();
-            gathered.unwritten = false;
-            if gathered.waiting.is_empty() {
-                gathered.under_way = false;
+            let mut pending = self.lock();
+            pending.unwritten = false;
+            if pending.waiting.is_empty() {
+                pending.in_progress = false;
                 None
             } else {
-                Some(std::mem::take(&mut gathered.waiting))
+                Some(std::mem::take(&mut pending.waiting))
             }
         };
         match waiters {
-            Some(waiters) => self.begin(log, waiters),
+            Some(waiters) => self.begin_flush(log, waiters),
             None => log.flush(false, None),
         }
     }
@@ -180,155 +184,164 @@ impl Group {
     ///
     /// Like any other flush, this one updates the checksums of the log files, because `raft-log` removes purged files
     /// once it completes.
-    pub(crate) fn flush_last(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
+    pub(crate) fn flush_on_close(self: &Arc<Self>, log: &mut RaftLog<LogTypes>) -> io::Result<()> {
         let waiters = std::mem::take(&mut self.lock().waiting);
-        self.begin(log, waiters)?;
+        self.begin_flush(log, waiters)?;
         log.wait_worker_idle()?;
-        self.check()
+        self.check_not_failed()
     }
 
     /// Syncs the watermark. A failure is fatal to the log.
-    pub(crate) fn sync_mark(&self) {
+    pub(crate) fn sync_watermark(&self) {
         if let Err(error) = self.watermark.sync() {
-            self.refused(&io::Error::other(error));
+            self.record_error(&io::Error::other(error));
         }
     }
 
     /// Marks the log as failed after an operation returned an error synchronously, rather than through a flush.
-    pub(crate) fn refused(&self, error: &io::Error) {
+    pub(crate) fn record_error(&self, error: &io::Error) {
         self.fail(error, Vec::new());
     }
 
-    fn begin(self: &Arc<Self>, log: &mut RaftLog<LogTypes>, waiters: Vec<Waiter>) -> io::Result<()> {
+    fn begin_flush(
+        self: &Arc<Self>,
+        log: &mut RaftLog<LogTypes>,
+        waiters: Vec<FlushWaiter>,
+    ) -> io::Result<()> {
         let end = self.end.load(Ordering::Acquire);
-        let flushing = Flushing {
+        let flushing = InFlightFlush {
             group: Arc::clone(self),
             batch: Some(FlushBatch {
                 waiters,
                 last: log.log_state().last().map(|id| id.0),
-                begins: end.saturating_sub(log.on_disk_size()),
+                start_offset: end.saturating_sub(log.on_disk_size()),
                 end,
-                era: self.watermark.era(),
-                began: Instant::now(),
+                generation: self.watermark.generation(),
+                started_at: Instant::now(),
             }),
         };
-        log.flush(!faulty::has(Bug::AckBeforeFsync), Some(flushing))
+        log.flush(!faulty::is_enabled(InjectedBug::AckBeforeFsync), Some(flushing))
     }
 
-    fn ended(&self, batch: FlushBatch, result: io::Result<()>) {
-        metrics::histogram!(RAFT_FSYNC_DURATION_SECONDS).record(batch.began.elapsed());
-        let hooked = || self.hook.as_ref().map_or(Ok(()), |hook| hook());
-        if let Err(error) = result.and_then(|()| hooked()).and_then(|()| self.mark(&batch)) {
+    fn complete_flush(&self, batch: FlushBatch, result: io::Result<()>) {
+        metrics::histogram!(RAFT_FSYNC_DURATION_SECONDS).record(batch.started_at.elapsed());
+        let run_hook = || self.hook.as_ref().map_or(Ok(()), |hook| hook());
+        if let Err(error) = result
+            .and_then(|()| run_hook())
+            .and_then(|()| self.advance_watermark(&batch))
+        {
             self.fail(&error, batch.waiters);
             return;
         }
-        tell(batch.waiters, None);
-        let mut gathered = self.lock();
-        if batch.end >= gathered.marked_end + self.chunk_bytes {
-            gathered.marked_end = batch.end;
+        notify_waiters(batch.waiters, None);
+        let mut pending = self.lock();
+        if batch.end >= pending.marked_end + self.chunk_bytes {
+            pending.marked_end = batch.end;
             // The send fails only if the background thread has exited. That happens when the log closes, and the thread
             // then syncs the watermark itself.
-            self.tasks.send(Task::SyncMark).ok();
+            self.tasks.send(FlushTask::SyncWatermark).ok();
         }
-        if gathered.waiting.is_empty() && !gathered.unwritten {
-            gathered.under_way = false;
+        if pending.waiting.is_empty() && !pending.unwritten {
+            pending.in_progress = false;
         } else {
             // Let the background thread start the next flush. This code runs on the writer thread of `raft-log`, which
             // would deadlock if it started a flush while its own queue is full.
-            self.tasks.send(Task::Flush).ok();
+            self.tasks.send(FlushTask::Flush).ok();
         }
     }
 
-    fn mark(&self, batch: &FlushBatch) -> io::Result<()> {
-        let sealed = self.sealer().advance(batch.begins, batch.end)?;
+    fn advance_watermark(&self, batch: &FlushBatch) -> io::Result<()> {
+        let sealed = self.sealer().advance(batch.start_offset, batch.end)?;
         self.watermark
-            .raise(batch.era, batch.last, sealed)
+            .raise(batch.generation, batch.last, sealed)
             .map_err(io::Error::other)?;
         for waiter in &batch.waiters {
-            if let Waiter::Vote(vote, _) = waiter {
-                self.watermark.raise_vote(*vote).map_err(io::Error::other)?;
+            if let FlushWaiter::Vote(vote, _) = waiter {
+                self.watermark.record_vote(*vote).map_err(io::Error::other)?;
             }
         }
         // Order: after a purge, sync the watermark before returning, because `raft-log` then removes the purged files.
         // With an outdated watermark, the node would report those files as missing when it next starts.
-        if self.begins.fetch_max(batch.begins, Ordering::AcqRel) < batch.begins {
+        if self.start_offset.fetch_max(batch.start_offset, Ordering::AcqRel) < batch.start_offset {
             self.watermark.sync().map_err(io::Error::other)?;
         }
         Ok(())
     }
 
-    fn fail(&self, error: &io::Error, mut waiters: Vec<Waiter>) {
-        let why = format!("failed to flush the log to disk: {}", in_full(error));
+    fn fail(&self, error: &io::Error, mut waiters: Vec<FlushWaiter>) {
+        let reason = format!("failed to flush the log to disk: {}", format_error_chain(error));
         // An invalid request to `raft-log` is not a disk failure.
         let cause = if error.kind() == io::ErrorKind::InvalidInput {
-            Cause::Other
+            FailureCause::Other
         } else {
-            Cause::Disk
+            FailureCause::Disk
         };
-        self.tell_failure(Failure {
+        self.report_failure(FatalError {
             cause,
-            why: why.clone(),
+            reason: reason.clone(),
         });
         {
-            let mut gathered = self.lock();
-            waiters.append(&mut gathered.waiting);
-            gathered.under_way = false;
-            gathered.failed = Some(why.clone());
+            let mut pending = self.lock();
+            waiters.append(&mut pending.waiting);
+            pending.in_progress = false;
+            pending.failed = Some(reason.clone());
         }
-        tell(waiters, Some(&why));
+        notify_waiters(waiters, Some(&reason));
     }
 
-    fn lock(&self) -> MutexGuard<'_, Gathered> {
-        self.gathered.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, PendingFlush> {
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn tell(waiters: Vec<Waiter>, failure: Option<&str>) {
+fn notify_waiters(waiters: Vec<FlushWaiter>, failure: Option<&str>) {
     let result = || match failure {
-        Some(why) => Err(io::Error::other(why.to_owned())),
+        Some(reason) => Err(io::Error::other(reason.to_owned())),
         None => Ok(()),
     };
     for waiter in waiters {
         match waiter {
-            Waiter::Append(flushed) => flushed.io_completed(result()),
+            FlushWaiter::Append(flushed) => flushed.io_completed(result()),
             // The caller may have stopped waiting.
-            Waiter::Vote(_, asked) | Waiter::All(asked) => asked.send(result()).unwrap_or_default(),
-            Waiter::Nobody => {}
+            FlushWaiter::Vote(_, sender) | FlushWaiter::All(sender) => {
+                sender.send(result()).unwrap_or_default()
+            }
+            FlushWaiter::Detached => {}
         }
     }
 }
 
 /// A flush in progress. `raft-log` holds it until the flush completes.
-pub(crate) struct Flushing {
-    group: Arc<Group>,
+pub(crate) struct InFlightFlush {
+    group: Arc<GroupCommit>,
     batch: Option<FlushBatch>,
 }
 
 struct FlushBatch {
-    waiters: Vec<Waiter>,
+    waiters: Vec<FlushWaiter>,
     last: Option<LogId>,
     /// The start offset of the oldest file that is kept.
-    begins: u64,
+    start_offset: u64,
     end: u64,
-    era: u64,
-    began: Instant,
+    generation: u64,
+    started_at: Instant,
 }
 
-impl raft_log::Callback for Flushing {
+impl raft_log::Callback for InFlightFlush {
     fn send(mut self, result: io::Result<()>) {
         if let Some(batch) = self.batch.take() {
-            self.group.ended(batch, result);
+            self.group.complete_flush(batch, result);
         }
     }
 }
 
-impl Drop for Flushing {
+impl Drop for InFlightFlush {
     /// Reports an error to the waiters if the writer thread died or rejected the flush, so that they do not wait
     /// forever.
     fn drop(&mut self) {
         if let Some(batch) = self.batch.take() {
             self.group
-                .ended(batch, Err(io::Error::other("the log's writer has stopped")));
+                .complete_flush(batch, Err(io::Error::other("the log's writer has stopped")));
         }
     }
 }

@@ -4,20 +4,20 @@
 
 /// A data directory's ID and boot numbers. Each start of the node has a new boot number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Origin {
+pub(crate) struct LogOrigin {
     /// A random ID generated when the directory was created.
     pub(crate) directory: u64,
     /// The boot number from the last time that the node started and opened both the log and the state.
-    pub(crate) completed: u64,
+    pub(crate) completed_boot: u64,
     /// The boot number of the previous start, even if that start failed before it opened the log.
-    pub(crate) begun: u64,
+    pub(crate) previous_boot: u64,
     /// The boot number of this start.
     pub(crate) now: u64,
 }
 
 /// The reason that a file does not match this directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Stranger {
+pub(crate) enum OriginMismatch {
     /// The file belongs to another directory.
     #[error(
         "belongs to a different data directory than the file `identity` next to it; put the original files back if you \
@@ -37,36 +37,36 @@ pub(crate) enum Stranger {
     Newer,
 }
 
-impl Origin {
+impl LogOrigin {
     /// Returns the number that is stored in files written during this start: the directory ID plus the boot number.
-    pub(crate) fn mark(&self) -> u64 {
+    pub(crate) fn file_stamp(&self) -> u64 {
         self.directory.wrapping_add(self.now)
     }
 
     /// Checks that a file was written by the last run of the node that started successfully, or by a later run that
-    /// failed to start. `found` is the value of `Origin::mark` that is stored in the file.
-    pub(crate) fn check(&self, found: u64) -> Result<(), Stranger> {
+    /// failed to start. `found` is the value of `LogOrigin::file_stamp` that is stored in the file.
+    pub(crate) fn check_file_stamp(&self, found: u64) -> Result<(), OriginMismatch> {
         let start = found.wrapping_sub(self.directory);
-        if (self.completed..=self.begun).contains(&start) {
+        if (self.completed_boot..=self.previous_boot).contains(&start) {
             Ok(())
-        } else if start < self.completed {
-            Err(Stranger::Older)
-        } else if start - self.begun <= u64::from(u32::MAX) {
-            Err(Stranger::Newer)
+        } else if start < self.completed_boot {
+            Err(OriginMismatch::Older)
+        } else if start - self.previous_boot <= u64::from(u32::MAX) {
+            Err(OriginMismatch::Newer)
         } else {
-            Err(Stranger::Foreign)
+            Err(OriginMismatch::Foreign)
         }
     }
 }
 
 #[cfg(test)]
-impl Origin {
+impl LogOrigin {
     /// Returns the origin of a directory that has never been restarted.
-    pub(crate) fn fixed(directory: u64) -> Self {
+    pub(crate) fn never_restarted(directory: u64) -> Self {
         Self {
             directory,
-            completed: 1,
-            begun: 1,
+            completed_boot: 1,
+            previous_boot: 1,
             now: 1,
         }
     }
@@ -77,22 +77,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_this_directory_wrote_last_is_its_own() {
-        let origin = Origin {
+    fn accepts_only_own_latest_file_stamp() {
+        let origin = LogOrigin {
             directory: u64::MAX - 2,
-            completed: 7,
-            begun: 9,
+            completed_boot: 7,
+            previous_boot: 9,
             now: 10,
         };
-        let written = |start| origin.check(Origin { now: start, ..origin }.mark());
+        let written = |start| origin.check_file_stamp(LogOrigin { now: start, ..origin }.file_stamp());
 
         assert_eq!(written(7), Ok(()));
         assert_eq!(written(9), Ok(()), "a start that died on its way");
-        assert_eq!(written(6), Err(Stranger::Older));
-        assert_eq!(written(10), Err(Stranger::Newer));
+        assert_eq!(written(6), Err(OriginMismatch::Older));
+        assert_eq!(written(10), Err(OriginMismatch::Newer));
         assert_eq!(
-            origin.check(Origin::fixed(1 << 40).mark()),
-            Err(Stranger::Foreign)
+            origin.check_file_stamp(LogOrigin::never_restarted(1 << 40).file_stamp()),
+            Err(OriginMismatch::Foreign)
         );
     }
 }

@@ -9,7 +9,7 @@ use futures::stream;
 use openraft::storage::RaftLogReader;
 
 use crate::log::store::LogStore;
-use crate::supervisor::blocking;
+use crate::supervisor::run_blocking;
 use crate::types::{LogEntry, TypeConfig, Vote};
 
 /// The number of bytes of entries to read at once, so that a backlog is never loaded in full.
@@ -20,19 +20,19 @@ const CACHED_ENTRIES: u64 = 8;
 
 /// Reads up to `READ_BYTES` of the entries in `start..end`. Older entries are read on a blocking thread, because they
 /// may be on disk and a slow disk must not block the threads that send heartbeats.
-async fn load(log: &LogStore, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
+async fn load_entries(log: &LogStore, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
     if start >= end
         || log
-            .last()
+            .last_log_id()
             .is_none_or(|last| last.index.saturating_sub(start) < CACHED_ENTRIES)
     {
         return log.entries(start, end, READ_BYTES);
     }
     let log = log.clone();
-    blocking(move || log.entries(start, end, READ_BYTES)).await
+    run_blocking(move || log.entries(start, end, READ_BYTES)).await
 }
 
-fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
+fn half_open_bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let start = match range.start_bound() {
         Bound::Included(&start) => start,
         Bound::Excluded(&before) => before.saturating_add(1),
@@ -51,7 +51,7 @@ impl RaftLogReader<TypeConfig> for LogStore {
     where
         B: RangeBounds<u64> + Clone + Debug + Send,
     {
-        let (start, end) = bounds(&range);
+        let (start, end) = half_open_bounds(&range);
         self.entries(start, end, usize::MAX)
     }
 
@@ -60,40 +60,40 @@ impl RaftLogReader<TypeConfig> for LogStore {
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<LogEntry>> {
-        load(self, start, end).await
+        load_entries(self, start, end).await
     }
 
     async fn entries_stream<B>(&mut self, range: B) -> impl Stream<Item = io::Result<LogEntry>> + Send
     where
         B: RangeBounds<u64> + Clone + Debug + Send,
     {
-        let (next, end) = bounds(&range);
-        let unread = Unread {
+        let (next, end) = half_open_bounds(&range);
+        let cursor = EntryCursor {
             log: self.clone(),
             loaded: Vec::new().into_iter(),
             next,
             end,
         };
-        stream::try_unfold(unread, |mut unread| async move {
-            Ok(unread.next().await?.map(|entry| (entry, unread)))
+        stream::try_unfold(cursor, |mut cursor| async move {
+            Ok(cursor.next().await?.map(|entry| (entry, cursor)))
         })
     }
 }
 
 /// The remainder of a stream of entries: those already loaded, and the range still to be read from the log.
-struct Unread {
+struct EntryCursor {
     log: LogStore,
     loaded: std::vec::IntoIter<LogEntry>,
     next: u64,
     end: u64,
 }
 
-impl Unread {
+impl EntryCursor {
     async fn next(&mut self) -> io::Result<Option<LogEntry>> {
         if let Some(entry) = self.loaded.next() {
             return Ok(Some(entry));
         }
-        self.loaded = load(&self.log, self.next, self.end).await?.into_iter();
+        self.loaded = load_entries(&self.log, self.next, self.end).await?.into_iter();
         match self.loaded.as_slice().last() {
             Some(last) => self.next = last.log_id.index + 1,
             None => return Ok(None),

@@ -13,8 +13,8 @@ use pushrail_model::limits::PEER_MESSAGE_BYTES_MAX;
 use raft_log::Types;
 use raft_log::codeq::{Decode, Encode};
 
-use crate::log::flush::Flushing;
-use crate::types::{LeaderId, LogEntry, LogId, LogPayload, Payload, Vote};
+use crate::log::flush::InFlightFlush;
+use crate::types::{EntryBytes, LeaderId, LogEntry, LogId, LogPayload, Vote};
 use crate::wire;
 
 const MAGIC: [u8; 2] = *b"PL";
@@ -35,7 +35,7 @@ impl Types for LogTypes {
     type LogId = IdRecord;
     type LogPayload = PayloadRecord;
     type Vote = VoteRecord;
-    type Callback = Flushing;
+    type Callback = InFlightFlush;
     type UserData = ();
 
     fn log_index(id: &IdRecord) -> u64 {
@@ -88,13 +88,13 @@ pub(crate) struct PayloadRecord {
 
 impl PayloadRecord {
     /// Converts a payload to its stored form. The bytes of batches are shared, not copied.
-    pub(crate) fn of(payload: LogPayload) -> Self {
+    pub(crate) fn from_payload(payload: LogPayload) -> Self {
         match payload {
             EntryPayload::Blank => Self {
                 kind: BLANK,
                 body: Bytes::new(),
             },
-            EntryPayload::Normal(Payload(body)) => Self { kind: BATCHES, body },
+            EntryPayload::Normal(EntryBytes(body)) => Self { kind: BATCHES, body },
             EntryPayload::Membership(membership) => Self {
                 kind: MEMBERSHIP,
                 body: wire::encode_membership(&membership).into(),
@@ -109,7 +109,7 @@ impl PayloadRecord {
 
     /// Returns a checksum of the payload, which tells apart different commands that have the same log ID. Returns 0 for
     /// a membership entry, because each node encodes those itself, and different versions may encode them differently.
-    pub(crate) fn sum(&self) -> u32 {
+    pub(crate) fn checksum(&self) -> u32 {
         if self.kind == BATCHES {
             crc32c::crc32c(&self.body)
         } else {
@@ -121,11 +121,11 @@ impl PayloadRecord {
     pub(crate) fn into_entry(self, id: LogId) -> io::Result<LogEntry> {
         let payload = match self.kind {
             BLANK => EntryPayload::Blank,
-            BATCHES => EntryPayload::Normal(Payload(self.body)),
+            BATCHES => EntryPayload::Normal(EntryBytes(self.body)),
             MEMBERSHIP => EntryPayload::Membership(
-                wire::decode_membership(self.body).map_err(|error| damaged(error.to_string()))?,
+                wire::decode_membership(self.body).map_err(|error| corruption_error(error.to_string()))?,
             ),
-            kind => return Err(damaged(format!("an entry of unknown kind {kind}"))),
+            kind => return Err(corruption_error(format!("an entry of unknown kind {kind}"))),
         };
         Ok(LogEntry { log_id: id, payload })
     }
@@ -133,16 +133,16 @@ impl PayloadRecord {
 
 impl Encode for PayloadRecord {
     fn encode<W: Write>(&self, out: W) -> io::Result<usize> {
-        frame(self.kind, &self.body, out)
+        write_frame(self.kind, &self.body, out)
     }
 }
 
 impl Decode for PayloadRecord {
     fn decode<R: Read>(from: R) -> io::Result<Self> {
-        let (kind, body) = unframe(from)?;
+        let (kind, body) = read_frame(from)?;
         match kind {
             BLANK | BATCHES | MEMBERSHIP => Ok(Self { kind, body }),
-            kind => Err(damaged(format!("an entry of unknown kind {kind}"))),
+            kind => Err(corruption_error(format!("an entry of unknown kind {kind}"))),
         }
     }
 }
@@ -159,22 +159,22 @@ impl PartialOrd for VoteRecord {
 
 impl Encode for VoteRecord {
     fn encode<W: Write>(&self, out: W) -> io::Result<usize> {
-        frame(VOTE, &wire::encode_vote(&self.0), out)
+        write_frame(VOTE, &wire::encode_vote(&self.0), out)
     }
 }
 
 impl Decode for VoteRecord {
     fn decode<R: Read>(from: R) -> io::Result<Self> {
-        match unframe(from)? {
+        match read_frame(from)? {
             (VOTE, body) => wire::decode_vote(body)
                 .map(Self)
-                .map_err(|error| damaged(error.to_string())),
-            (kind, _) => Err(damaged(format!("a vote of kind {kind}"))),
+                .map_err(|error| corruption_error(error.to_string())),
+            (kind, _) => Err(corruption_error(format!("a vote of kind {kind}"))),
         }
     }
 }
 
-fn frame<W: Write>(kind: u8, body: &[u8], mut out: W) -> io::Result<usize> {
+fn write_frame<W: Write>(kind: u8, body: &[u8], mut out: W) -> io::Result<usize> {
     let length = u32::try_from(body.len())
         .ok()
         .filter(|_| body.len() <= PEER_MESSAGE_BYTES_MAX)
@@ -185,14 +185,14 @@ fn frame<W: Write>(kind: u8, body: &[u8], mut out: W) -> io::Result<usize> {
     header[3] = kind;
     header[4..8].copy_from_slice(&length.to_le_bytes());
     header[8..12].copy_from_slice(&crc32c::crc32c(body).to_le_bytes());
-    let own = crc32c::crc32c(&header[..12]);
-    header[12..].copy_from_slice(&own.to_le_bytes());
+    let header_checksum = crc32c::crc32c(&header[..12]);
+    header[12..].copy_from_slice(&header_checksum.to_le_bytes());
     out.write_all(&header)?;
     out.write_all(body)?;
     Ok(HEADER_BYTES + body.len())
 }
 
-fn unframe<R: Read>(mut from: R) -> io::Result<(u8, Bytes)> {
+fn read_frame<R: Read>(mut from: R) -> io::Result<(u8, Bytes)> {
     let mut header = [0; HEADER_BYTES];
     from.read_exact(&mut header)?;
     let [
@@ -214,25 +214,25 @@ fn unframe<R: Read>(mut from: R) -> io::Result<(u8, Bytes)> {
         h3,
     ] = header;
     if [m0, m1] != MAGIC || crc32c::crc32c(&header[..12]) != u32::from_le_bytes([h0, h1, h2, h3]) {
-        return Err(damaged("the header of a log record".into()));
+        return Err(corruption_error("the header of a log record".into()));
     }
     if version != VERSION {
-        return Err(damaged(format!("a log record of version {version}")));
+        return Err(corruption_error(format!("a log record of version {version}")));
     }
     let length = u32::from_le_bytes([l0, l1, l2, l3]);
     let mut body = vec![0; usize::try_from(length).map_err(io::Error::other)?];
     from.read_exact(&mut body)?;
     if crc32c::crc32c(&body) != u32::from_le_bytes([b0, b1, b2, b3]) {
-        return Err(damaged("the body of a log record".into()));
+        return Err(corruption_error("the body of a log record".into()));
     }
     Ok((kind, body.into()))
 }
 
 /// Returns a corruption error. Its kind must not be `UnexpectedEof`, which `raft-log` treats as a torn write.
-fn damaged(what: String) -> io::Error {
+fn corruption_error(detail: String) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
-        format!("{what} is damaged, or was written by a later version"),
+        format!("{detail} is damaged, or was written by a later version"),
     )
 }
 
@@ -243,14 +243,14 @@ mod tests {
     use super::*;
     use crate::types::{Membership, NodeAddresses};
 
-    fn bytes_of(record: &impl Encode) -> Vec<u8> {
+    fn encode_to_vec(record: &impl Encode) -> Vec<u8> {
         let mut out = Vec::new();
         record.encode(&mut out).unwrap();
         out
     }
 
     #[test]
-    fn every_kind_of_payload_comes_back_as_it_was() {
+    fn all_payload_kinds_round_trip() {
         let nodes: BTreeMap<_, _> = [(1, NodeAddresses::default())].into();
         let membership = Membership::new(vec![BTreeSet::from([1])], nodes).unwrap();
         let id = LogId {
@@ -260,23 +260,27 @@ mod tests {
 
         for payload in [
             EntryPayload::Blank,
-            EntryPayload::Normal(Payload(Bytes::from_static(b"batches"))),
+            EntryPayload::Normal(EntryBytes(Bytes::from_static(b"batches"))),
             EntryPayload::Membership(membership),
         ] {
-            let written = bytes_of(&PayloadRecord::of(payload.clone()));
+            let written = encode_to_vec(&PayloadRecord::from_payload(payload.clone()));
             let read = PayloadRecord::decode(written.as_slice()).unwrap();
             assert_eq!(read.into_entry(id).unwrap().payload, payload);
         }
         assert_eq!(
-            IdRecord::decode(bytes_of(&IdRecord(id)).as_slice()).unwrap().0,
+            IdRecord::decode(encode_to_vec(&IdRecord(id)).as_slice())
+                .unwrap()
+                .0,
             id
         );
     }
 
     #[test]
-    fn no_flipped_bit_reads_as_a_torn_tail() {
-        let record = PayloadRecord::of(EntryPayload::Normal(Payload(Bytes::from_static(b"some batches"))));
-        let written = bytes_of(&record);
+    fn bit_flip_is_never_read_as_torn_tail() {
+        let record = PayloadRecord::from_payload(EntryPayload::Normal(EntryBytes(Bytes::from_static(
+            b"some batches",
+        ))));
+        let written = encode_to_vec(&record);
 
         for bit in 0..written.len() * 8 {
             let mut flipped = written.clone();
@@ -287,8 +291,8 @@ mod tests {
     }
 
     #[test]
-    fn a_record_that_ends_early_reads_as_a_torn_tail() {
-        let written = bytes_of(&PayloadRecord::of(EntryPayload::Normal(Payload(
+    fn truncated_record_reads_as_torn_tail() {
+        let written = encode_to_vec(&PayloadRecord::from_payload(EntryPayload::Normal(EntryBytes(
             Bytes::from_static(b"some batches"),
         ))));
 

@@ -17,9 +17,9 @@ use raft_log::api::raft_log_writer::RaftLogWriter;
 use raft_log::types::Segment;
 use tokio::sync::{oneshot, watch};
 
-use crate::error::{Cause, Failure};
-use crate::log::flush::{Group, Task, Waiter};
-use crate::log::history;
+use crate::error::{FailureCause, FatalError};
+use crate::log::divergence;
+use crate::log::flush::{FlushTask, FlushWaiter, GroupCommit};
 use crate::log::record::{IdRecord, LogTypes, PayloadRecord, VoteRecord};
 use crate::types::{LogEntry, LogId, TypeConfig, Vote};
 
@@ -31,7 +31,7 @@ const PADDING_RECORDS: usize = 256;
 /// A handle to the open log. It is cheap to clone, and the files close when the last clone is dropped.
 #[derive(Clone)]
 pub(crate) struct LogStore {
-    owner: Arc<Owner>,
+    owner: Arc<FlushThreadGuard>,
 }
 
 /// The range of entries in the log, and the files that store them.
@@ -58,59 +58,59 @@ pub(crate) struct LogFile {
 
 impl LogExtent {
     /// Returns the number of entries.
-    pub(crate) fn entries(&self) -> u64 {
+    pub(crate) fn entry_count(&self) -> u64 {
         self.end - self.first
     }
 }
 
 /// Stops the log's background thread when the last handle is dropped.
-struct Owner {
-    shared: Arc<Shared>,
-    tasks: Sender<Task>,
+struct FlushThreadGuard {
+    shared: Arc<SharedLog>,
+    tasks: Sender<FlushTask>,
     thread: Mutex<Option<JoinHandle<()>>>,
 }
 
-struct Shared {
+struct SharedLog {
     log: RwLock<RaftLog<LogTypes>>,
-    group: Arc<Group>,
+    group: Arc<GroupCommit>,
 }
 
 impl LogStore {
     /// Returns a receiver for the log's fatal error. After such an error the process must exit.
-    pub(crate) fn failure(&self) -> watch::Receiver<Option<Failure>> {
-        self.group().failure()
+    pub(crate) fn watch_failure(&self) -> watch::Receiver<Option<FatalError>> {
+        self.group_commit().watch_failure()
     }
 
     /// Returns the log's size on disk.
-    pub(crate) fn bytes(&self) -> u64 {
-        self.read().on_disk_size()
+    pub(crate) fn size_bytes(&self) -> u64 {
+        self.read_lock().on_disk_size()
     }
 
     /// Returns the number of entries.
-    pub(crate) fn count(&self) -> u64 {
-        let log = self.read();
+    pub(crate) fn entry_count(&self) -> u64 {
+        let log = self.read_lock();
         let index = |id: Option<&IdRecord>| id.map_or(0, |id| id.0.index + 1);
         index(log.log_state().last()) - index(log.log_state().purged())
     }
 
     /// Returns the ID of the last entry.
-    pub(crate) fn last(&self) -> Option<LogId> {
-        self.read().log_state().last().map(|id| id.0)
+    pub(crate) fn last_log_id(&self) -> Option<LogId> {
+        self.read_lock().log_state().last().map(|id| id.0)
     }
 
     /// Returns the stored vote.
     pub(crate) fn vote(&self) -> Option<Vote> {
-        self.read().log_state().vote().map(|vote| vote.0)
+        self.read_lock().log_state().vote().map(|vote| vote.0)
     }
 
     /// Returns the ID of the last purged entry.
-    pub(crate) fn purged(&self) -> Option<LogId> {
-        self.read().log_state().purged().map(|id| id.0)
+    pub(crate) fn last_purged_id(&self) -> Option<LogId> {
+        self.read_lock().log_state().purged().map(|id| id.0)
     }
 
     /// Returns the range of entries and the files that store them.
     pub(crate) fn extent(&self) -> LogExtent {
-        let log = self.read();
+        let log = self.read_lock();
         let after = |id: Option<&IdRecord>| id.map_or(0, |id| id.0.index + 1);
         let files = log.stat().closed_chunks.into_iter().map(|file| LogFile {
             last: file.log_state.last().map(|id| id.0.index),
@@ -129,18 +129,18 @@ impl LogStore {
     /// `raft-log` closes only full files, so this fills the file by writing the current vote repeatedly. The padding is
     /// less than a megabyte.
     pub(crate) fn rotate(&self) -> io::Result<u64> {
-        let newest = || self.read().stat().open_chunk.global_start;
+        let newest = || self.read_lock().stat().open_chunk.global_start;
         let closing = newest();
         while newest() == closing {
-            self.write(|log| {
+            self.with_write_lock(|log| {
                 for _ in 0..PADDING_RECORDS {
                     let written = match log.log_state().vote().cloned() {
                         Some(vote) => log.save_vote(vote)?,
                         None => log.save_user_data(None)?,
                     };
-                    self.group().ends_at(end_of(&written));
+                    self.group_commit().set_end_offset(end_offset(&written));
                 }
-                self.group().write(log)
+                self.group_commit().write(log)
             })?;
         }
         Ok(newest())
@@ -148,8 +148,8 @@ impl LogStore {
 
     /// Returns the index up to which the log must be purged in order to remove all full files that start before
     /// `offset`. Returns `None` if those files are already purged.
-    pub(crate) fn last_before(&self, offset: u64) -> Option<u64> {
-        let files = self.read().stat().closed_chunks.into_iter();
+    pub(crate) fn last_index_before_offset(&self, offset: u64) -> Option<u64> {
+        let files = self.read_lock().stat().closed_chunks.into_iter();
         let before = files.filter(|file| file.global_start < offset);
         before
             .map(|file| file.log_state.last().map_or(0, |id| id.0.index))
@@ -158,25 +158,25 @@ impl LogStore {
 
     /// Returns the entry at `index`, or `None` if it is absent or unreadable.
     pub(crate) fn entry_at(&self, index: u64) -> Option<(LogId, PayloadRecord)> {
-        let found = self.read().read(index, index + 1).next();
+        let found = self.read_lock().read(index, index + 1).next();
         found.and_then(Result::ok).map(|(id, payload)| (id.0, payload))
     }
 
     /// Waits until everything written so far is synced. All earlier waiters have been notified by then.
-    pub(crate) async fn flushed(&self) -> io::Result<()> {
-        let (asked, flushed) = oneshot::channel();
-        self.write(|log| self.group().flush(log, Waiter::All(asked)))?;
+    pub(crate) async fn wait_for_flush(&self) -> io::Result<()> {
+        let (sender, flushed) = oneshot::channel();
+        self.with_write_lock(|log| self.group_commit().flush(log, FlushWaiter::All(sender)))?;
         flushed
             .await
             .unwrap_or_else(|_| Err(io::Error::other("the log was closed")))
     }
 
     /// Reports a fatal error of the log.
-    pub(crate) fn tell_failure(&self, failure: Failure) {
-        self.group().tell_failure(failure);
+    pub(crate) fn report_failure(&self, failure: FatalError) {
+        self.group_commit().report_failure(failure);
     }
 
-    fn read(&self) -> RwLockReadGuard<'_, RaftLog<LogTypes>> {
+    fn read_lock(&self) -> RwLockReadGuard<'_, RaftLog<LogTypes>> {
         self.owner
             .shared
             .log
@@ -186,51 +186,57 @@ impl LogStore {
 
     /// Runs a write operation on the log. If the operation fails, its error is recorded as fatal, like a failed flush.
     /// The Raft core also receives the error, but cannot tell that the disk caused it.
-    fn write<T>(&self, write: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<T>) -> io::Result<T> {
-        self.group().check()?;
-        let mut log = self.owner.shared.write();
-        write(&mut log).inspect_err(|error| self.group().refused(error))
+    fn with_write_lock<T>(
+        &self,
+        write: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<T>,
+    ) -> io::Result<T> {
+        self.group_commit().check_not_failed()?;
+        let mut log = self.owner.shared.write_lock();
+        write(&mut log).inspect_err(|error| self.group_commit().record_error(error))
     }
 
     /// Discards all entries, so that the log continues after the entry `applied`. The state already includes that
     /// entry, but the log does not contain it. Every discarded entry has either been applied or never will be.
-    pub(crate) fn begin_after(&self, applied: LogId) -> io::Result<()> {
-        self.write(|log| {
+    pub(crate) fn reset_after(&self, applied: LogId) -> io::Result<()> {
+        self.with_write_lock(|log| {
             let state = log.log_state();
             let settled = state.committed().max(state.purged()).map(|id| id.0);
             // Order: truncate the uncommitted entries before purging. Otherwise, uncommitted entries after `applied`
             // would stay in the log and be mixed with future entries.
-            self.cut(log, settled)?;
-            self.remove(log, applied)
+            self.truncate_locked(log, settled)?;
+            self.purge_locked(log, applied)
         })
     }
 
     /// Truncates the entries after `last`.
-    fn cut(&self, log: &mut RaftLog<LogTypes>, last: Option<LogId>) -> io::Result<()> {
+    fn truncate_locked(&self, log: &mut RaftLog<LogTypes>, last: Option<LogId>) -> io::Result<()> {
         if log.log_state().last().map(|id| id.0) <= last {
             return Ok(());
         }
         if log.log_state().committed().map(|id| id.0) > last {
-            let failure = history::failure(last.map_or(0, |id| id.index + 1));
-            self.tell_failure(failure.clone());
+            let failure = divergence::divergence_error(last.map_or(0, |id| id.index + 1));
+            self.report_failure(failure.clone());
             return Err(io::Error::other(failure));
         }
         // Order: lower the watermark before truncating. After a crash between the two steps, a watermark beyond the
         // log's end would be reported as data loss.
-        self.group().watermark().lower(last).map_err(io::Error::other)?;
+        self.group_commit()
+            .watermark()
+            .lower(last)
+            .map_err(io::Error::other)?;
         let written = log.truncate(last.map_or(0, |id| id.index + 1))?;
-        self.group().ends_at(end_of(&written));
-        self.group().write(log)
+        self.group_commit().set_end_offset(end_offset(&written));
+        self.group_commit().write(log)
     }
 
-    /// Purges the entries up to and including `upto`.
-    fn remove(&self, log: &mut RaftLog<LogTypes>, upto: LogId) -> io::Result<()> {
-        let written = log.purge(IdRecord(upto))?;
-        self.group().ends_at(end_of(&written));
-        self.group().flush(log, Waiter::Nobody)
+    /// Purges the entries up to and including `up_to`.
+    fn purge_locked(&self, log: &mut RaftLog<LogTypes>, up_to: LogId) -> io::Result<()> {
+        let written = log.purge(IdRecord(up_to))?;
+        self.group_commit().set_end_offset(end_offset(&written));
+        self.group_commit().flush(log, FlushWaiter::Detached)
     }
 
-    fn group(&self) -> &Arc<Group> {
+    fn group_commit(&self) -> &Arc<GroupCommit> {
         &self.owner.shared.group
     }
 
@@ -239,12 +245,12 @@ impl LogStore {
     /// A read error stops the node, so that an unreadable entry is never applied or sent to a peer.
     pub(crate) fn entries(&self, start: u64, end: u64, bytes: usize) -> io::Result<Vec<LogEntry>> {
         self.read_entries(start, end, bytes).inspect_err(|error| {
-            self.group().tell_failure(Failure {
-                cause: Cause::of_io(error),
-                why: format!(
+            self.group_commit().report_failure(FatalError {
+                cause: FailureCause::from_io_error(error),
+                reason: format!(
                     "the log in {} could not be read from index {start}: {error}; when the node next starts, it \
                      reports the affected file and byte offset",
-                    self.read().config().wal.dir
+                    self.read_lock().config().wal.dir
                 ),
             });
         })
@@ -254,17 +260,17 @@ impl LogStore {
         if start >= end {
             return Ok(Vec::new());
         }
-        let mut taken = 0;
+        let mut bytes_read = 0;
         let mut entries = Vec::new();
         let mut next = start;
         while next < end {
             // Release the lock between records, so that a writer waits for at most one disk read.
-            let found = self.read().read(next, end).next();
+            let found = self.read_lock().read(next, end).next();
             let Some(found) = found else { break };
             let (IdRecord(id), payload) = found?;
             next = id.index + 1;
-            taken += payload.body_bytes();
-            if taken > bytes && !entries.is_empty() {
+            bytes_read += payload.body_bytes();
+            if bytes_read > bytes && !entries.is_empty() {
                 break;
             }
             entries.push(payload.into_entry(id)?);
@@ -273,10 +279,10 @@ impl LogStore {
     }
 }
 
-impl Drop for Owner {
+impl Drop for FlushThreadGuard {
     fn drop(&mut self) {
         // The send fails only if the thread has panicked, in which case there is nothing to stop.
-        self.tasks.send(Task::Stop).ok();
+        self.tasks.send(FlushTask::Stop).ok();
         let thread = self
             .thread
             .get_mut()
@@ -289,50 +295,50 @@ impl Drop for Owner {
     }
 }
 
-impl Shared {
-    fn write(&self) -> RwLockWriteGuard<'_, RaftLog<LogTypes>> {
+impl SharedLog {
+    fn write_lock(&self) -> RwLockWriteGuard<'_, RaftLog<LogTypes>> {
         self.log.write().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Runs the log's background thread, which starts queued flushes and syncs the watermark.
-    fn serve(&self, tasks: &Receiver<Task>, sync_every: Duration) {
+    fn run_flush_thread(&self, tasks: &Receiver<FlushTask>, sync_every: Duration) {
         let mut next_sync = Instant::now() + sync_every;
         loop {
             match tasks.recv_timeout(next_sync.saturating_duration_since(Instant::now())) {
-                Ok(Task::Flush) => {
-                    if let Err(error) = self.group.flush_next(&mut self.write()) {
-                        self.group.refused(&error);
+                Ok(FlushTask::Flush) => {
+                    if let Err(error) = self.group.flush_next(&mut self.write_lock()) {
+                        self.group.record_error(&error);
                     }
                 }
-                Ok(Task::SyncMark) => next_sync = Instant::now(),
+                Ok(FlushTask::SyncWatermark) => next_sync = Instant::now(),
                 Err(RecvTimeoutError::Timeout) => {}
-                Ok(Task::Stop) | Err(RecvTimeoutError::Disconnected) => break,
+                Ok(FlushTask::Stop) | Err(RecvTimeoutError::Disconnected) => break,
             }
             // After every task, and not only on a timeout, check whether the watermark is due to be synced. Under load,
             // the next task always arrives before the timeout.
             if next_sync <= Instant::now() {
                 // Skip the sync if the log has failed, because disk errors are never retried.
-                if self.group.check().is_ok() {
-                    self.group.sync_mark();
+                if self.group.check_not_failed().is_ok() {
+                    self.group.sync_watermark();
                 }
                 next_sync = Instant::now() + sync_every;
             }
         }
-        let mut log = self.write();
+        let mut log = self.write_lock();
         // Skip the final flush if the log has failed, because disk errors are never retried.
-        if self.group.check().is_err() {
+        if self.group.check_not_failed().is_err() {
             return;
         }
-        if let Err(error) = self.group.flush_last(&mut log) {
+        if let Err(error) = self.group.flush_on_close(&mut log) {
             tracing::error!(%error, "the log could not be flushed when it was closed");
             return;
         }
-        self.group.sync_mark();
+        self.group.sync_watermark();
     }
 }
 
 /// Returns the end offset of a written record, measured from the start of the whole log.
-fn end_of(written: &Segment) -> u64 {
+fn end_offset(written: &Segment) -> u64 {
     written.offset + written.size
 }
 
@@ -340,7 +346,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
-        let log = self.read();
+        let log = self.read_lock();
         Ok(LogState {
             last_purged_log_id: log.log_state().purged().map(|id| id.0),
             last_log_id: log.log_state().last().map(|id| id.0),
@@ -352,11 +358,11 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        let (asked, flushed) = oneshot::channel();
-        self.write(|log| {
+        let (sender, flushed) = oneshot::channel();
+        self.with_write_lock(|log| {
             let written = log.save_vote(VoteRecord(*vote))?;
-            self.group().ends_at(end_of(&written));
-            self.group().flush(log, Waiter::Vote(*vote, asked))
+            self.group_commit().set_end_offset(end_offset(&written));
+            self.group_commit().flush(log, FlushWaiter::Vote(*vote, sender))
         })?;
         flushed
             .await
@@ -367,7 +373,7 @@ impl RaftLogStorage<TypeConfig> for LogStore {
         let Some(committed) = committed.map(IdRecord) else {
             return Ok(());
         };
-        self.write(|log| {
+        self.with_write_lock(|log| {
             let state = log.log_state();
             // While a snapshot is being installed, the commit index may be beyond the end of the log. Such an index
             // does not need to be saved.
@@ -375,13 +381,13 @@ impl RaftLogStorage<TypeConfig> for LogStore {
                 return Ok(());
             }
             let written = log.commit(committed)?;
-            self.group().ends_at(end_of(&written));
-            self.group().write(log)
+            self.group_commit().set_end_offset(end_offset(&written));
+            self.group_commit().write(log)
         })
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
-        Ok(self.read().log_state().committed().map(|id| id.0))
+        Ok(self.read_lock().log_state().committed().map(|id| id.0))
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
@@ -391,20 +397,20 @@ impl RaftLogStorage<TypeConfig> for LogStore {
     {
         let records = entries
             .into_iter()
-            .map(|entry| (IdRecord(entry.log_id), PayloadRecord::of(entry.payload)));
-        self.write(|log| {
+            .map(|entry| (IdRecord(entry.log_id), PayloadRecord::from_payload(entry.payload)));
+        self.with_write_lock(|log| {
             let written = log.append(records)?;
-            self.group().ends_at(end_of(&written));
-            self.group().flush(log, Waiter::Append(callback))
+            self.group_commit().set_end_offset(end_offset(&written));
+            self.group_commit().flush(log, FlushWaiter::Append(callback))
         })
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        self.write(|log| self.cut(log, last))
+        self.with_write_lock(|log| self.truncate_locked(log, last))
     }
 
-    async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        self.write(|log| self.remove(log, upto))
+    async fn purge(&mut self, up_to: LogId) -> io::Result<()> {
+        self.with_write_lock(|log| self.purge_locked(log, up_to))
     }
 }
 

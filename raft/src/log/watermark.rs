@@ -11,10 +11,10 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::error::fitting;
-use crate::log::origin::{Origin, Stranger};
-use crate::log::seal::Sealed;
-use crate::log::watermark::slot::{SLOT_BYTES, Slot, Unreadable};
+use crate::error::version_advice;
+use crate::log::origin::{LogOrigin, OriginMismatch};
+use crate::log::seal::ChunkChecksum;
+use crate::log::watermark::slot::{SLOT_BYTES, SlotError, WatermarkSlot};
 use crate::types::{LogId, Vote};
 
 mod slot;
@@ -26,22 +26,22 @@ const FILE_BYTES: usize = 4096 + SLOT_BYTES;
 
 /// The position up to which the log is known to have been synced.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Mark {
+pub(crate) struct SyncedPosition {
     /// The last entry.
     pub(crate) log: Option<LogId>,
     /// The last vote.
     pub(crate) vote: Option<Vote>,
     /// The synced range and checksum of the newest file.
-    pub(crate) sealed: Sealed,
+    pub(crate) sealed: ChunkChecksum,
 }
 
 /// The watermark could not be read or written.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum WatermarkError {
     /// An I/O operation failed.
-    #[error("failed to {what} the log's watermark {path}")]
+    #[error("failed to {operation} the log's watermark {path}")]
     Io {
-        what: &'static str,
+        operation: &'static str,
         path: PathBuf,
         #[source]
         source: io::Error,
@@ -50,11 +50,11 @@ pub(crate) enum WatermarkError {
     #[error("the log's watermark {path} is damaged at byte {offset}")]
     Damaged { path: PathBuf, offset: u64 },
     /// The file was written by an incompatible version of this program.
-    #[error("the log's watermark {path} {}", fitting(*.version, slot::VERSION))]
+    #[error("the log's watermark {path} {}", version_advice(*.version, slot::VERSION))]
     Version { path: PathBuf, version: u8 },
     /// The file belongs to another data directory, or was written during the wrong run of the node.
-    #[error("the log's watermark {path} {stranger}")]
-    Foreign { path: PathBuf, stranger: Stranger },
+    #[error("the log's watermark {path} {mismatch}")]
+    Foreign { path: PathBuf, mismatch: OriginMismatch },
 }
 
 /// The open watermark file, which records how far the log has been synced.
@@ -63,78 +63,78 @@ pub(crate) struct Watermark {
     file: File,
     path: PathBuf,
     origin: u64,
-    inner: Mutex<Inner>,
+    inner: Mutex<WatermarkState>,
 }
 
 #[derive(Debug)]
-struct Inner {
+struct WatermarkState {
     /// The sequence number of the last written slot.
     sequence: u64,
-    mark: Mark,
+    mark: SyncedPosition,
     /// Incremented whenever the watermark is lowered for a truncation, so that a flush that began before the truncation
     /// cannot raise the watermark again.
-    era: u64,
+    generation: u64,
     /// The sequence number of the last synced slot.
     synced: u64,
 }
 
 impl Watermark {
     /// Creates the file for an empty log. The caller must sync the directory.
-    pub(crate) fn create(path: &Path, origin: &Origin) -> Result<(), WatermarkError> {
+    pub(crate) fn create(path: &Path, origin: &LogOrigin) -> Result<(), WatermarkError> {
         let write = || {
             let file = OpenOptions::new()
                 .write(true)
                 .create(true)
                 .truncate(true)
                 .open(path)?;
-            let first = Slot {
+            let first = WatermarkSlot {
                 sequence: 1,
-                origin: origin.mark(),
-                mark: Mark::default(),
+                origin: origin.file_stamp(),
+                mark: SyncedPosition::default(),
             };
             file.write_all_at(&first.encode(), SLOT_OFFSETS[1])?;
             file.sync_all()
         };
         write().map_err(|source| WatermarkError::Io {
-            what: "create",
+            operation: "create",
             path: path.to_path_buf(),
             source,
         })
     }
 
     /// Opens the watermark file, validates every byte, and reads the position up to which the log was synced.
-    pub(crate) fn open(path: &Path, origin: &Origin) -> Result<Self, WatermarkError> {
+    pub(crate) fn open(path: &Path, origin: &LogOrigin) -> Result<Self, WatermarkError> {
         let read = || {
             let file = OpenOptions::new().read(true).write(true).open(path)?;
             Ok::<_, io::Error>((file, std::fs::read(path)?))
         };
         let (file, bytes) = read().map_err(|source| WatermarkError::Io {
-            what: "open",
+            operation: "open",
             path: path.to_path_buf(),
             source,
         })?;
-        let newest = newest(path, &bytes)?;
+        let newest = read_newest_slot(path, &bytes)?;
         origin
-            .check(newest.origin)
-            .map_err(|stranger| WatermarkError::Foreign {
+            .check_file_stamp(newest.origin)
+            .map_err(|mismatch| WatermarkError::Foreign {
                 path: path.to_path_buf(),
-                stranger,
+                mismatch,
             })?;
         Ok(Self {
             file,
             path: path.to_path_buf(),
-            origin: origin.mark(),
-            inner: Mutex::new(Inner {
+            origin: origin.file_stamp(),
+            inner: Mutex::new(WatermarkState {
                 sequence: newest.sequence,
                 mark: newest.mark,
-                era: 0,
+                generation: 0,
                 synced: newest.sequence,
             }),
         })
     }
 
     /// Records in the file that it belongs to the current run of the node, and syncs the file.
-    pub(crate) fn begin(&self) -> Result<(), WatermarkError> {
+    pub(crate) fn record_boot(&self) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         let mark = inner.mark;
         self.write(&mut inner, mark)?;
@@ -142,27 +142,32 @@ impl Watermark {
     }
 
     /// Returns the position up to which the log is known to be synced.
-    pub(crate) fn mark(&self) -> Mark {
+    pub(crate) fn position(&self) -> SyncedPosition {
         self.lock().mark
     }
 
     /// Returns how many times `lower` has been called. A flush reads this before it begins, and passes it to `raise`.
-    pub(crate) fn era(&self) -> u64 {
-        self.lock().era
+    pub(crate) fn generation(&self) -> u64 {
+        self.lock().generation
     }
 
-    /// Advances the watermark after a flush. `era` is the value of `era()` when the flush began. Does not sync the
+    /// Advances the watermark after a flush. `generation` is the value of `generation()` when the flush began. Does not sync the
     /// file.
-    pub(crate) fn raise(&self, era: u64, log: Option<LogId>, sealed: Sealed) -> Result<(), WatermarkError> {
+    pub(crate) fn raise(
+        &self,
+        generation: u64,
+        log: Option<LogId>,
+        sealed: ChunkChecksum,
+    ) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
         // If the log was truncated during the flush, the entry whose ID is `log` may be gone, so do not record it. The
         // checksum in `sealed` is still valid, because a truncation removes no bytes from the files.
-        let log = if inner.era == era {
+        let log = if inner.generation == generation {
             inner.mark.log.max(log)
         } else {
             inner.mark.log
         };
-        let mark = Mark {
+        let mark = SyncedPosition {
             log,
             sealed,
             ..inner.mark
@@ -175,9 +180,9 @@ impl Watermark {
 
     /// Records a vote that has been synced to the log, and syncs the watermark immediately, because a node that forgot
     /// its vote could vote twice. Votes are rare, so the sync costs little.
-    pub(crate) fn raise_vote(&self, vote: Vote) -> Result<(), WatermarkError> {
+    pub(crate) fn record_vote(&self, vote: Vote) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
-        let mark = Mark {
+        let mark = SyncedPosition {
             vote: Some(vote),
             ..inner.mark
         };
@@ -188,11 +193,11 @@ impl Watermark {
     /// Lowers the watermark to the entry `log` and syncs the file. Call this before truncating the entries after `log`.
     pub(crate) fn lower(&self, log: Option<LogId>) -> Result<(), WatermarkError> {
         let mut inner = self.lock();
-        inner.era += 1;
+        inner.generation += 1;
         if inner.mark.log <= log {
             return Ok(());
         }
-        let mark = Mark { log, ..inner.mark };
+        let mark = SyncedPosition { log, ..inner.mark };
         self.write(&mut inner, mark)?;
         self.sync_locked(&mut inner)
     }
@@ -204,55 +209,55 @@ impl Watermark {
 
     /// Returns the sequence number of the last synced slot.
     #[cfg(test)]
-    pub(crate) fn synced(&self) -> u64 {
+    pub(crate) fn synced_sequence(&self) -> u64 {
         self.lock().synced
     }
 
-    fn write(&self, inner: &mut Inner, mark: Mark) -> Result<(), WatermarkError> {
+    fn write(&self, inner: &mut WatermarkState, mark: SyncedPosition) -> Result<(), WatermarkError> {
         let sequence = inner.sequence + 1;
-        let slot = Slot {
+        let slot = WatermarkSlot {
             sequence,
             origin: self.origin,
             mark,
         };
         self.file
-            .write_all_at(&slot.encode(), SLOT_OFFSETS[place_of(sequence)])
-            .map_err(|source| self.failed("write", source))?;
+            .write_all_at(&slot.encode(), SLOT_OFFSETS[slot_index(sequence)])
+            .map_err(|source| self.io_error("write", source))?;
         inner.sequence = sequence;
         inner.mark = mark;
         Ok(())
     }
 
-    fn sync_locked(&self, inner: &mut Inner) -> Result<(), WatermarkError> {
+    fn sync_locked(&self, inner: &mut WatermarkState) -> Result<(), WatermarkError> {
         if inner.synced < inner.sequence {
             self.file
                 .sync_data()
-                .map_err(|source| self.failed("sync", source))?;
+                .map_err(|source| self.io_error("sync", source))?;
             inner.synced = inner.sequence;
         }
         Ok(())
     }
 
-    fn failed(&self, what: &'static str, source: io::Error) -> WatermarkError {
+    fn io_error(&self, operation: &'static str, source: io::Error) -> WatermarkError {
         WatermarkError::Io {
-            what,
+            operation,
             path: self.path.clone(),
             source,
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Inner> {
+    fn lock(&self) -> MutexGuard<'_, WatermarkState> {
         self.inner.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Returns which of the watermark file's two slots is used for the write with this sequence number.
-fn place_of(sequence: u64) -> usize {
+fn slot_index(sequence: u64) -> usize {
     usize::from(sequence % 2 == 1)
 }
 
 /// Validates the whole file and returns the last written slot.
-fn newest(path: &Path, bytes: &[u8]) -> Result<Slot, WatermarkError> {
+fn read_newest_slot(path: &Path, bytes: &[u8]) -> Result<WatermarkSlot, WatermarkError> {
     let damaged = |offset: usize| WatermarkError::Damaged {
         path: path.to_path_buf(),
         offset: offset as u64,
@@ -272,19 +277,19 @@ fn newest(path: &Path, bytes: &[u8]) -> Result<Slot, WatermarkError> {
     if let Some(at) = bytes[between].iter().position(|byte| *byte != 0) {
         return Err(damaged(SLOT_BYTES + at));
     }
-    let mut found: Option<Slot> = None;
-    for (place, offset) in [0, 4096].into_iter().enumerate() {
+    let mut found: Option<WatermarkSlot> = None;
+    for (index, offset) in [0, 4096].into_iter().enumerate() {
         let slot = bytes[offset..].first_chunk().ok_or_else(|| damaged(offset))?;
-        match Slot::decode(slot) {
+        match WatermarkSlot::decode(slot) {
             Ok(None) => {}
-            Ok(Some(slot)) if place_of(slot.sequence) != place => return Err(damaged(offset)),
+            Ok(Some(slot)) if slot_index(slot.sequence) != index => return Err(damaged(offset)),
             Ok(Some(slot)) => {
                 found = found
                     .filter(|other| other.sequence > slot.sequence)
                     .or(Some(slot));
             }
-            Err(Unreadable::Damaged) => return Err(damaged(offset)),
-            Err(Unreadable::Version(found)) => return Err(version(found)),
+            Err(SlotError::Damaged) => return Err(damaged(offset)),
+            Err(SlotError::Version(found)) => return Err(version(found)),
         }
     }
     found.ok_or_else(|| damaged(0))
@@ -295,21 +300,21 @@ mod tests {
     use super::*;
     use crate::types::LeaderId;
 
-    const ORIGIN: Origin = Origin {
+    const ORIGIN: LogOrigin = LogOrigin {
         directory: 40,
-        completed: 4,
-        begun: 5,
+        completed_boot: 4,
+        previous_boot: 5,
         now: 5,
     };
 
-    fn id(term: u64, index: u64) -> LogId {
+    fn log_id_at(term: u64, index: u64) -> LogId {
         LogId {
             leader_id: LeaderId { term, node_id: 1 },
             index,
         }
     }
 
-    fn fresh() -> (tempfile::TempDir, PathBuf) {
+    fn create_watermark_file() -> (tempfile::TempDir, PathBuf) {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("watermark");
         Watermark::create(&path, &ORIGIN).unwrap();
@@ -317,78 +322,87 @@ mod tests {
     }
 
     #[test]
-    fn what_was_written_last_is_read_back() {
-        let (_dir, path) = fresh();
+    fn reopen_reads_last_written_position() {
+        let (_dir, path) = create_watermark_file();
         let mark = Watermark::open(&path, &ORIGIN).unwrap();
-        assert_eq!(mark.mark(), Mark::default());
+        assert_eq!(mark.position(), SyncedPosition::default());
 
         let vote = Vote {
             leader_id: LeaderId { term: 2, node_id: 3 },
             committed: true,
         };
-        mark.raise(0, Some(id(1, 7)), Sealed::default()).unwrap();
-        mark.raise_vote(vote).unwrap();
-        let sealed = Sealed {
+        mark.raise(0, Some(log_id_at(1, 7)), ChunkChecksum::default())
+            .unwrap();
+        mark.record_vote(vote).unwrap();
+        let sealed = ChunkChecksum {
             chunk: 5,
             upto: 77,
             sum: 9,
         };
-        mark.raise(0, Some(id(2, 8)), sealed).unwrap();
+        mark.raise(0, Some(log_id_at(2, 8)), sealed).unwrap();
 
-        let expected = Mark {
-            log: Some(id(2, 8)),
+        let expected = SyncedPosition {
+            log: Some(log_id_at(2, 8)),
             vote: Some(vote),
             sealed,
         };
-        assert_eq!(Watermark::open(&path, &ORIGIN).unwrap().mark(), expected);
+        assert_eq!(Watermark::open(&path, &ORIGIN).unwrap().position(), expected);
     }
 
     #[test]
-    fn every_flipped_bit_is_found_and_so_is_every_cut() {
-        let (_dir, path) = fresh();
+    fn detects_every_bit_flip_and_truncation() {
+        let (_dir, path) = create_watermark_file();
         let mark = Watermark::open(&path, &ORIGIN).unwrap();
-        mark.raise(0, Some(id(1, 7)), Sealed::default()).unwrap();
-        mark.raise(0, Some(id(1, 8)), Sealed::default()).unwrap();
-        let whole = std::fs::read(&path).unwrap();
+        mark.raise(0, Some(log_id_at(1, 7)), ChunkChecksum::default())
+            .unwrap();
+        mark.raise(0, Some(log_id_at(1, 8)), ChunkChecksum::default())
+            .unwrap();
+        let original = std::fs::read(&path).unwrap();
 
-        for bit in 0..whole.len() * 8 {
-            let mut flipped = whole.clone();
+        for bit in 0..original.len() * 8 {
+            let mut flipped = original.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
-            assert!(newest(&path, &flipped).is_err(), "bit {bit}");
+            assert!(read_newest_slot(&path, &flipped).is_err(), "bit {bit}");
         }
-        for length in 0..whole.len() {
-            let refused = newest(&path, &whole[..length]);
-            assert!(matches!(refused, Err(WatermarkError::Damaged { .. })), "{length}");
+        for length in 0..original.len() {
+            let rejected = read_newest_slot(&path, &original[..length]);
+            assert!(
+                matches!(rejected, Err(WatermarkError::Damaged { .. })),
+                "{length}"
+            );
         }
-        assert_eq!(newest(&path, &whole).unwrap().mark.log, Some(id(1, 8)));
-    }
-
-    #[test]
-    fn another_directorys_is_refused() {
-        let (_dir, path) = fresh();
-
-        let refused = Watermark::open(&path, &Origin::fixed(1 << 40)).unwrap_err();
-
-        assert!(
-            refused.to_string().contains("a different data directory"),
-            "{refused}"
+        assert_eq!(
+            read_newest_slot(&path, &original).unwrap().mark.log,
+            Some(log_id_at(1, 8))
         );
     }
 
     #[test]
-    fn a_copy_from_before_the_last_start_is_refused() {
-        let (_dir, path) = fresh();
+    fn rejects_watermark_from_other_directory() {
+        let (_dir, path) = create_watermark_file();
+
+        let rejected = Watermark::open(&path, &LogOrigin::never_restarted(1 << 40)).unwrap_err();
+
+        assert!(
+            rejected.to_string().contains("a different data directory"),
+            "{rejected}"
+        );
+    }
+
+    #[test]
+    fn rejects_watermark_from_earlier_boot() {
+        let (_dir, path) = create_watermark_file();
         let copy = std::fs::read(&path).unwrap();
-        let next = Origin {
-            completed: 5,
-            begun: 5,
+        let next = LogOrigin {
+            completed_boot: 5,
+            previous_boot: 5,
             now: 6,
             ..ORIGIN
         };
-        Watermark::open(&path, &next).unwrap().begin().unwrap();
-        let after = Origin {
-            completed: 6,
-            begun: 6,
+        Watermark::open(&path, &next).unwrap().record_boot().unwrap();
+        let after = LogOrigin {
+            completed_boot: 6,
+            previous_boot: 6,
             now: 7,
             ..ORIGIN
         };
@@ -396,22 +410,25 @@ mod tests {
 
         std::fs::write(&path, copy).unwrap();
 
-        let refused = Watermark::open(&path, &after).unwrap_err();
-        assert!(refused.to_string().contains("older copy"), "{refused}");
+        let rejected = Watermark::open(&path, &after).unwrap_err();
+        assert!(rejected.to_string().contains("older copy"), "{rejected}");
     }
 
     #[test]
-    fn a_flush_that_began_before_a_lowering_does_not_raise_it_again() {
-        let (_dir, path) = fresh();
+    fn stale_flush_cannot_raise_lowered_watermark() {
+        let (_dir, path) = create_watermark_file();
         let mark = Watermark::open(&path, &ORIGIN).unwrap();
-        mark.raise(0, Some(id(1, 9)), Sealed::default()).unwrap();
-        let before = mark.era();
+        mark.raise(0, Some(log_id_at(1, 9)), ChunkChecksum::default())
+            .unwrap();
+        let before = mark.generation();
 
-        mark.lower(Some(id(1, 5))).unwrap();
-        mark.raise(before, Some(id(1, 10)), Sealed::default()).unwrap();
+        mark.lower(Some(log_id_at(1, 5))).unwrap();
+        mark.raise(before, Some(log_id_at(1, 10)), ChunkChecksum::default())
+            .unwrap();
 
-        assert_eq!(mark.mark().log, Some(id(1, 5)));
-        mark.raise(mark.era(), Some(id(2, 6)), Sealed::default()).unwrap();
-        assert_eq!(mark.mark().log, Some(id(2, 6)));
+        assert_eq!(mark.position().log, Some(log_id_at(1, 5)));
+        mark.raise(mark.generation(), Some(log_id_at(2, 6)), ChunkChecksum::default())
+            .unwrap();
+        assert_eq!(mark.position().log, Some(log_id_at(2, 6)));
     }
 }

@@ -17,49 +17,49 @@ use pushrail_model::ids::{BootId, NodeId};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 use tonic::{Code, Status};
 
-use crate::error::{InitError, Unfit};
+use crate::error::{IneligibleMember, InitError};
 use crate::local::DataDir;
 use crate::membership;
 use crate::membership::bootstrap::error::MemberError;
-use crate::peer::connections::{Peers, Purpose};
+use crate::peer::connections::{ConnectionPurpose, PeerRegistry};
 use crate::state::machine::Raft;
 use crate::types::NodeAddresses;
 use crate::wire::{self, proto};
 
 /// The total time that members have to respond. It is long enough for nodes that have only just started.
-const ASK: Duration = Duration::from_millis(1_500);
+const TOTAL_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The timeout for one request.
-const ANSWER: Duration = Duration::from_millis(700);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(700);
 /// The delay before a failed request is retried.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 /// After a node agrees to form a cluster, it refuses to form a different one for this long.
-const PROMISE: Duration = Duration::from_secs(10);
+const PROMISE_TTL: Duration = Duration::from_secs(10);
 /// How long a node waits for the leader to contact it, after other members report that they have formed the cluster.
-const HEAR: Duration = Duration::from_secs(2);
+const LEADER_CONTACT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The IDs and addresses of the members of a new cluster.
-pub(crate) type Members = BTreeMap<NodeId, NodeAddresses>;
+pub(crate) type InitialMembers = BTreeMap<NodeId, NodeAddresses>;
 
 /// Handles this node's part in forming a cluster.
 pub(crate) struct Bootstrapper {
-    peers: Arc<Peers>,
+    peers: Arc<PeerRegistry>,
     raft: Raft,
     dir: Arc<Mutex<Option<DataDir>>>,
     // The members of the cluster that this node agreed to form, and when it agreed.
-    promised: Mutex<Option<(Members, Instant)>>,
+    promised: Mutex<Option<(InitialMembers, Instant)>>,
 }
 
 /// Another process that runs under this node's id.
-pub(crate) struct Duplicate {
+pub(crate) struct DuplicateProcess {
     /// Whether the process has joined this cluster, and so acts as this node.
     pub(crate) is_member: bool,
     /// A description of where the process runs.
-    pub(crate) why: String,
+    pub(crate) reason: String,
 }
 
 /// Whether a node already belongs to the requested cluster, according to its response to `Introduce`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Standing {
+enum BootstrapStatus {
     /// The node belongs to no cluster.
     Free,
     /// The node already belongs to a cluster with exactly these members.
@@ -67,7 +67,7 @@ enum Standing {
 }
 
 impl Bootstrapper {
-    pub(crate) fn new(peers: Arc<Peers>, raft: Raft, dir: Arc<Mutex<Option<DataDir>>>) -> Self {
+    pub(crate) fn new(peers: Arc<PeerRegistry>, raft: Raft, dir: Arc<Mutex<Option<DataDir>>>) -> Self {
         Self {
             peers,
             raft,
@@ -78,15 +78,15 @@ impl Bootstrapper {
 
     /// Returns the message with which this node identifies itself.
     pub(crate) fn introduction(&self) -> proto::Introduction {
-        let start = self.peers.start();
+        let start = self.peers.incarnation();
         proto::Introduction {
-            node: self.peers.me().0,
-            run: run(start.run),
+            node: self.peers.local_id().0,
+            run: encode_run_id(start.run),
             boot: start.boot.0,
             cluster: self.peers.cluster().map(|cluster| format!("{cluster:032x}")),
             members: membership::members(&self.raft)
                 .iter()
-                .map(|(node, addresses)| wire::member_to(node.0, addresses))
+                .map(|(node, addresses)| wire::member_to_proto(node.0, addresses))
                 .collect(),
             format: format::NEWEST,
         }
@@ -94,37 +94,39 @@ impl Bootstrapper {
 
     /// Returns the newest data format that all members support. A member that does not respond is assumed to run the
     /// first release.
-    pub(crate) async fn common_format(&self, members: &Members) -> u32 {
-        let until = Instant::now() + ASK;
-        let asked = members.iter().map(|(node, addresses)| async move {
-            if *node == self.peers.me() {
+    pub(crate) async fn common_format(&self, members: &InitialMembers) -> u32 {
+        let until = Instant::now() + TOTAL_TIMEOUT;
+        let requests = members.iter().map(|(node, addresses)| async move {
+            if *node == self.peers.local_id() {
                 return format::NEWEST;
             }
-            let found = self.introduced(*node, &addresses.peer, until).await;
+            let found = self
+                .request_introduction_with_retry(*node, &addresses.peer, until)
+                .await;
             found.map_or(format::FORMAT_V1, |found| found.format.max(format::FORMAT_V1))
         });
-        let formats = join_all(asked).await;
+        let formats = join_all(requests).await;
         formats.into_iter().fold(format::NEWEST, u32::min)
     }
 
     /// Agrees to form a cluster with these members, or returns the reason for refusing. Agreeing also gives this node
     /// the right to vote.
-    pub(crate) fn agree(&self, members: &Members) -> Result<(), MemberError> {
-        let present = membership::members(&self.raft);
-        if !present.is_empty() {
-            return Err(belongs(
+    pub(crate) fn agree_to_bootstrap(&self, members: &InitialMembers) -> Result<(), MemberError> {
+        let current = membership::members(&self.raft);
+        if !current.is_empty() {
+            return Err(already_member_message(
                 self.peers.cluster().map(|name| format!("{name:032x}")),
-                &present,
+                &current,
             ));
         }
         let now = Instant::now();
         let mut promised = self.promised.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((others, since)) = promised.as_ref()
             && others != members
-            && now < *since + PROMISE
+            && now < *since + PROMISE_TTL
         {
             return Err(MemberError::JoiningAnotherCluster {
-                retry_after: PROMISE,
+                retry_after: PROMISE_TTL,
                 members: others.keys().copied().collect(),
             });
         }
@@ -142,40 +144,40 @@ impl Bootstrapper {
     ///
     /// If this node already belongs to a cluster, this does nothing, and the Raft core later checks whether that
     /// cluster has the requested members.
-    pub(crate) async fn gather(&self, members: &Members) -> Result<(), InitError> {
-        if self.belongs() {
+    pub(crate) async fn collect_agreements(&self, members: &InitialMembers) -> Result<(), InitError> {
+        if self.is_cluster_member() {
             return Ok(());
         }
-        if !members.contains_key(&self.peers.me()) {
+        if !members.contains_key(&self.peers.local_id()) {
             return Err(InitError::Members(
                 "the node that received the request is not among the members".to_owned(),
             ));
         }
         if members.len() == 1 {
             // No peer connects to a sole member, so its address is not checked.
-            return self.agree(members).map_err(|error| {
+            return self.agree_to_bootstrap(members).map_err(|error| {
                 let address = String::new();
-                InitError::Unfit(vec![Unfit {
-                    node: self.peers.me(),
+                InitError::IneligibleMembers(vec![IneligibleMember {
+                    node: self.peers.local_id(),
                     address,
-                    why: error.to_string(),
+                    reason: error.to_string(),
                 }])
             });
         }
-        let until = Instant::now() + ASK;
-        let asked = self.of_each(members, |node, address| async move {
-            let introduction = self.introduced(node, address, until).await?;
-            self.judge(node, &introduction, members)
+        let until = Instant::now() + TOTAL_TIMEOUT;
+        let requests = self.call_each_member(members, |node, address| async move {
+            let introduction = self.request_introduction_with_retry(node, address, until).await?;
+            self.validate_introduction(node, &introduction, members)
         });
-        let standings = asked.await?;
-        if standings.contains(&Standing::Formed) {
-            return self.hear_from_the_cluster().await;
+        let statuses = requests.await?;
+        if statuses.contains(&BootstrapStatus::Formed) {
+            return self.wait_for_leader_contact().await;
         }
-        self.of_each(members, |node, address| async move {
-            if node == self.peers.me() {
-                return self.agree(members);
+        self.call_each_member(members, |node, address| async move {
+            if node == self.peers.local_id() {
+                return self.agree_to_bootstrap(members);
             }
-            self.ask_to_found(node, address, members)
+            self.request_bootstrap(node, address, members)
                 .await
                 .map_err(MemberError::Rejected)
         })
@@ -184,20 +186,25 @@ impl Bootstrapper {
     }
 
     /// Checks that `node` responds at this peer address and can join this cluster, which uses data format `format`.
-    pub(crate) async fn fits(&self, node: NodeId, address: &str, format: u32) -> Result<(), Unfit> {
-        let until = Instant::now() + ASK;
-        let found = self.introduced(node, address, until).await;
-        let judged = found.and_then(|found| {
+    pub(crate) async fn check_can_join(
+        &self,
+        node: NodeId,
+        address: &str,
+        format: u32,
+    ) -> Result<(), IneligibleMember> {
+        let until = Instant::now() + TOTAL_TIMEOUT;
+        let found = self.request_introduction_with_retry(node, address, until).await;
+        let checked = found.and_then(|found| {
             let ours = self.peers.cluster().map(|cluster| format!("{cluster:032x}"));
             if found.node != node.0 {
                 return Err(MemberError::WrongNode(NodeId(found.node)));
             }
             if found.cluster != ours && (found.cluster.is_some() || !found.members.is_empty()) {
-                let theirs: Vec<_> = found.members.into_iter().map(wire::member_from).collect();
+                let theirs: Vec<_> = found.members.into_iter().map(wire::member_from_proto).collect();
                 let theirs = theirs
                     .into_iter()
                     .map(|(node, addresses)| (NodeId(node), addresses));
-                return Err(belongs(found.cluster, &theirs.collect::<Vec<_>>()));
+                return Err(already_member_message(found.cluster, &theirs.collect::<Vec<_>>()));
             }
             if found.format.max(format::FORMAT_V1) < format {
                 return Err(MemberError::UnsupportedFormat {
@@ -207,19 +214,19 @@ impl Bootstrapper {
             }
             Ok(())
         });
-        judged.map_err(|error| Unfit {
+        checked.map_err(|error| IneligibleMember {
             node,
             address: address.to_owned(),
-            why: error.to_string(),
+            reason: error.to_string(),
         })
     }
 
     /// Checks that no other process with this node's ID is running at this node's address. An unreachable address is no
     /// evidence of such a process, so the check then passes.
-    pub(crate) async fn alone_at(&self, address: &str) -> Result<(), Duplicate> {
-        let me = self.peers.me();
-        match self.introduce(me, address).await {
-            Ok(other) if other.node != me.0 || self.is_of_another_cluster(&other) => {
+    pub(crate) async fn check_no_duplicate_process(&self, address: &str) -> Result<(), DuplicateProcess> {
+        let me = self.peers.local_id();
+        match self.request_introduction(me, address).await {
+            Ok(other) if other.node != me.0 || self.is_from_other_cluster(&other) => {
                 tracing::warn!(
                     address,
                     found = other.node,
@@ -227,9 +234,9 @@ impl Bootstrapper {
                 );
                 Ok(())
             }
-            Ok(other) if other.run != run(self.peers.start().run) => Err(Duplicate {
+            Ok(other) if other.run != encode_run_id(self.peers.incarnation().run) => Err(DuplicateProcess {
                 is_member: other.cluster.is_some(),
-                why: format!(
+                reason: format!(
                     "node {me} is already running at {address} (start number {} of its data directory)",
                     other.boot
                 ),
@@ -248,56 +255,56 @@ impl Bootstrapper {
         }
     }
 
-    fn belongs(&self) -> bool {
+    fn is_cluster_member(&self) -> bool {
         !membership::members(&self.raft).is_empty()
     }
 
     /// Sends a request to every member and reports all failures together.
-    async fn of_each<'a, T, F>(
+    async fn call_each_member<'a, T, F>(
         &'a self,
-        members: &'a Members,
-        leader_client: impl Fn(NodeId, &'a str) -> F,
+        members: &'a InitialMembers,
+        call: impl Fn(NodeId, &'a str) -> F,
     ) -> Result<Vec<T>, InitError>
     where
         F: Future<Output = Result<T, MemberError>>,
     {
-        let asked = members.iter().map(|(node, addresses)| {
-            let answer = leader_client(*node, &addresses.peer);
+        let requests = members.iter().map(|(node, addresses)| {
+            let response = call(*node, &addresses.peer);
             async move {
-                answer.await.map_err(|error| Unfit {
+                response.await.map_err(|error| IneligibleMember {
                     node: *node,
                     address: addresses.peer.clone(),
-                    why: error.to_string(),
+                    reason: error.to_string(),
                 })
             }
         });
-        let (mut answers, mut unfit) = (Vec::new(), Vec::new());
-        for answer in join_all(asked).await {
-            match answer {
-                Ok(answer) => answers.push(answer),
-                Err(why) => unfit.push(why),
+        let (mut responses, mut ineligible) = (Vec::new(), Vec::new());
+        for response in join_all(requests).await {
+            match response {
+                Ok(response) => responses.push(response),
+                Err(reason) => ineligible.push(reason),
             }
         }
-        if unfit.is_empty() {
-            Ok(answers)
+        if ineligible.is_empty() {
+            Ok(responses)
         } else {
-            Err(InitError::Unfit(unfit))
+            Err(InitError::IneligibleMembers(ineligible))
         }
     }
 
-    async fn introduced(
+    async fn request_introduction_with_retry(
         &self,
         node: NodeId,
         address: &str,
         until: Instant,
     ) -> Result<proto::Introduction, MemberError> {
         loop {
-            match self.introduce(node, address).await {
+            match self.request_introduction(node, address).await {
                 Ok(introduction) => return Ok(introduction),
                 Err(status) if status.code() == Code::Unimplemented => {
                     return Err(MemberError::NotPeerPort);
                 }
-                Err(_) if Instant::now() + PAUSE < until => sleep(PAUSE).await,
+                Err(_) if Instant::now() + RETRY_DELAY < until => sleep(RETRY_DELAY).await,
                 Err(status) => {
                     return Err(MemberError::Unreachable(status));
                 }
@@ -305,74 +312,79 @@ impl Bootstrapper {
         }
     }
 
-    async fn introduce(&self, node: NodeId, address: &str) -> Result<proto::Introduction, Status> {
-        let mut client = self.peers.client(node, address, Purpose::Batcher)?;
-        let asking = client.introduce(self.peers.request(node, proto::IntroduceRequest {}));
-        let found = in_time(asking).await?;
-        if found.node != node.0 || self.is_of_another_cluster(&found) {
-            self.peers.mark_misdirected(node, Purpose::Batcher);
+    async fn request_introduction(&self, node: NodeId, address: &str) -> Result<proto::Introduction, Status> {
+        let mut client = self.peers.client(node, address, ConnectionPurpose::Batcher)?;
+        let call = client.introduce(self.peers.build_request(node, proto::IntroduceRequest {}));
+        let found = call_with_timeout(call).await?;
+        if found.node != node.0 || self.is_from_other_cluster(&found) {
+            self.peers.mark_misdirected(node, ConnectionPurpose::Batcher);
         }
         Ok(found)
     }
 
-    fn is_of_another_cluster(&self, found: &proto::Introduction) -> bool {
+    fn is_from_other_cluster(&self, found: &proto::Introduction) -> bool {
         found.cluster.is_some()
             && found.cluster != self.peers.cluster().map(|cluster| format!("{cluster:032x}"))
     }
 
-    async fn ask_to_found(&self, node: NodeId, address: &str, members: &Members) -> Result<(), Status> {
-        let mut client = self.peers.client(node, address, Purpose::Batcher)?;
+    async fn request_bootstrap(
+        &self,
+        node: NodeId,
+        address: &str,
+        members: &InitialMembers,
+    ) -> Result<(), Status> {
+        let mut client = self.peers.client(node, address, ConnectionPurpose::Batcher)?;
         let members = members.iter();
         let request = proto::FoundRequest {
             members: members
-                .map(|(node, addresses)| wire::member_to(node.0, addresses))
+                .map(|(node, addresses)| wire::member_to_proto(node.0, addresses))
                 .collect(),
         };
-        let asking = client.found(self.peers.request(node, request));
-        in_time(asking).await.map(|proto::FoundResponse {}| ())
+        let call = client.found(self.peers.build_request(node, request));
+        call_with_timeout(call).await.map(|proto::FoundResponse {}| ())
     }
 
     /// Checks that the node that responded at a member's address has the expected ID and belongs to no other cluster.
-    fn judge(
+    fn validate_introduction(
         &self,
-        wanted: NodeId,
+        expected: NodeId,
         found: &proto::Introduction,
-        members: &Members,
-    ) -> Result<Standing, MemberError> {
-        if found.node != wanted.0 {
+        members: &InitialMembers,
+    ) -> Result<BootstrapStatus, MemberError> {
+        if found.node != expected.0 {
             return Err(MemberError::WrongNode(NodeId(found.node)));
         }
-        if wanted == self.peers.me() && found.run != run(self.peers.start().run) {
+        if expected == self.peers.local_id() && found.run != encode_run_id(self.peers.incarnation().run) {
             return Err(MemberError::DuplicateProcess {
                 boot: BootId(found.boot),
             });
         }
-        let theirs: Members = found
+        let theirs: InitialMembers = found
             .members
             .iter()
             .cloned()
-            .map(wire::member_from)
+            .map(wire::member_from_proto)
             .map(|(node, addresses)| (NodeId(node), addresses))
             .collect();
         if theirs.is_empty() && found.cluster.is_none() {
-            return Ok(Standing::Free);
+            return Ok(BootstrapStatus::Free);
         }
         if theirs == *members {
-            return Ok(Standing::Formed);
+            return Ok(BootstrapStatus::Formed);
         }
         let theirs: Vec<_> = theirs.into_iter().collect();
-        Err(belongs(found.cluster.clone(), &theirs))
+        Err(already_member_message(found.cluster.clone(), &theirs))
     }
 
     /// Waits until the leader of the cluster, which the other members have already formed, contacts this node.
-    async fn hear_from_the_cluster(&self) -> Result<(), InitError> {
-        let until = Instant::now() + HEAR;
-        let heard = async {
-            while !self.belongs() {
-                sleep(PAUSE).await;
+    async fn wait_for_leader_contact(&self) -> Result<(), InitError> {
+        let until = Instant::now() + LEADER_CONTACT_TIMEOUT;
+        let contacted = async {
+            while !self.is_cluster_member() {
+                sleep(RETRY_DELAY).await;
             }
         };
-        timeout_at(until, heard).await.map_err(|_| {
+        timeout_at(until, contacted).await.map_err(|_| {
             InitError::Unfinished(
                 "the other members created the cluster, but have not contacted this node yet".to_owned(),
             )
@@ -380,21 +392,23 @@ impl Bootstrapper {
     }
 }
 
-async fn in_time<T>(call: impl Future<Output = Result<tonic::Response<T>, Status>>) -> Result<T, Status> {
-    match timeout(ANSWER, call).await {
-        Ok(answer) => answer.map(tonic::Response::into_inner),
+async fn call_with_timeout<T>(
+    call: impl Future<Output = Result<tonic::Response<T>, Status>>,
+) -> Result<T, Status> {
+    match timeout(REQUEST_TIMEOUT, call).await {
+        Ok(response) => response.map(tonic::Response::into_inner),
         Err(_) => Err(Status::deadline_exceeded(format!(
             "no response within {} ms",
-            ANSWER.as_millis()
+            REQUEST_TIMEOUT.as_millis()
         ))),
     }
 }
 
-fn run(run: u128) -> Bytes {
+fn encode_run_id(run: u128) -> Bytes {
     Bytes::copy_from_slice(&run.to_be_bytes())
 }
 
-fn belongs(cluster: Option<String>, members: &[(NodeId, NodeAddresses)]) -> MemberError {
+fn already_member_message(cluster: Option<String>, members: &[(NodeId, NodeAddresses)]) -> MemberError {
     MemberError::AlreadyInCluster {
         cluster,
         members: members.iter().map(|(node, _)| *node).collect(),

@@ -7,48 +7,54 @@ use openraft::raft::{
 
 use crate::types::TypeConfig;
 use crate::wire::{
-    WireError, entry_from, entry_to, log_id_from, log_id_to, maybe_log_id_from, maybe_log_id_to, missing,
-    proto, vote_from, vote_to,
+    WireError, entry_from_proto, entry_to_proto, log_id_from_proto, log_id_to_proto, missing_field_error,
+    optional_log_id_from_proto, optional_log_id_to_proto, proto, vote_from_proto, vote_to_proto,
 };
 
 /// Converts an append request to protobuf. `sequence` is the sequence number of a heartbeat, or 0 for any other
 /// request.
-pub(crate) fn append_to(request: &AppendEntriesRequest<TypeConfig>, sequence: u64) -> proto::AppendRequest {
+pub(crate) fn append_request_to_proto(
+    request: &AppendEntriesRequest<TypeConfig>,
+    sequence: u64,
+) -> proto::AppendRequest {
     proto::AppendRequest {
-        vote: Some(vote_to(&request.vote)),
-        previous: maybe_log_id_to(request.prev_log_id.as_ref()),
-        entries: request.entries.iter().map(entry_to).collect(),
-        committed: maybe_log_id_to(request.leader_commit.as_ref()),
+        vote: Some(vote_to_proto(&request.vote)),
+        previous: optional_log_id_to_proto(request.prev_log_id.as_ref()),
+        entries: request.entries.iter().map(entry_to_proto).collect(),
+        committed: optional_log_id_to_proto(request.leader_commit.as_ref()),
         sequence,
         previous_sum: None,
     }
 }
 
 /// Converts an append request from protobuf.
-pub(crate) fn append_from(
+pub(crate) fn append_request_from_proto(
     request: proto::AppendRequest,
 ) -> Result<AppendEntriesRequest<TypeConfig>, WireError> {
     Ok(AppendEntriesRequest {
-        vote: vote_from(request.vote.ok_or(missing("append vote"))?),
-        prev_log_id: maybe_log_id_from(request.previous),
+        vote: vote_from_proto(request.vote.ok_or(missing_field_error("append vote"))?),
+        prev_log_id: optional_log_id_from_proto(request.previous),
         entries: request
             .entries
             .into_iter()
-            .map(entry_from)
+            .map(entry_from_proto)
             .collect::<Result<_, _>>()?,
-        leader_commit: maybe_log_id_from(request.committed),
+        leader_commit: optional_log_id_from_proto(request.committed),
     })
 }
 
 /// Converts an append result to protobuf.
-pub(crate) fn appended_to(result: &StreamAppendResult<TypeConfig>, sequence: u64) -> proto::AppendResponse {
+pub(crate) fn append_result_to_proto(
+    result: &StreamAppendResult<TypeConfig>,
+    sequence: u64,
+) -> proto::AppendResponse {
     use proto::append_response::Outcome;
     let outcome = match result {
         Ok(matched) => Outcome::Matched(proto::Matched {
-            log_id: maybe_log_id_to(matched.as_ref()),
+            log_id: optional_log_id_to_proto(matched.as_ref()),
         }),
-        Err(StreamAppendError::Conflict(id)) => Outcome::Conflict(log_id_to(id)),
-        Err(StreamAppendError::HigherVote(vote)) => Outcome::HigherVote(vote_to(vote)),
+        Err(StreamAppendError::Conflict(id)) => Outcome::Conflict(log_id_to_proto(id)),
+        Err(StreamAppendError::HigherVote(vote)) => Outcome::HigherVote(vote_to_proto(vote)),
     };
     proto::AppendResponse {
         sequence,
@@ -57,110 +63,118 @@ pub(crate) fn appended_to(result: &StreamAppendResult<TypeConfig>, sequence: u64
 }
 
 /// Converts an append result from protobuf.
-pub(crate) fn appended_from(
+pub(crate) fn append_result_from_proto(
     response: proto::AppendResponse,
 ) -> Result<StreamAppendResult<TypeConfig>, WireError> {
     use proto::append_response::Outcome;
-    Ok(match response.outcome.ok_or(missing("append outcome"))? {
-        Outcome::Matched(matched) => Ok(maybe_log_id_from(matched.log_id)),
-        Outcome::Conflict(id) => Err(StreamAppendError::Conflict(log_id_from(id))),
-        Outcome::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from(vote))),
-    })
+    Ok(
+        match response.outcome.ok_or(missing_field_error("append outcome"))? {
+            Outcome::Matched(matched) => Ok(optional_log_id_from_proto(matched.log_id)),
+            Outcome::Conflict(id) => Err(StreamAppendError::Conflict(log_id_from_proto(id))),
+            Outcome::HigherVote(vote) => Err(StreamAppendError::HigherVote(vote_from_proto(vote))),
+        },
+    )
 }
 
 /// Converts a vote request to protobuf.
-pub(crate) fn vote_request_to(request: &VoteRequest<TypeConfig>) -> proto::VoteRequest {
+pub(crate) fn vote_request_to_proto(request: &VoteRequest<TypeConfig>) -> proto::VoteRequest {
     proto::VoteRequest {
-        vote: Some(vote_to(&request.vote)),
-        last: maybe_log_id_to(request.last_log_id.as_ref()),
+        vote: Some(vote_to_proto(&request.vote)),
+        last: optional_log_id_to_proto(request.last_log_id.as_ref()),
         leadership_transfer: request.leadership_transfer,
     }
 }
 
 /// Converts a vote request from protobuf.
-pub(crate) fn vote_request_from(request: proto::VoteRequest) -> Result<VoteRequest<TypeConfig>, WireError> {
+pub(crate) fn vote_request_from_proto(
+    request: proto::VoteRequest,
+) -> Result<VoteRequest<TypeConfig>, WireError> {
     Ok(VoteRequest {
-        vote: vote_from(request.vote.ok_or(missing("vote request"))?),
-        last_log_id: maybe_log_id_from(request.last),
+        vote: vote_from_proto(request.vote.ok_or(missing_field_error("vote request"))?),
+        last_log_id: optional_log_id_from_proto(request.last),
         leadership_transfer: request.leadership_transfer,
     })
 }
 
 /// Converts a vote response to protobuf.
-pub(crate) fn vote_response_to(response: &VoteResponse<TypeConfig>) -> proto::VoteResponse {
+pub(crate) fn vote_response_to_proto(response: &VoteResponse<TypeConfig>) -> proto::VoteResponse {
     proto::VoteResponse {
-        vote: Some(vote_to(&response.vote)),
+        vote: Some(vote_to_proto(&response.vote)),
         granted: response.vote_granted,
-        last: maybe_log_id_to(response.last_log_id.as_ref()),
+        last: optional_log_id_to_proto(response.last_log_id.as_ref()),
     }
 }
 
 /// Converts a vote response from protobuf.
-pub(crate) fn vote_response_from(
+pub(crate) fn vote_response_from_proto(
     response: proto::VoteResponse,
 ) -> Result<VoteResponse<TypeConfig>, WireError> {
     Ok(VoteResponse {
-        vote: vote_from(response.vote.ok_or(missing("vote response"))?),
+        vote: vote_from_proto(response.vote.ok_or(missing_field_error("vote response"))?),
         vote_granted: response.granted,
-        last_log_id: maybe_log_id_from(response.last),
+        last_log_id: optional_log_id_from_proto(response.last),
     })
 }
 
 /// Converts a leadership transfer request to protobuf.
-pub(crate) fn transfer_to(request: &TransferLeaderRequest<TypeConfig>) -> proto::TransferLeaderRequest {
+pub(crate) fn transfer_request_to_proto(
+    request: &TransferLeaderRequest<TypeConfig>,
+) -> proto::TransferLeaderRequest {
     proto::TransferLeaderRequest {
-        from: Some(vote_to(request.from_leader())),
+        from: Some(vote_to_proto(request.from_leader())),
         to: *request.to_node_id(),
-        last: maybe_log_id_to(request.last_log_id()),
+        last: optional_log_id_to_proto(request.last_log_id()),
     }
 }
 
 /// Converts a leadership transfer request from protobuf.
-pub(crate) fn transfer_from(
+pub(crate) fn transfer_request_from_proto(
     request: proto::TransferLeaderRequest,
 ) -> Result<TransferLeaderRequest<TypeConfig>, WireError> {
     Ok(TransferLeaderRequest::new(
-        vote_from(request.from.ok_or(missing("transfer vote"))?),
+        vote_from_proto(request.from.ok_or(missing_field_error("transfer vote"))?),
         request.to,
-        maybe_log_id_from(request.last),
+        optional_log_id_from_proto(request.last),
     ))
 }
 
 /// Converts a leadership transfer response to protobuf.
-pub(crate) fn transferred_to(response: &TransferLeaderResponse<TypeConfig>) -> proto::TransferLeaderResponse {
+pub(crate) fn transfer_response_to_proto(
+    response: &TransferLeaderResponse<TypeConfig>,
+) -> proto::TransferLeaderResponse {
     use proto::transfer_leader_response::Refusal;
-    let refusal = match response {
+    let rejection = match response {
         Ok(()) => None,
         Err(TransferLeaderError::VoteChanged { expected, actual }) => {
             Some(Refusal::VoteChanged(proto::VoteChanged {
-                expected: Some(vote_to(expected)),
-                actual: Some(vote_to(actual)),
+                expected: Some(vote_to_proto(expected)),
+                actual: Some(vote_to_proto(actual)),
             }))
         }
         Err(TransferLeaderError::LogNotFlushed { expected, actual }) => {
             Some(Refusal::LogNotFlushed(proto::LogNotFlushed {
-                expected: maybe_log_id_to(expected.as_ref()),
-                actual: maybe_log_id_to(actual.as_ref()),
+                expected: optional_log_id_to_proto(expected.as_ref()),
+                actual: optional_log_id_to_proto(actual.as_ref()),
             }))
         }
     };
-    proto::TransferLeaderResponse { refusal }
+    proto::TransferLeaderResponse { refusal: rejection }
 }
 
 /// Converts a leadership transfer response from protobuf.
-pub(crate) fn transferred_from(
+pub(crate) fn transfer_response_from_proto(
     response: proto::TransferLeaderResponse,
 ) -> Result<TransferLeaderResponse<TypeConfig>, WireError> {
     use proto::transfer_leader_response::Refusal;
     Ok(match response.refusal {
         None => Ok(()),
         Some(Refusal::VoteChanged(votes)) => Err(TransferLeaderError::VoteChanged {
-            expected: vote_from(votes.expected.ok_or(missing("expected vote"))?),
-            actual: vote_from(votes.actual.ok_or(missing("actual vote"))?),
+            expected: vote_from_proto(votes.expected.ok_or(missing_field_error("expected vote"))?),
+            actual: vote_from_proto(votes.actual.ok_or(missing_field_error("actual vote"))?),
         }),
         Some(Refusal::LogNotFlushed(ids)) => Err(TransferLeaderError::LogNotFlushed {
-            expected: maybe_log_id_from(ids.expected),
-            actual: maybe_log_id_from(ids.actual),
+            expected: optional_log_id_from_proto(ids.expected),
+            actual: optional_log_id_from_proto(ids.actual),
         }),
     })
 }
@@ -171,7 +185,7 @@ mod tests {
     use crate::types::{LeaderId, LogId, Vote};
 
     #[test]
-    fn an_append_keeps_the_difference_between_nothing_and_index_zero() {
+    fn append_distinguishes_none_from_index_zero() {
         let first = LogId {
             leader_id: LeaderId { term: 7, node_id: 2 },
             index: 0,
@@ -183,17 +197,17 @@ mod tests {
             leader_commit: Some(first),
         };
 
-        let back = append_from(append_to(&request, 5)).unwrap();
+        let decoded = append_request_from_proto(append_request_to_proto(&request, 5)).unwrap();
 
-        assert_eq!(back.prev_log_id, None);
-        assert_eq!(back.leader_commit, Some(first));
-        assert_eq!(back.vote, request.vote);
+        assert_eq!(decoded.prev_log_id, None);
+        assert_eq!(decoded.leader_commit, Some(first));
+        assert_eq!(decoded.vote, request.vote);
     }
 
     #[test]
-    fn what_a_peer_leaves_out_is_an_error_and_not_a_panic() {
-        assert!(append_from(proto::AppendRequest::default()).is_err());
-        assert!(appended_from(proto::AppendResponse::default()).is_err());
-        assert!(vote_request_from(proto::VoteRequest::default()).is_err());
+    fn missing_fields_return_errors() {
+        assert!(append_request_from_proto(proto::AppendRequest::default()).is_err());
+        assert!(append_result_from_proto(proto::AppendResponse::default()).is_err());
+        assert!(vote_request_from_proto(proto::VoteRequest::default()).is_err());
     }
 }

@@ -25,10 +25,10 @@ const BACKOFF_MAX: Duration = Duration::from_secs(2);
 #[derive(Clone)]
 pub(crate) struct PeerChannel {
     channel: Channel,
-    health: Arc<Mutex<Health>>,
+    health: Arc<Mutex<ChannelHealth>>,
 }
 
-struct Health {
+struct ChannelHealth {
     created: Instant,
     backoff: Duration,
     misdirected: bool,
@@ -40,7 +40,7 @@ impl PeerChannel {
     }
 
     /// Wraps `channel` as the replacement for this connection, with the backoff doubled.
-    pub(crate) fn successor(&self, channel: Channel) -> Self {
+    pub(crate) fn new_replacement(&self, channel: Channel) -> Self {
         Self::with_backoff(channel, (self.health().backoff * 2).min(BACKOFF_MAX))
     }
 
@@ -56,7 +56,7 @@ impl PeerChannel {
     }
 
     fn with_backoff(channel: Channel, backoff: Duration) -> Self {
-        let health = Health {
+        let health = ChannelHealth {
             created: Instant::now(),
             backoff,
             misdirected: false,
@@ -67,7 +67,7 @@ impl PeerChannel {
         }
     }
 
-    fn inspect<B>(&self, response: &Response<B>) {
+    fn inspect_response<B>(&self, response: &Response<B>) {
         let mut health = self.health();
         health.misdirected = is_misdirected(response);
         if !health.misdirected {
@@ -75,7 +75,7 @@ impl PeerChannel {
         }
     }
 
-    fn health(&self) -> MutexGuard<'_, Health> {
+    fn health(&self) -> MutexGuard<'_, ChannelHealth> {
         self.health.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -91,7 +91,7 @@ impl Service<Request<Body>> for PeerChannel {
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
         let (response, this) = (self.channel.call(request), self.clone());
-        Box::pin(async move { response.await.inspect(|response| this.inspect(response)) })
+        Box::pin(async move { response.await.inspect(|response| this.inspect_response(response)) })
     }
 }
 
@@ -117,17 +117,17 @@ mod tests {
     use super::*;
     use crate::peer::reachability;
 
-    fn unused() -> Channel {
+    fn lazy_channel() -> Channel {
         Endpoint::from_static("http://127.0.0.1:1").connect_lazy()
     }
 
     #[test]
-    fn rejections_by_other_nodes_clusters_and_services_are_misdirected_responses() {
+    fn detects_responses_from_wrong_server() {
         let misdirected = |status: Status| is_misdirected(&status.into_http::<()>());
         let not_found = Response::builder().status(404).body(()).unwrap();
 
-        assert!(misdirected(reachability::refusal(7, 8)));
-        assert!(misdirected(tls::tls_required()));
+        assert!(misdirected(reachability::wrong_cluster_status(7, 8)));
+        assert!(misdirected(tls::tls_required_status()));
         assert!(misdirected(Status::failed_precondition("this is node 1")));
         assert!(misdirected(Status::unimplemented("")));
         assert!(is_misdirected(&not_found));
@@ -136,20 +136,20 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_backoff_doubles_up_to_its_limit_and_ends_with_a_good_response() {
+    async fn backoff_doubles_and_resets_on_success() {
         let is_replaced_after = |channel: &PeerChannel, millis| {
             let created = channel.health().created;
             channel.needs_replacing(created + Duration::from_millis(millis))
         };
-        let mut channel = PeerChannel::new(unused());
+        let mut channel = PeerChannel::new(lazy_channel());
         for millis in [100, 200, 400, 800, 1600, 2000, 2000] {
             channel.mark_misdirected();
             assert!(!is_replaced_after(&channel, millis - 1), "{millis}");
             assert!(is_replaced_after(&channel, millis), "{millis}");
-            channel = channel.successor(unused());
+            channel = channel.new_replacement(lazy_channel());
         }
 
-        channel.inspect(&Response::new(()));
+        channel.inspect_response(&Response::new(()));
 
         assert!(!is_replaced_after(&channel, 2000));
         channel.mark_misdirected();

@@ -12,7 +12,7 @@ use pushrail_model::ids::{BootId, NodeId};
 
 /// Identifies one process of a node, from its start until it exits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Start {
+pub(crate) struct NodeIncarnation {
     /// The boot number. It increases each time that the node starts with this data directory.
     pub(crate) boot: BootId,
     /// A random ID that is unique to the process, even among processes that run on copies of the directory.
@@ -33,41 +33,49 @@ pub(crate) struct DuplicateProcessError {
 
 /// Tracks the latest known process of each node, in order to reject messages from duplicate processes.
 #[derive(Debug)]
-pub(crate) struct Duplicates {
-    me: NodeId,
-    mine: Start,
-    heard: Mutex<BTreeMap<NodeId, Heard>>,
+pub(crate) struct DuplicateDetector {
+    local_id: NodeId,
+    local_incarnation: NodeIncarnation,
+    seen: Mutex<BTreeMap<NodeId, SeenIncarnation>>,
 }
 
 #[derive(Debug)]
-struct Heard {
-    latest: Start,
+struct SeenIncarnation {
+    latest: NodeIncarnation,
     // The process that was last rejected. It is stored so that each rejected process is logged only once.
-    refused: Option<Start>,
+    rejected: Option<NodeIncarnation>,
 }
 
-impl Duplicates {
-    pub(crate) fn new(me: NodeId, mine: Start) -> Self {
+impl DuplicateDetector {
+    pub(crate) fn new(local_id: NodeId, local_incarnation: NodeIncarnation) -> Self {
         Self {
-            me,
-            mine,
-            heard: Mutex::default(),
+            local_id,
+            local_incarnation,
+            seen: Mutex::default(),
         }
     }
 
     /// Checks whether to accept messages from `start`, a process of `node`. On failure, returns an error for
     /// the sender to log.
-    pub(crate) fn admit(&self, node: NodeId, start: Start) -> Result<(), DuplicateProcessError> {
-        let mut heard = self.heard.lock().unwrap_or_else(PoisonError::into_inner);
-        let first = if node == self.me { self.mine } else { start };
-        let known = heard.entry(node).or_insert(Heard {
+    pub(crate) fn check_incarnation(
+        &self,
+        node: NodeId,
+        start: NodeIncarnation,
+    ) -> Result<(), DuplicateProcessError> {
+        let mut seen = self.seen.lock().unwrap_or_else(PoisonError::into_inner);
+        let first = if node == self.local_id {
+            self.local_incarnation
+        } else {
+            start
+        };
+        let known = seen.entry(node).or_insert(SeenIncarnation {
             latest: first,
-            refused: None,
+            rejected: None,
         });
         if known.latest.run == start.run {
             return Ok(());
         }
-        if node != self.me && start.boot > known.latest.boot {
+        if node != self.local_id && start.boot > known.latest.boot {
             known.latest = start;
             return Ok(());
         }
@@ -76,7 +84,7 @@ impl Duplicates {
             latest: known.latest.boot,
             rejected: start.boot,
         };
-        if known.refused.replace(start) != Some(start) {
+        if known.rejected.replace(start) != Some(start) {
             tracing::error!(%node, why = error.to_string(), "rejected a second process with the same node id");
         }
         Err(error)
@@ -87,46 +95,63 @@ impl Duplicates {
 mod tests {
     use super::*;
 
-    const ME: NodeId = NodeId(1);
+    const LOCAL_ID: NodeId = NodeId(1);
 
-    fn start(boot: u64, run: u128) -> Start {
-        Start {
+    fn incarnation(boot: u64, run: u128) -> NodeIncarnation {
+        NodeIncarnation {
             boot: BootId(boot),
             run,
         }
     }
 
     #[test]
-    fn a_node_that_starts_anew_is_heard_and_its_earlier_start_no_more() {
-        let duplicates = Duplicates::new(ME, start(1, 1));
+    fn restart_supersedes_previous_incarnation() {
+        let duplicates = DuplicateDetector::new(LOCAL_ID, incarnation(1, 1));
 
-        for (said, admitted) in [
-            (start(5, 50), true),
-            (start(5, 50), true),
-            (start(6, 60), true),
-            (start(5, 50), false),
-            (start(6, 60), true),
+        for (sender, admitted) in [
+            (incarnation(5, 50), true),
+            (incarnation(5, 50), true),
+            (incarnation(6, 60), true),
+            (incarnation(5, 50), false),
+            (incarnation(6, 60), true),
         ] {
-            assert_eq!(duplicates.admit(NodeId(2), said).is_ok(), admitted, "{said:?}");
+            assert_eq!(
+                duplicates.check_incarnation(NodeId(2), sender).is_ok(),
+                admitted,
+                "{sender:?}"
+            );
         }
     }
 
     #[test]
-    fn a_copy_in_the_same_start_is_refused_and_the_first_goes_on() {
-        let duplicates = Duplicates::new(ME, start(1, 1));
-        duplicates.admit(NodeId(2), start(5, 50)).unwrap();
+    fn rejects_second_process_with_same_boot() {
+        let duplicates = DuplicateDetector::new(LOCAL_ID, incarnation(1, 1));
+        duplicates
+            .check_incarnation(NodeId(2), incarnation(5, 50))
+            .unwrap();
 
-        let refused = duplicates.admit(NodeId(2), start(5, 51)).unwrap_err().to_string();
+        let rejected = duplicates
+            .check_incarnation(NodeId(2), incarnation(5, 51))
+            .unwrap_err()
+            .to_string();
 
-        assert!(refused.contains("running as node 2"), "{refused}");
-        assert!(duplicates.admit(NodeId(2), start(5, 50)).is_ok());
+        assert!(rejected.contains("running as node 2"), "{rejected}");
+        assert!(
+            duplicates
+                .check_incarnation(NodeId(2), incarnation(5, 50))
+                .is_ok()
+        );
     }
 
     #[test]
-    fn nobody_else_speaks_as_this_node_in_whatever_start() {
-        let duplicates = Duplicates::new(ME, start(3, 30));
+    fn rejects_other_processes_with_own_node_id() {
+        let duplicates = DuplicateDetector::new(LOCAL_ID, incarnation(3, 30));
 
-        assert!(duplicates.admit(ME, start(4, 40)).is_err());
-        assert!(duplicates.admit(ME, start(3, 30)).is_ok());
+        assert!(
+            duplicates
+                .check_incarnation(LOCAL_ID, incarnation(4, 40))
+                .is_err()
+        );
+        assert!(duplicates.check_incarnation(LOCAL_ID, incarnation(3, 30)).is_ok());
     }
 }

@@ -17,11 +17,11 @@ use tonic::body::Body;
 use tonic::transport::server::TcpConnectInfo;
 use tower_service::Service as _;
 
-use super::request::LingeringBody;
+use super::request::DrainOnDropBody;
 use super::response::TrackedBody;
-use super::socket::Socket;
-use super::usage::{Client, Registration};
-use super::{Port, Server, WINDOW};
+use super::socket::ClientSocket;
+use super::usage::{ClientConnection, ConnectionGuard};
+use super::{PortKind, PortServer, WINDOW};
 use crate::tls::accept;
 
 /// The kernel closes a connection whose client accepts no data for this long.
@@ -39,7 +39,11 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const LAST_HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Serves a connection until it closes, misses a deadline or is evicted.
-pub(super) async fn serve(server: Arc<Server>, stream: TcpStream, registration: Registration) {
+pub(super) async fn serve_connection(
+    server: Arc<PortServer>,
+    stream: TcpStream,
+    registration: ConnectionGuard,
+) {
     let client = &registration.client;
     stream.set_nodelay(true).ok();
     set_tcp_user_timeout(&stream, UNACKNOWLEDGED_MILLIS_MAX).ok();
@@ -50,16 +54,16 @@ pub(super) async fn serve(server: Arc<Server>, stream: TcpStream, registration: 
     };
     tokio::select! {
         biased;
-        () = Box::pin(converse(&server, stream, client)) => {}
-        () = client.evicted() => {}
+        () = Box::pin(handshake_and_serve(&server, stream, client)) => {}
+        () = client.wait_for_eviction() => {}
         () = overdue => client.count_closed("timeout"),
     }
 }
 
-async fn converse(server: &Arc<Server>, stream: TcpStream, client: &Client) {
+async fn handshake_and_serve(server: &Arc<PortServer>, stream: TcpStream, client: &ClientConnection) {
     let handshake = async {
-        let connection = accept::admit(stream, server.tls.as_ref()).await?;
-        Socket::open(connection, client.clone(), server.stop.clone())
+        let connection = accept::accept_connection(stream, server.tls.as_ref()).await?;
+        ClientSocket::open(connection, client.clone(), server.stop.clone())
             .await
             .ok()
     };
@@ -73,12 +77,12 @@ async fn converse(server: &Arc<Server>, stream: TcpStream, client: &Client) {
     };
     let Some(socket) = socket else { return };
     let (shared, caller) = (Arc::clone(server), client.clone());
-    let service = service_fn(move |request| respond(Arc::clone(&shared), caller.clone(), request));
-    if server.port == Port::Http && !socket.is_http2() {
+    let service = service_fn(move |request| handle_request(Arc::clone(&shared), caller.clone(), request));
+    if server.port == PortKind::Http && !socket.is_http2() {
         let connection = http1::Builder::new()
             .max_buf_size(HEAD_BYTES_MAX)
             .serve_connection(TokioIo::new(socket), service);
-        return until_stopped(server, pin!(connection), |open| open.graceful_shutdown()).await;
+        return drive_until_stopped(server, pin!(connection), |open| open.graceful_shutdown()).await;
     }
     client.use_pings();
     let mut builder = http2::Builder::new(TokioExecutor::new());
@@ -87,19 +91,23 @@ async fn converse(server: &Arc<Server>, stream: TcpStream, client: &Client) {
         .keep_alive_interval(PING_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
         .max_concurrent_streams(STREAMS_MAX);
-    if server.port == Port::Peer {
+    if server.port == PortKind::Peer {
         builder
             .max_concurrent_streams(None)
             .initial_stream_window_size(WINDOW)
             .initial_connection_window_size(WINDOW);
     }
     let connection = builder.serve_connection(TokioIo::new(socket), service);
-    until_stopped(server, pin!(connection), |open| open.graceful_shutdown()).await;
+    drive_until_stopped(server, pin!(connection), |open| open.graceful_shutdown()).await;
 }
 
 /// Drives a connection, and shuts it down gracefully when the port stops. Connection errors are caused by the client
 /// and are not logged.
-async fn until_stopped<C: Future>(server: &Server, mut connection: Pin<&mut C>, shut_down: fn(Pin<&mut C>)) {
+async fn drive_until_stopped<C: Future>(
+    server: &PortServer,
+    mut connection: Pin<&mut C>,
+    shut_down: fn(Pin<&mut C>),
+) {
     tokio::select! {
         biased;
         _ = connection.as_mut() => return,
@@ -108,13 +116,13 @@ async fn until_stopped<C: Future>(server: &Server, mut connection: Pin<&mut C>, 
     connection.await;
 }
 
-async fn respond(
-    server: Arc<Server>,
-    client: Client,
+async fn handle_request(
+    server: Arc<PortServer>,
+    client: ClientConnection,
     mut request: Request<Incoming>,
 ) -> Result<Response<Body>, Infallible> {
     let mut routes = server.routes.clone();
-    if server.port == Port::Peer {
+    if server.port == PortKind::Peer {
         let response = routes.call(request).await?;
         // Treat the caller as a legitimate peer unless its call was rejected. The response headers contain
         // `grpc-status` if the call was rejected.
@@ -131,8 +139,8 @@ async fn respond(
     request.extensions_mut().insert(client.clone());
     // Only HTTP/2 requests on the HTTP port need their unread body drained. gRPC clients tolerate a stream reset after
     // the response, and an HTTP/1.1 connection is drained when it closes.
-    let response = match server.port == Port::Http && request.version() == Version::HTTP_2 {
-        true => routes.call(request.map(|body| LingeringBody::new(body, client))),
+    let response = match server.port == PortKind::Http && request.version() == Version::HTTP_2 {
+        true => routes.call(request.map(|body| DrainOnDropBody::new(body, client))),
         false => routes.call(request),
     };
     let (head, body) = response.await?.into_parts();

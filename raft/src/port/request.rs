@@ -11,16 +11,16 @@ use tokio::runtime::Handle;
 use tokio::time::timeout;
 
 use super::socket::LINGER_MAX;
-use super::usage::Client;
+use super::usage::ClientConnection;
 
-pub(super) struct LingeringBody {
+pub(super) struct DrainOnDropBody {
     /// The request body, or `None` once it has ended.
     inner: Option<Incoming>,
-    client: Client,
+    client: ClientConnection,
 }
 
-impl LingeringBody {
-    pub(super) fn new(inner: Incoming, client: Client) -> Self {
+impl DrainOnDropBody {
+    pub(super) fn new(inner: Incoming, client: ClientConnection) -> Self {
         Self {
             inner: Some(inner),
             client,
@@ -28,7 +28,7 @@ impl LingeringBody {
     }
 }
 
-impl Body for LingeringBody {
+impl Body for DrainOnDropBody {
     type Data = Bytes;
     type Error = hyper::Error;
 
@@ -57,7 +57,7 @@ impl Body for LingeringBody {
     }
 }
 
-impl Drop for LingeringBody {
+impl Drop for DrainOnDropBody {
     fn drop(&mut self) {
         if let Some(mut rest) = self.inner.take().filter(|rest| !rest.is_end_stream())
             && let Ok(runtime) = Handle::try_current()

@@ -10,28 +10,28 @@ use hyper::body::{Body as _, Frame, SizeHint};
 use tonic::Status;
 use tonic::body::Body;
 
-use super::usage::{Call, Unsent};
+use super::usage::{CallGuard, UnsentBytesGuard};
 
-type Polled = Option<Result<Frame<Bytes>, Status>>;
+type PolledFrame = Option<Result<Frame<Bytes>, Status>>;
 
 pub(super) struct TrackedBody {
     inner: Body,
     /// The body's first frame, if it was available immediately.
-    first: Option<Polled>,
-    call: Call,
+    first: Option<PolledFrame>,
+    call: CallGuard,
 }
 
 /// Response data that counts as unsent until the HTTP library drops it.
 struct TrackedData {
     data: Bytes,
-    _unsent: Unsent,
+    _unsent: UnsentBytesGuard,
 }
 
 impl TrackedBody {
     /// Wraps a response body and polls its first frame immediately, so that the frame is tracked as unsent. The HTTP/2
     /// library does not poll a body while the client's flow control window is closed, so a client that never reads
     /// would otherwise go unnoticed.
-    pub(super) async fn start(inner: Body, call: Call) -> Self {
+    pub(super) async fn start(inner: Body, call: CallGuard) -> Self {
         let mut body = Self {
             inner,
             first: None,
@@ -45,11 +45,11 @@ impl TrackedBody {
         body
     }
 
-    fn poll_inner(&mut self, cx: &mut Context<'_>) -> Poll<Polled> {
+    fn poll_inner(&mut self, cx: &mut Context<'_>) -> Poll<PolledFrame> {
         Pin::new(&mut self.inner).poll_frame(cx).map_ok(|frame| {
             frame.map_data(|data| {
                 Bytes::from_owner(TrackedData {
-                    _unsent: self.call.unsent(data.len()),
+                    _unsent: self.call.track_unsent(data.len()),
                     data,
                 })
             })
@@ -61,7 +61,7 @@ impl hyper::body::Body for TrackedBody {
     type Data = Bytes;
     type Error = Status;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Polled> {
+    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<PolledFrame> {
         match self.first.take() {
             Some(first) => Poll::Ready(first),
             None => self.poll_inner(cx),

@@ -10,20 +10,20 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, ReadBuf};
 use tokio::time::{Instant, Sleep, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::usage::Client;
-use crate::tls::connection::Connection;
+use super::usage::ClientConnection;
+use crate::tls::connection::MaybeTlsStream;
 
 /// The first bytes of every HTTP/2 connection.
-const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Before a socket is closed, incoming data is discarded until the client pauses for this long, or for at most
 /// `LINGER_MAX`. Closing a socket with unread data would reset it, and a client that is still uploading would lose the
 /// response that rejects its upload.
 const LINGER_PAUSE: Duration = Duration::from_millis(500);
 pub(super) const LINGER_MAX: Duration = Duration::from_secs(5);
 
-pub(super) struct Socket {
-    connection: Connection,
-    client: Client,
+pub(super) struct ClientSocket {
+    connection: MaybeTlsStream,
+    client: ClientConnection,
     /// The bytes that were read to detect the HTTP version and have not been passed on yet.
     start: Vec<u8>,
     is_http2: bool,
@@ -31,15 +31,15 @@ pub(super) struct Socket {
     lingering: Option<(Pin<Box<Sleep>>, Instant)>,
 }
 
-impl Socket {
+impl ClientSocket {
     /// Reads the first bytes of the connection to detect the HTTP version.
     pub(super) async fn open(
-        mut connection: Connection,
-        client: Client,
+        mut connection: MaybeTlsStream,
+        client: ClientConnection,
         stop: CancellationToken,
     ) -> io::Result<Self> {
-        let (mut start, mut chunk) = (Vec::new(), [0; PREFACE.len()]);
-        while start.len() < PREFACE.len() && PREFACE.starts_with(&start) {
+        let (mut start, mut chunk) = (Vec::new(), [0; HTTP2_PREFACE.len()]);
+        while start.len() < HTTP2_PREFACE.len() && HTTP2_PREFACE.starts_with(&start) {
             match connection.read(&mut chunk).await? {
                 0 => return Err(io::ErrorKind::UnexpectedEof.into()),
                 length => start.extend(&chunk[..length]),
@@ -48,7 +48,7 @@ impl Socket {
         Ok(Self {
             connection,
             client,
-            is_http2: start.starts_with(PREFACE),
+            is_http2: start.starts_with(HTTP2_PREFACE),
             start,
             stop,
             lingering: None,
@@ -60,7 +60,7 @@ impl Socket {
     }
 }
 
-impl AsyncRead for Socket {
+impl AsyncRead for ClientSocket {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -73,13 +73,13 @@ impl AsyncRead for Socket {
         }
         ready!(Pin::new(&mut self.connection).poll_read(cx, buffer))?;
         if !self.is_http2 {
-            self.client.note_input();
+            self.client.record_input();
         }
         Poll::Ready(Ok(()))
     }
 }
 
-impl AsyncWrite for Socket {
+impl AsyncWrite for ClientSocket {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.connection).poll_write(cx, bytes)
     }

@@ -5,10 +5,10 @@ use std::net;
 
 use futures::FutureExt as _;
 
-use super::usage::Registration;
+use super::usage::ConnectionGuard;
 use super::*;
 
-fn connect(usage: &Arc<Usage>, holder: Option<&str>) -> Registration {
+fn register_connection(usage: &Arc<ConnectionTracker>, holder: Option<&str>) -> ConnectionGuard {
     let registration = usage.register("127.0.0.1:1".parse().unwrap(), 16);
     if let Some(holder) = holder {
         registration.client.identify(holder);
@@ -16,50 +16,65 @@ fn connect(usage: &Arc<Usage>, holder: Option<&str>) -> Registration {
     registration
 }
 
-fn open(connections: &[Registration]) -> usize {
-    let evicted = connections.iter().map(|one| one.client.evicted().now_or_never());
+fn count_open(connections: &[ConnectionGuard]) -> usize {
+    let evicted = connections
+        .iter()
+        .map(|connection| connection.client.wait_for_eviction().now_or_never());
     evicted.filter(Option::is_none).count()
 }
 
 #[test]
-fn strangers_cannot_displace_identified_clients() {
-    let usage = Usage::new("http");
-    let known: Vec<_> = (0..13).map(|_| connect(&usage, Some("acme"))).collect();
+fn anonymous_clients_cannot_evict_identified() {
+    let usage = ConnectionTracker::new("http");
+    let identified: Vec<_> = (0..13)
+        .map(|_| register_connection(&usage, Some("acme")))
+        .collect();
 
-    let strangers: Vec<_> = (0..160).map(|_| connect(&usage, None)).collect();
+    let anonymous: Vec<_> = (0..160).map(|_| register_connection(&usage, None)).collect();
 
-    assert_eq!((open(&known), open(&strangers)), (13, 3));
-    assert_eq!(open(&strangers[159..]), 1, "the newest one gets its chance");
+    assert_eq!((count_open(&identified), count_open(&anonymous)), (13, 3));
+    assert_eq!(count_open(&anonymous[159..]), 1, "the newest one gets its chance");
 }
 
 #[test]
-fn the_tenant_with_the_most_connections_loses_its_idle_ones() {
-    let usage = Usage::new("http");
-    let modest: Vec<_> = (0..4).map(|_| connect(&usage, Some("globex"))).collect();
-    let busy = [connect(&usage, Some("acme"))];
+fn evicts_idle_connections_of_largest_tenant() {
+    let usage = ConnectionTracker::new("http");
+    let modest: Vec<_> = (0..4)
+        .map(|_| register_connection(&usage, Some("globex")))
+        .collect();
+    let busy = [register_connection(&usage, Some("acme"))];
     let _call = busy[0].client.begin_call();
 
-    let greedy: Vec<_> = (0..160).map(|_| connect(&usage, Some("acme"))).collect();
+    let greedy: Vec<_> = (0..160)
+        .map(|_| register_connection(&usage, Some("acme")))
+        .collect();
 
-    assert_eq!((open(&modest), open(&busy), open(&greedy)), (4, 1, 11));
+    assert_eq!(
+        (count_open(&modest), count_open(&busy), count_open(&greedy)),
+        (4, 1, 11)
+    );
 }
 
 #[test]
-fn the_tenant_with_the_most_unsent_bytes_loses_connections() {
+fn evicts_tenant_with_most_unsent_bytes() {
     const MIB: usize = 1024 * 1024;
-    let usage = Usage::new("http");
-    let modest = [connect(&usage, Some("globex"))];
-    let greedy: Vec<_> = (0..10).map(|_| connect(&usage, Some("acme"))).collect();
+    let usage = ConnectionTracker::new("http");
+    let modest = [register_connection(&usage, Some("globex"))];
+    let greedy: Vec<_> = (0..10)
+        .map(|_| register_connection(&usage, Some("acme")))
+        .collect();
 
-    let _large = modest[0].client.begin_call().unsent(100 * MIB);
-    let unsent = greedy.iter().map(|one| one.client.begin_call().unsent(50 * MIB));
+    let _large = modest[0].client.begin_call().track_unsent(100 * MIB);
+    let unsent = greedy
+        .iter()
+        .map(|connection| connection.client.begin_call().track_unsent(50 * MIB));
     let _unsent: Vec<_> = unsent.collect();
 
-    assert_eq!((open(&modest), open(&greedy)), (1, 3));
+    assert_eq!((count_open(&modest), count_open(&greedy)), (1, 3));
 }
 
 #[tokio::test]
-async fn a_request_that_arrived_before_the_stop_is_answered_and_a_silent_client_does_not_delay_it() {
+async fn shutdown_serves_pending_and_drops_idle_clients() {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let _silent = net::TcpStream::connect(address).unwrap();
@@ -70,7 +85,7 @@ async fn a_request_that_arrived_before_the_stop_is_answered_and_a_silent_client_
     let stop = CancellationToken::new();
 
     stop.cancel();
-    let serving = Port::Http.serve(listener, None, Routes::default(), stop);
+    let serving = PortKind::Http.serve(listener, None, Routes::default(), stop);
     tokio::time::timeout(Duration::from_secs(8), serving)
         .await
         .unwrap();

@@ -29,34 +29,34 @@ const CALL_BYTES: usize = 16 * 1024;
 /// A port that exceeds a limit first closes the connections of unidentified clients, but only until those clients
 /// together use at most `limit / STRANGERS_DIVISOR`. Every connection starts unidentified, so this leaves room for new
 /// connections.
-const STRANGERS_DIVISOR: usize = 8;
+const ANONYMOUS_SHARE_DIVISOR: usize = 8;
 
 /// The connections of a port.
-pub(super) struct Usage {
+pub(super) struct ConnectionTracker {
     port: &'static str,
-    clients: Mutex<HashMap<u64, Client>>,
+    clients: Mutex<HashMap<u64, ClientConnection>>,
     last_id: AtomicU64,
     bytes: AtomicUsize,
 }
 
 /// A guard that keeps a connection in its port's list of connections until it is dropped.
-pub(super) struct Registration {
-    pub(super) client: Client,
+pub(super) struct ConnectionGuard {
+    pub(super) client: ClientConnection,
 }
 
 /// The client of one connection. It is attached as an extension to each request on the gRPC and HTTP ports.
 #[derive(Clone)]
-pub struct Client(Arc<Inner>);
+pub struct ClientConnection(Arc<ConnectionInner>);
 
-struct Inner {
-    usage: Arc<Usage>,
+struct ConnectionInner {
+    usage: Arc<ConnectionTracker>,
     id: u64,
     address: SocketAddr,
     evicted: CancellationToken,
-    state: Mutex<State>,
+    state: Mutex<ConnectionState>,
 }
 
-struct State {
+struct ConnectionState {
     /// The client's name, which is its IP address until it is identified.
     holder: Arc<str>,
     is_identified: bool,
@@ -70,16 +70,16 @@ struct State {
 }
 
 /// A call in progress.
-pub(super) struct Call(Client);
+pub(super) struct CallGuard(ClientConnection);
 
 /// A piece of a response that is not written yet.
-pub(super) struct Unsent {
-    client: Client,
+pub(super) struct UnsentBytesGuard {
+    client: ClientConnection,
     id: u64,
     bytes: usize,
 }
 
-impl Usage {
+impl ConnectionTracker {
     pub(super) fn new(port: &'static str) -> Arc<Self> {
         for reason in ["limit", "timeout"] {
             metrics::counter!(CONNECTIONS_CLOSED_TOTAL, "kind" => port, "reason" => reason).increment(0);
@@ -94,16 +94,16 @@ impl Usage {
 
     /// Adds a connection. If the port would then have more than `connections_max` connections, closes existing ones to
     /// make room.
-    pub(super) fn register(self: &Arc<Self>, address: SocketAddr, connections_max: usize) -> Registration {
+    pub(super) fn register(self: &Arc<Self>, address: SocketAddr, connections_max: usize) -> ConnectionGuard {
         if lock(&self.clients).len() >= connections_max {
             self.evict(connections_max - 1, |_| 1);
         }
-        let client = Client(Arc::new(Inner {
+        let client = ClientConnection(Arc::new(ConnectionInner {
             usage: Arc::clone(self),
             id: self.next_id(),
             address,
             evicted: CancellationToken::new(),
-            state: Mutex::new(State {
+            state: Mutex::new(ConnectionState {
                 holder: address.ip().to_string().into(),
                 is_identified: false,
                 calls: 0,
@@ -115,7 +115,7 @@ impl Usage {
             }),
         }));
         lock(&self.clients).insert(client.0.id, client.clone());
-        Registration { client }
+        ConnectionGuard { client }
     }
 
     fn add_bytes(&self, bytes: usize) {
@@ -125,11 +125,11 @@ impl Usage {
     }
 
     /// Closes connections until the sum of `weight` over the remaining connections is at most `limit`.
-    fn evict(&self, limit: usize, weight: fn(&State) -> usize) {
+    fn evict(&self, limit: usize, weight: fn(&ConnectionState) -> usize) {
         let mut clients = lock(&self.clients);
         let candidates = clients.values().map(|client| {
             let state = client.state();
-            Candidate {
+            EvictionCandidate {
                 id: client.0.id,
                 holder: (state.is_identified, Arc::clone(&state.holder)),
                 weight: weight(&state),
@@ -138,7 +138,7 @@ impl Usage {
             }
         });
         let mut candidates: Vec<_> = candidates.collect();
-        while let Some(position) = victim(&candidates, limit) {
+        while let Some(position) = choose_eviction_victim(&candidates, limit) {
             if let Some(client) = clients.remove(&candidates.swap_remove(position).id) {
                 client.0.evicted.cancel();
                 client.count_closed("limit");
@@ -151,7 +151,7 @@ impl Usage {
     }
 }
 
-struct Candidate {
+struct EvictionCandidate {
     id: u64,
     /// Whether the client is identified, and its name.
     holder: (bool, Arc<str>),
@@ -161,31 +161,31 @@ struct Candidate {
 }
 
 /// Returns the position of the connection to close, or `None` if all fit within the limit.
-fn victim(candidates: &[Candidate], limit: usize) -> Option<usize> {
-    let mut held = HashMap::<_, usize>::new();
+fn choose_eviction_victim(candidates: &[EvictionCandidate], limit: usize) -> Option<usize> {
+    let mut weight_by_holder = HashMap::<_, usize>::new();
     for candidate in candidates {
-        *held.entry(&candidate.holder).or_default() += candidate.weight;
+        *weight_by_holder.entry(&candidate.holder).or_default() += candidate.weight;
     }
-    if held.values().sum::<usize>() <= limit {
+    if weight_by_holder.values().sum::<usize>() <= limit {
         return None;
     }
-    let strangers = held.iter().filter(|(holder, _)| !holder.0);
-    if strangers.map(|(_, weight)| weight).sum::<usize>() > limit / STRANGERS_DIVISOR {
-        held.retain(|holder, _| !holder.0);
+    let anonymous = weight_by_holder.iter().filter(|(holder, _)| !holder.0);
+    if anonymous.map(|(_, weight)| weight).sum::<usize>() > limit / ANONYMOUS_SHARE_DIVISOR {
+        weight_by_holder.retain(|holder, _| !holder.0);
     }
-    let ranked = candidates.iter().enumerate().filter_map(|(position, one)| {
+    let ranked = candidates.iter().enumerate().filter_map(|(position, candidate)| {
         let rank = (
-            held.get(&one.holder)?,
-            one.weight,
-            one.is_idle,
-            Reverse(one.last_active),
+            weight_by_holder.get(&candidate.holder)?,
+            candidate.weight,
+            candidate.is_idle,
+            Reverse(candidate.last_active),
         );
         Some((rank, position))
     });
     ranked.max().map(|(_, position)| position)
 }
 
-impl Client {
+impl ClientConnection {
     /// Records the tenant or API key that this connection belongs to. Call this after a call was authorized.
     pub fn identify(&self, holder: &str) {
         let mut state = self.state();
@@ -214,7 +214,7 @@ impl Client {
 
     /// Records that bytes arrived on an HTTP/1.1 connection. If they begin a new request, this starts the timeout for
     /// its headers.
-    pub(super) fn note_input(&self) {
+    pub(super) fn record_input(&self) {
         let mut state = self.state();
         if state.calls == 0 {
             state
@@ -223,14 +223,14 @@ impl Client {
         }
     }
 
-    pub(super) fn begin_call(&self) -> Call {
+    pub(super) fn begin_call(&self) -> CallGuard {
         {
             let mut state = self.state();
             state.calls += 1;
             (state.head_deadline, state.last_active) = (None, Instant::now());
         }
         self.0.usage.add_bytes(CALL_BYTES);
-        Call(self.clone())
+        CallGuard(self.clone())
     }
 
     pub(super) fn is_overdue(&self) -> bool {
@@ -241,7 +241,7 @@ impl Client {
     }
 
     /// Resolves when the connection is evicted.
-    pub(super) async fn evicted(&self) {
+    pub(super) async fn wait_for_eviction(&self) {
         self.0.evicted.cancelled().await;
     }
 
@@ -250,19 +250,19 @@ impl Client {
             .increment(1);
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, ConnectionState> {
         lock(&self.0.state)
     }
 }
 
-impl State {
+impl ConnectionState {
     fn is_idle(&self) -> bool {
         self.calls == 0 && self.unsent.is_empty()
     }
 }
 
-impl Call {
-    pub(super) fn unsent(&self, bytes: usize) -> Unsent {
+impl CallGuard {
+    pub(super) fn track_unsent(&self, bytes: usize) -> UnsentBytesGuard {
         let client = self.0.clone();
         let id = client.0.usage.next_id();
         {
@@ -272,17 +272,17 @@ impl Call {
             state.unsent.insert(id, Instant::now() + READ_TIMEOUT + transfer);
         }
         client.0.usage.add_bytes(bytes);
-        Unsent { client, id, bytes }
+        UnsentBytesGuard { client, id, bytes }
     }
 }
 
-impl Drop for Registration {
+impl Drop for ConnectionGuard {
     fn drop(&mut self) {
         lock(&self.client.0.usage.clients).remove(&self.client.0.id);
     }
 }
 
-impl Drop for Call {
+impl Drop for CallGuard {
     fn drop(&mut self) {
         let mut state = self.0.state();
         state.calls -= 1;
@@ -291,7 +291,7 @@ impl Drop for Call {
     }
 }
 
-impl Drop for Unsent {
+impl Drop for UnsentBytesGuard {
     fn drop(&mut self) {
         let mut state = self.client.state();
         state.unsent.remove(&self.id);

@@ -6,15 +6,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// The number of commands that this node has announced and is about to propose.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Announcements(Arc<AtomicUsize>);
+pub(crate) struct UpcomingProposals(Arc<AtomicUsize>);
 
-impl Announcements {
-    pub(crate) fn add(&self) -> Announcement {
+impl UpcomingProposals {
+    pub(crate) fn add(&self) -> UpcomingProposalGuard {
         self.0.fetch_add(1, Ordering::Relaxed);
-        Announcement(self.clone())
+        UpcomingProposalGuard(self.clone())
     }
 
-    pub(crate) fn any(&self) -> bool {
+    pub(crate) fn has_any(&self) -> bool {
         self.0.load(Ordering::Relaxed) > 0
     }
 }
@@ -23,9 +23,9 @@ impl Announcements {
 /// command's arrival does.
 #[derive(Debug)]
 #[must_use]
-pub struct Announcement(Announcements);
+pub struct UpcomingProposalGuard(UpcomingProposals);
 
-impl Drop for Announcement {
+impl Drop for UpcomingProposalGuard {
     fn drop(&mut self) {
         self.0.0.fetch_sub(1, Ordering::Relaxed);
     }

@@ -17,13 +17,15 @@ use tokio_util::sync::CancellationToken;
 
 use crate::error::ProposeError;
 use crate::metrics;
-use crate::propose::announcements::Announcements;
-use crate::propose::batcher::open::Open;
-use crate::propose::proposer::{Outcome, Reply, ReplyTo};
-use crate::propose::transport::{BatchCopy, LeaderSeen, Link, Lost, LostTo, Transport};
-use crate::propose::{Arrivals, Waiter, not_accepted};
+use crate::propose::announcements::UpcomingProposals;
+use crate::propose::batcher::pending::PendingBatch;
+use crate::propose::proposer::{BatchOutcome, BatchReply, ReplySender};
+use crate::propose::transport::{
+    BatchTransport, KnownLeader, LeaderLink, LinkClosed, LinkClosedSender, OutgoingBatch,
+};
+use crate::propose::{CommandReceivers, QueuedCommand, not_accepted_error};
 
-mod open;
+mod pending;
 
 /// The maximum number of batches in flight. A low limit makes batches larger, which lowers the cost per command.
 pub(crate) const BATCHES_IN_FLIGHT: usize = 2;
@@ -33,11 +35,11 @@ const LARGE_BATCHES_IN_FLIGHT: usize = 6;
 /// How many non-urgent batches can be in flight in addition to the normal limit. The leader may delay such batches.
 const BATCHES_HELD_BACK: usize = 4;
 /// How often the deadlines of pending batches are checked.
-const LOOK: Duration = Duration::from_millis(50);
+const DEADLINE_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// The backoff after the leader rejects a batch. It doubles with each consecutive rejection, because every retry
 /// resends all pending batches.
-const PAUSE_MIN: Duration = Duration::from_millis(25);
-const PAUSE_MAX: Duration = Duration::from_millis(500);
+const BACKOFF_MIN: Duration = Duration::from_millis(25);
+const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
 const _: () = assert!(
     BATCHES_IN_FLIGHT > 1,
@@ -47,16 +49,16 @@ const _: () =
     assert!((LARGE_BATCHES_IN_FLIGHT + BATCHES_HELD_BACK) as u64 <= limits::SESSION_BATCHES_OPEN_MAX);
 
 /// Groups this node's commands into batches and sends them to the leader. It holds the queued commands, the pending
-/// batches, and one session for each open `Link` (a connection to a leader).
-pub(crate) struct Batcher {
+/// batches, and one session for each open `LeaderLink` (a connection to a leader).
+pub(crate) struct CommandBatcher {
     node: NodeId,
     boot: BootId,
     next_number: u64,
-    waiting: VecDeque<Waiter>,
+    waiting: VecDeque<QueuedCommand>,
     waiting_bytes: usize,
-    announcements: Announcements,
-    open: BTreeMap<BatchNumber, Open>,
-    sessions: BTreeMap<u64, Session>,
+    announcements: UpcomingProposals,
+    open: BTreeMap<BatchNumber, PendingBatch>,
+    sessions: BTreeMap<u64, LeaderSession>,
     // The session on which batches are currently sent.
     current: Option<u64>,
     next_session: u64,
@@ -64,24 +66,30 @@ pub(crate) struct Batcher {
     // `pause` is the length of the next backoff.
     retry_at: Instant,
     pause: Duration,
-    leader: watch::Receiver<Option<LeaderSeen>>,
-    transport: Box<dyn Transport>,
-    replies: (mpsc::UnboundedSender<Reply>, mpsc::UnboundedReceiver<Reply>),
-    losses: (mpsc::UnboundedSender<Lost>, mpsc::UnboundedReceiver<Lost>),
+    leader: watch::Receiver<Option<KnownLeader>>,
+    transport: Box<dyn BatchTransport>,
+    replies: (
+        mpsc::UnboundedSender<BatchReply>,
+        mpsc::UnboundedReceiver<BatchReply>,
+    ),
+    closed_links: (
+        mpsc::UnboundedSender<LinkClosed>,
+        mpsc::UnboundedReceiver<LinkClosed>,
+    ),
 }
 
-struct Session {
-    leader: LeaderSeen,
-    link: Box<dyn Link>,
+struct LeaderSession {
+    leader: KnownLeader,
+    link: Box<dyn LeaderLink>,
 }
 
-impl Batcher {
+impl CommandBatcher {
     pub(crate) fn new(
         node: NodeId,
         boot: BootId,
-        leader: watch::Receiver<Option<LeaderSeen>>,
-        transport: Box<dyn Transport>,
-        announcements: Announcements,
+        leader: watch::Receiver<Option<KnownLeader>>,
+        transport: Box<dyn BatchTransport>,
+        announcements: UpcomingProposals,
     ) -> Self {
         Self {
             node,
@@ -95,63 +103,63 @@ impl Batcher {
             current: None,
             next_session: 1,
             retry_at: Instant::now(),
-            pause: PAUSE_MIN,
+            pause: BACKOFF_MIN,
             leader,
             transport,
             replies: mpsc::unbounded_channel(),
-            losses: mpsc::unbounded_channel(),
+            closed_links: mpsc::unbounded_channel(),
         }
     }
 
     /// Runs until `stop` is cancelled, and gives every command a result.
-    pub(crate) async fn run(mut self, mut arrivals: Arrivals, stop: CancellationToken) {
-        let mut look = tokio::time::interval(LOOK);
-        look.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    pub(crate) async fn run(mut self, mut arrivals: CommandReceivers, stop: CancellationToken) {
+        let mut tick = tokio::time::interval(DEADLINE_CHECK_INTERVAL);
+        tick.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
-            self.take_waiting(&mut arrivals);
+            self.drain_queues(&mut arrivals);
             self.send_all();
             let idle = self.waiting.is_empty() && self.open.is_empty();
             tokio::select! {
-                waiter = arrivals.recv(), if self.has_room() => match waiter {
+                waiter = arrivals.recv(), if self.has_capacity() => match waiter {
                     Some(waiter) => self.enqueue(waiter),
                     None => break,
                 },
-                Some(reply) = self.replies.1.recv() => self.answer(reply),
-                Some(lost) = self.losses.1.recv() => self.lose(&lost),
+                Some(reply) = self.replies.1.recv() => self.handle_reply(reply),
+                Some(lost) = self.closed_links.1.recv() => self.handle_link_closed(&lost),
                 changed = self.leader.changed() => {
                     if changed.is_err() {
                         break;
                     }
                     self.retry_at = Instant::now();
-                    self.pause = PAUSE_MIN;
+                    self.pause = BACKOFF_MIN;
                 }
-                _ = look.tick(), if !idle => self.expire(),
+                _ = tick.tick(), if !idle => self.expire_commands(),
                 () = stop.cancelled() => break,
             }
             while let Ok(reply) = self.replies.1.try_recv() {
-                self.answer(reply);
+                self.handle_reply(reply);
             }
         }
         arrivals.close();
         while let Some(waiter) = arrivals.recv().await {
             self.enqueue(waiter);
         }
-        self.abandon();
+        self.fail_all_on_shutdown();
     }
 
     /// Whether the batcher can take more commands. If not, they wait in the channel.
-    fn has_room(&self) -> bool {
+    fn has_capacity(&self) -> bool {
         self.waiting_bytes < limits::ENTRY_BYTES_MAX
     }
 
-    fn take_waiting(&mut self, arrivals: &mut Arrivals) {
-        while self.has_room() {
+    fn drain_queues(&mut self, arrivals: &mut CommandReceivers) {
+        while self.has_capacity() {
             let Some(waiter) = arrivals.try_recv() else { return };
             self.enqueue(waiter);
         }
     }
 
-    fn enqueue(&mut self, waiter: Waiter) {
+    fn enqueue(&mut self, waiter: QueuedCommand) {
         self.waiting_bytes += waiter.command.len();
         self.waiting.push_back(waiter);
     }
@@ -162,7 +170,9 @@ impl Batcher {
         if self.retry_at > Instant::now() {
             return;
         }
-        let Some(session) = self.session() else { return };
+        let Some(session) = self.ensure_session() else {
+            return;
+        };
         let unsent: Vec<BatchNumber> = self
             .open
             .iter()
@@ -175,7 +185,7 @@ impl Batcher {
             }
         }
         while self.may_open_batch() {
-            let Some(number) = self.form() else { break };
+            let Some(number) = self.build_batch() else { break };
             if !self.send(number, session) {
                 return;
             }
@@ -184,9 +194,9 @@ impl Batcher {
     }
 
     fn may_open_batch(&self) -> bool {
-        let places = if self.waiting_bytes >= limits::ENTRY_BYTES_TARGET / 4 {
+        let in_flight_max = if self.waiting_bytes >= limits::ENTRY_BYTES_TARGET / 4 {
             LARGE_BATCHES_IN_FLIGHT
-        } else if self.announcements.any() {
+        } else if self.announcements.has_any() {
             // Reserve one batch for the commands that callers have announced but not yet proposed. If a small batch
             // took the last place now, those commands would wait for a whole round trip.
             BATCHES_IN_FLIGHT - 1
@@ -196,11 +206,11 @@ impl Batcher {
         // Non-urgent batches do not count toward the limit. The leader delays them until an urgent batch arrives, so
         // they must not prevent that batch from being sent.
         let held_back = self.open.values().filter(|open| open.can_wait).count();
-        self.open.len() < places + held_back.min(BATCHES_HELD_BACK) && !self.waiting.is_empty()
+        self.open.len() < in_flight_max + held_back.min(BATCHES_HELD_BACK) && !self.waiting.is_empty()
     }
 
     /// Returns the session with the current leader, opening it if necessary.
-    fn session(&mut self) -> Option<u64> {
+    fn ensure_session(&mut self) -> Option<u64> {
         let leader = self.leader.borrow_and_update().clone()?;
         if let Some(current) = self.current
             && let Some(session) = self.sessions.get(&current)
@@ -211,28 +221,28 @@ impl Batcher {
         }
         let number = self.next_session;
         self.next_session += 1;
-        let reply = ReplyTo {
+        let reply = ReplySender {
             session: number,
             sender: self.replies.0.clone(),
         };
-        let lost = LostTo {
+        let lost = LinkClosedSender {
             session: number,
-            sender: self.losses.0.clone(),
+            sender: self.closed_links.0.clone(),
         };
         let link = self.transport.open(&leader, reply, lost);
-        self.sessions.insert(number, Session { leader, link });
+        self.sessions.insert(number, LeaderSession { leader, link });
         self.current = Some(number);
         Some(number)
     }
 
     /// Forms a new batch from the waiting commands. Returns `None` if all of them are too close to their deadlines.
-    fn form(&mut self) -> Option<BatchNumber> {
+    fn build_batch(&mut self) -> Option<BatchNumber> {
         // Commands that are about to expire would time out in flight. Reject them now, while the outcome is certain.
-        self.turn_away(
-            Instant::now() + LOOK,
+        self.reject_queued(
+            Instant::now() + DEADLINE_CHECK_INTERVAL,
             "timed out before the command could be sent to the leader",
         );
-        let open = Open::gather(&mut self.waiting)?;
+        let open = PendingBatch::from_queue(&mut self.waiting)?;
         self.waiting_bytes -= open.command_bytes();
         let number = BatchNumber(self.next_number);
         self.next_number += 1;
@@ -244,7 +254,7 @@ impl Batcher {
             lowest_open,
             commands: Vec::new(),
         };
-        self.open.insert(number, open.under(&head));
+        self.open.insert(number, open.encode_with_header(&head));
         Some(number)
     }
 
@@ -253,21 +263,21 @@ impl Batcher {
         let (Some(open), Some(to)) = (self.open.get_mut(&number), self.sessions.get_mut(&session)) else {
             return false;
         };
-        if open.pinned.is_some() && (to.leader.node != self.node || open.sent_before) {
-            let why =
+        if open.required_term.is_some() && (to.leader.node != self.node || open.sent_before) {
+            let reason =
                 "this node is no longer the leader in the Raft term that the command requires".to_owned();
-            self.give_up(number, why);
+            self.fail_batch(number, reason);
             return true;
         }
-        let copy = BatchCopy {
+        let copy = OutgoingBatch {
             number,
             batch: open.bytes.clone(),
             weight: open.weight,
-            pinned: open.pinned,
+            required_term: open.required_term,
             can_wait: open.can_wait,
         };
         if !to.link.send(copy) {
-            self.pause();
+            self.start_backoff();
             return false;
         }
         if open.sent_before {
@@ -275,137 +285,138 @@ impl Batcher {
         }
         open.sent_before = true;
         open.copies.push(session);
-        open.last_why = format!("node {} has not responded", to.leader.node);
+        open.last_reason = format!("node {} has not responded", to.leader.node);
         true
     }
 
-    fn answer(&mut self, reply: Reply) {
+    fn handle_reply(&mut self, reply: BatchReply) {
         let Some(open) = self.open.get_mut(&reply.number) else {
             return;
         };
         open.copies.retain(|session| *session != reply.session);
         match reply.outcome {
-            Outcome::Answered { answers, term } => self.settle(reply.number, answers, term),
+            BatchOutcome::Applied { responses, term } => self.complete_batch(reply.number, responses, term),
             // The cluster has seen a newer process of this node, so it ignores every batch from this process. Resending
             // the batch would not help.
-            Outcome::Retired => {
-                self.transport.superseded();
-                self.give_up(
+            BatchOutcome::Retired => {
+                self.transport.mark_superseded();
+                self.fail_batch(
                     reply.number,
                     "this node's session with the cluster has ended, because the cluster has seen a newer \
                      process with the same node id"
                         .to_owned(),
                 );
             }
-            Outcome::Refused { leader, why } => {
-                open.last_why = match leader {
-                    Some(leader) => format!("{why}; node {leader} may be the leader"),
-                    None => why,
+            BatchOutcome::Rejected { leader, reason } => {
+                open.last_reason = match leader {
+                    Some(leader) => format!("{reason}; node {leader} may be the leader"),
+                    None => reason,
                 };
-                self.pause();
+                self.start_backoff();
             }
-            Outcome::Unknown { why } => {
+            BatchOutcome::Unknown { reason } => {
                 open.unknown = true;
-                open.last_why = why;
-                self.pause();
+                open.last_reason = reason;
+                self.start_backoff();
             }
         }
     }
 
-    fn lose(&mut self, lost: &Lost) {
+    fn handle_link_closed(&mut self, lost: &LinkClosed) {
         self.sessions.remove(&lost.session);
         if self.current == Some(lost.session) {
             self.current = None;
-            self.pause();
+            self.start_backoff();
         }
         for (number, open) in &mut self.open {
             if open.copies.contains(&lost.session) {
                 open.copies.retain(|session| *session != lost.session);
-                open.unknown |= lost.left.contains(number);
-                open.last_why.clone_from(&lost.why);
+                open.unknown |= lost.in_flight.contains(number);
+                open.last_reason.clone_from(&lost.reason);
             }
         }
     }
 
     /// Starts a backoff, so that the leader can recover or an election can finish. Does nothing if a backoff is already
     /// running, so that the delay doubles only once when several batches are rejected together.
-    fn pause(&mut self) {
+    fn start_backoff(&mut self) {
         let now = Instant::now();
         if self.retry_at <= now {
             self.retry_at = now + self.pause;
-            self.pause = (self.pause * 2).min(PAUSE_MAX);
+            self.pause = (self.pause * 2).min(BACKOFF_MAX);
         }
     }
 
-    fn settle(&mut self, number: BatchNumber, answers: BatchResponses, term: u64) {
-        self.pause = PAUSE_MIN;
+    fn complete_batch(&mut self, number: BatchNumber, responses: BatchResponses, term: u64) {
+        self.pause = BACKOFF_MIN;
         let Some(open) = self.open.remove(&number) else {
             return;
         };
         let token = ConsistencyToken {
             group: 0,
             term,
-            index: answers.index,
+            index: responses.index,
         };
-        open.settle(number, answers, token);
+        open.send_responses(number, responses, token);
     }
 
-    fn give_up(&mut self, number: BatchNumber, why: String) {
+    fn fail_batch(&mut self, number: BatchNumber, reason: String) {
         let Some(open) = self.open.remove(&number) else {
             return;
         };
-        let error = open.error(why);
-        open.refuse(&error);
+        let error = open.to_propose_error(reason);
+        open.reject_all(&error);
     }
 
     /// Fails the commands whose deadline has passed.
     ///
     /// If such a command's batch may already be in a Raft log, the batch stays pending as long as any caller waits for
     /// it. Otherwise the batch is discarded, and its remaining commands are queued again.
-    fn expire(&mut self) {
+    fn expire_commands(&mut self) {
         let now = Instant::now();
         let late: Vec<BatchNumber> = self
             .open
             .iter()
-            .filter(|(_, open)| open.is_late(now))
+            .filter(|(_, open)| open.has_expired_waiter(now))
             .map(|(number, _)| *number)
             .collect();
         for number in late {
             let Some(mut open) = self.open.remove(&number) else {
                 continue;
             };
-            open.end_waits(now);
-            if !open.is_certain() {
-                if open.is_awaited() {
+            open.fail_expired_waiters(now);
+            if !open.is_definitely_not_appended() {
+                if open.has_waiters() {
                     self.open.insert(number, open);
                 }
                 continue;
             }
-            for waiter in open.dissolve().into_iter().rev() {
+            for waiter in open.into_waiters().into_iter().rev() {
                 self.waiting_bytes += waiter.command.len();
                 self.waiting.push_front(waiter);
             }
         }
-        let why = match self.leader.borrow().as_ref() {
+        let reason = match self.leader.borrow().as_ref() {
             None => "no leader is known",
             Some(_) => "too many batches of commands are waiting for the leader",
         };
-        self.turn_away(now, why);
+        self.reject_queued(now, reason);
     }
 
     /// Rejects the queued commands whose deadline is at or before `until`.
-    fn turn_away(&mut self, until: Instant, why: &str) {
+    fn reject_queued(&mut self, until: Instant, reason: &str) {
         if self.waiting.iter().all(|waiter| waiter.deadline > until) {
             return;
         }
         // Each command has its own deadline, so the queue is not sorted by deadline.
-        let (late, left): (VecDeque<Waiter>, VecDeque<Waiter>) = std::mem::take(&mut self.waiting)
-            .into_iter()
-            .partition(|waiter| waiter.deadline <= until);
-        self.waiting = left;
+        let (late, remaining): (VecDeque<QueuedCommand>, VecDeque<QueuedCommand>) =
+            std::mem::take(&mut self.waiting)
+                .into_iter()
+                .partition(|waiter| waiter.deadline <= until);
+        self.waiting = remaining;
         for waiter in late {
             self.waiting_bytes -= waiter.command.len();
-            waiter.reply.send(Err(not_accepted(why))).ok();
+            waiter.reply.send(Err(not_accepted_error(reason))).ok();
         }
     }
 
@@ -417,18 +428,21 @@ impl Batcher {
         });
     }
 
-    fn abandon(&mut self) {
+    fn fail_all_on_shutdown(&mut self) {
         for (_, open) in std::mem::take(&mut self.open) {
-            let why = "the node is stopping".to_owned();
+            let reason = "the node is stopping".to_owned();
             let error = if open.sent_before {
-                ProposeError::Unknown { why }
+                ProposeError::Unknown { reason }
             } else {
-                ProposeError::NotAccepted { why }
+                ProposeError::NotAccepted { reason }
             };
-            open.refuse(&error);
+            open.reject_all(&error);
         }
         for waiter in self.waiting.drain(..) {
-            waiter.reply.send(Err(not_accepted("the node is stopping"))).ok();
+            waiter
+                .reply
+                .send(Err(not_accepted_error("the node is stopping")))
+                .ok();
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Implements `Link`, the batcher's connection to the leader. If this node is the leader, batches go directly to the
+//! Implements `LeaderLink`, the batcher's connection to the leader. If this node is the leader, batches go directly to the
 //! local proposer. Otherwise they go over one streaming call to the leader.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -13,32 +13,34 @@ use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use crate::error::in_full;
-use crate::peer::connections::{Peers, Purpose};
-use crate::propose::proposer::{Arrival, Outcome, ProposerHandle, Reply, ReplyTo};
-use crate::propose::transport::{BatchCopy, LeaderSeen, Link, Lost, LostTo, Transport};
+use crate::error::format_error_chain;
+use crate::peer::connections::{ConnectionPurpose, PeerRegistry};
+use crate::propose::proposer::{BatchOutcome, BatchReply, IncomingBatch, ProposerHandle, ReplySender};
+use crate::propose::transport::{
+    BatchTransport, KnownLeader, LeaderLink, LinkClosed, LinkClosedSender, OutgoingBatch,
+};
 use crate::wire::proto;
 
 /// The timeout for opening the stream.
-const OPEN: Duration = Duration::from_secs(1);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a stream checks that the peer filter still allows it.
-const LOOK: Duration = Duration::from_millis(250);
+const FILTER_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Opens links to the current leader.
 pub(crate) struct LeaderTransport {
-    peers: Arc<Peers>,
+    peers: Arc<PeerRegistry>,
     proposer: ProposerHandle,
 }
 
 impl LeaderTransport {
-    pub(crate) fn new(peers: Arc<Peers>, proposer: ProposerHandle) -> Self {
+    pub(crate) fn new(peers: Arc<PeerRegistry>, proposer: ProposerHandle) -> Self {
         Self { peers, proposer }
     }
 }
 
-impl Transport for LeaderTransport {
-    fn superseded(&self) {
-        let (node, boot) = (self.peers.me(), self.peers.start().boot);
+impl BatchTransport for LeaderTransport {
+    fn mark_superseded(&self) {
+        let (node, boot) = (self.peers.local_id(), self.peers.incarnation().boot);
         self.peers.mark_superseded(format!(
             "the cluster has seen a later start of node {node} than this one, which has start number {boot}; if \
              the data directory is new, the system clock was behind when it was created, so correct the clock \
@@ -46,8 +48,8 @@ impl Transport for LeaderTransport {
         ));
     }
 
-    fn open(&self, leader: &LeaderSeen, reply: ReplyTo, lost: LostTo) -> Box<dyn Link> {
-        if leader.node == self.peers.me() {
+    fn open(&self, leader: &KnownLeader, reply: ReplySender, lost: LinkClosedSender) -> Box<dyn LeaderLink> {
+        if leader.node == self.peers.local_id() {
             return Box::new(LocalLink {
                 proposer: self.proposer.clone(),
                 reply,
@@ -55,27 +57,27 @@ impl Transport for LeaderTransport {
         }
         let open = usize::try_from(limits::SESSION_BATCHES_OPEN_MAX).unwrap_or(usize::MAX);
         let (outbound, batches) = mpsc::channel(open);
-        let call = Call {
+        let call = ForwardStream {
             peers: Arc::clone(&self.peers),
             leader: leader.clone(),
             reply,
-            left: Arc::new(Left(Mutex::new(Some(Vec::new())))),
+            in_flight: Arc::new(InFlightBatches(Mutex::new(Some(Vec::new())))),
         };
         let closed = lost;
         tokio::spawn(async move { call.run(batches, closed).await });
-        Box::new(Forwarded { outbound })
+        Box::new(RemoteLink { outbound })
     }
 }
 
-/// A `Link` that passes batches to the local proposer. It is used when this node is the leader.
+/// A `LeaderLink` that passes batches to the local proposer. It is used when this node is the leader.
 struct LocalLink {
     proposer: ProposerHandle,
-    reply: ReplyTo,
+    reply: ReplySender,
 }
 
-impl Link for LocalLink {
-    fn send(&mut self, copy: BatchCopy) -> bool {
-        self.proposer.try_send(Arrival {
+impl LeaderLink for LocalLink {
+    fn send(&mut self, copy: OutgoingBatch) -> bool {
+        self.proposer.try_send(IncomingBatch {
             copy,
             reply: self.reply.clone(),
             at: Instant::now(),
@@ -85,12 +87,12 @@ impl Link for LocalLink {
 }
 
 /// The link to a leader on another node.
-struct Forwarded {
+struct RemoteLink {
     outbound: mpsc::Sender<proto::ForwardBatch>,
 }
 
-impl Link for Forwarded {
-    fn send(&mut self, copy: BatchCopy) -> bool {
+impl LeaderLink for RemoteLink {
+    fn send(&mut self, copy: OutgoingBatch) -> bool {
         let batch = proto::ForwardBatch {
             number: copy.number.0,
             batch: copy.batch,
@@ -100,34 +102,37 @@ impl Link for Forwarded {
     }
 }
 
-/// An open stream to a leader. It ends when the batcher drops the `Link` or the connection breaks.
-struct Call {
-    peers: Arc<Peers>,
-    leader: LeaderSeen,
-    reply: ReplyTo,
-    left: Arc<Left>,
+/// An open stream to a leader. It ends when the batcher drops the `LeaderLink` or the connection breaks.
+struct ForwardStream {
+    peers: Arc<PeerRegistry>,
+    leader: KnownLeader,
+    reply: ReplySender,
+    in_flight: Arc<InFlightBatches>,
 }
 
 /// The batches that were passed to the connection and have no response yet. Only these may have reached the leader.
 ///
 /// The list becomes `None` when the call ends. The connection may briefly outlive the call, and sends no more batches
 /// once the list is `None`.
-struct Left(Mutex<Option<Vec<BatchNumber>>>);
+struct InFlightBatches(Mutex<Option<Vec<BatchNumber>>>);
 
-impl Left {
+impl InFlightBatches {
     fn lock(&self) -> MutexGuard<'_, Option<Vec<BatchNumber>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records a batch that is about to be sent. Returns `false` if the list is already closed.
-    fn leaves(&self, number: BatchNumber) -> bool {
-        let mut left = self.lock();
-        left.as_mut().map(|left| left.push(number)).is_some()
+    fn record_sent(&self, number: BatchNumber) -> bool {
+        let mut in_flight = self.lock();
+        in_flight
+            .as_mut()
+            .map(|in_flight| in_flight.push(number))
+            .is_some()
     }
 
-    fn answered(&self, number: BatchNumber) {
-        if let Some(left) = self.lock().as_mut() {
-            left.retain(|open| *open != number);
+    fn record_response(&self, number: BatchNumber) {
+        if let Some(in_flight) = self.lock().as_mut() {
+            in_flight.retain(|open| *open != number);
         }
     }
 
@@ -136,52 +141,55 @@ impl Left {
     }
 }
 
-impl Call {
-    async fn run(self, batches: mpsc::Receiver<proto::ForwardBatch>, lost: LostTo) {
-        let why = match self.speak(batches).await {
+impl ForwardStream {
+    async fn run(self, batches: mpsc::Receiver<proto::ForwardBatch>, lost: LinkClosedSender) {
+        let reason = match self.forward_batches(batches).await {
             Ok(()) => "the call to the leader ended".to_owned(),
             Err(status) => format!("node {}: {}", self.leader.node, status.message()),
         };
-        tracing::debug!(node = %self.leader.node, why, "the connection to the leader ended");
-        let left = self.left.close();
+        tracing::debug!(node = %self.leader.node, why = reason, "the connection to the leader ended");
+        let in_flight = self.in_flight.close();
         // The batcher may have stopped.
         lost.sender
-            .send(Lost {
+            .send(LinkClosed {
                 session: lost.session,
-                left,
-                why,
+                in_flight,
+                reason,
             })
             .ok();
     }
 
-    async fn speak(&self, batches: mpsc::Receiver<proto::ForwardBatch>) -> Result<(), Status> {
+    async fn forward_batches(&self, batches: mpsc::Receiver<proto::ForwardBatch>) -> Result<(), Status> {
         let leader = self.leader.node;
-        let mut client = self.peers.client(leader, &self.leader.peer, Purpose::Batcher)?;
+        let mut client = self
+            .peers
+            .client(leader, &self.leader.peer, ConnectionPurpose::Batcher)?;
         let outbound = {
-            let (left, peers) = (Arc::clone(&self.left), Arc::clone(&self.peers));
+            let (in_flight, peers) = (Arc::clone(&self.in_flight), Arc::clone(&self.peers));
             ReceiverStream::new(batches).take_while(move |batch| {
-                let goes = peers.reaches(leader) && left.leaves(BatchNumber(batch.number));
-                std::future::ready(goes)
+                let may_send =
+                    peers.filter_allows(leader) && in_flight.record_sent(BatchNumber(batch.number));
+                std::future::ready(may_send)
             })
         };
-        let opening = client.forward(self.peers.request(leader, outbound));
-        let mut answers = timeout(OPEN, opening)
+        let opening = client.forward(self.peers.build_request(leader, outbound));
+        let mut responses = timeout(OPEN_TIMEOUT, opening)
             .await
             .map_err(|_| Status::unavailable("the leader did not accept the call in time"))??
             .into_inner();
         loop {
-            let received = timeout(LOOK, answers.message()).await;
-            if !self.peers.reaches(leader) {
+            let received = timeout(FILTER_CHECK_INTERVAL, responses.message()).await;
+            if !self.peers.filter_allows(leader) {
                 return Err(Status::unavailable("cut off"));
             }
             let Ok(received) = received else { continue };
-            let Some(answer) = received? else { return Ok(()) };
-            let number = BatchNumber(answer.number);
-            self.left.answered(number);
-            let reply = Reply {
+            let Some(response) = received? else { return Ok(()) };
+            let number = BatchNumber(response.number);
+            self.in_flight.record_response(number);
+            let reply = BatchReply {
                 session: self.reply.session,
                 number,
-                outcome: outcome_from(answer.outcome),
+                outcome: outcome_from_proto(response.outcome),
             };
             if self.reply.sender.send(reply).is_err() {
                 return Ok(());
@@ -195,7 +203,7 @@ impl Call {
 pub(crate) enum BatchError {
     #[error("the batch of commands has {bytes} bytes, which exceeds the size limit of a log entry")]
     TooLarge { bytes: usize },
-    #[error("the batch of commands cannot be read: {}", in_full(.0))]
+    #[error("the batch of commands cannot be read: {}", format_error_chain(.0))]
     Malformed(DecodeError),
     #[error(
         "the message contains batch {number} of node {node}, but was sent as batch {sent_as} of node {sender}"
@@ -214,7 +222,10 @@ pub(crate) enum BatchError {
 /// The leader decodes each batch before proposing it. A committed entry that cannot be applied would stop every node,
 /// and would do so again at each restart. Decoding also catches commands from a newer version that this leader does not
 /// know.
-pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usize, BatchError> {
+pub(crate) fn validate_and_weigh_batch(
+    sender: NodeId,
+    message: &proto::ForwardBatch,
+) -> Result<usize, BatchError> {
     let bytes = message.batch.len();
     if bytes > limits::ENTRY_BYTES_MAX {
         return Err(BatchError::TooLarge { bytes });
@@ -232,43 +243,43 @@ pub(crate) fn weigh(sender: NodeId, message: &proto::ForwardBatch) -> Result<usi
 }
 
 /// Converts an outcome to protobuf.
-pub(crate) fn outcome_to(outcome: Outcome) -> proto::forward_answer::Outcome {
+pub(crate) fn outcome_to_proto(outcome: BatchOutcome) -> proto::forward_answer::Outcome {
     use proto::forward_answer::Outcome as Message;
     match outcome {
-        Outcome::Answered { answers, term } => Message::Answered(proto::Answered {
+        BatchOutcome::Applied { responses, term } => Message::Answered(proto::Answered {
             term,
-            answers: codec::encode_responses(&answers),
+            answers: codec::encode_responses(&responses),
         }),
-        Outcome::Retired => Message::Retired(proto::Retired {}),
-        Outcome::Refused { leader, why } => Message::Refused(proto::Refused {
+        BatchOutcome::Retired => Message::Retired(proto::Retired {}),
+        BatchOutcome::Rejected { leader, reason } => Message::Refused(proto::Refused {
             leader: leader.map(|node| node.0),
-            why,
+            why: reason,
         }),
-        Outcome::Unknown { why } => Message::Unknown(proto::Unknown { why }),
+        BatchOutcome::Unknown { reason } => Message::Unknown(proto::Unknown { why: reason }),
     }
 }
 
 /// Converts an outcome from protobuf. A malformed message becomes an unknown outcome.
-fn outcome_from(outcome: Option<proto::forward_answer::Outcome>) -> Outcome {
+fn outcome_from_proto(outcome: Option<proto::forward_answer::Outcome>) -> BatchOutcome {
     use proto::forward_answer::Outcome as Message;
     match outcome {
         Some(Message::Answered(message)) => match codec::decode_responses(message.answers) {
-            Ok(answers) => Outcome::Answered {
-                answers,
+            Ok(responses) => BatchOutcome::Applied {
+                responses,
                 term: message.term,
             },
-            Err(error) => Outcome::Unknown {
-                why: format!("the leader's response cannot be decoded: {error}"),
+            Err(error) => BatchOutcome::Unknown {
+                reason: format!("the leader's response cannot be decoded: {error}"),
             },
         },
-        Some(Message::Retired(proto::Retired {})) => Outcome::Retired,
-        Some(Message::Refused(message)) => Outcome::Refused {
+        Some(Message::Retired(proto::Retired {})) => BatchOutcome::Retired,
+        Some(Message::Refused(message)) => BatchOutcome::Rejected {
             leader: message.leader.map(NodeId),
-            why: message.why,
+            reason: message.why,
         },
-        Some(Message::Unknown(message)) => Outcome::Unknown { why: message.why },
-        None => Outcome::Unknown {
-            why: "the leader's response has a type that this version does not know".to_owned(),
+        Some(Message::Unknown(message)) => BatchOutcome::Unknown { reason: message.why },
+        None => BatchOutcome::Unknown {
+            reason: "the leader's response has a type that this version does not know".to_owned(),
         },
     }
 }

@@ -22,11 +22,11 @@ use tokio::time::{Instant, sleep_until, timeout_at};
 
 use crate::config::PROPOSE_DEADLINE;
 use crate::metrics;
-use crate::propose::load::Load;
-use crate::propose::transport::BatchCopy;
+use crate::propose::cost::BatchCost;
+use crate::propose::transport::OutgoingBatch;
 use crate::state::machine::Raft;
-use crate::time::timekeeper::{NoTime, Timekeeper};
-use crate::types::{LeaderId, Payload, TypeConfig};
+use crate::time::leader_clock::{LeaderClock, TimestampError};
+use crate::types::{EntryBytes, LeaderId, TypeConfig};
 
 /// The maximum number of proposed entries without a response. A higher limit would only add latency.
 const ENTRIES_IN_FLIGHT: u32 = 8;
@@ -34,72 +34,72 @@ const ENTRIES_IN_FLIGHT: u32 = 8;
 /// limits the latency that a slow disk or network adds.
 const FILL_WAIT: Duration = Duration::from_millis(5);
 /// How long the leader delays non-urgent batches, in the hope that they can share an entry with an urgent batch.
-const RIDE_WAIT: Duration = Duration::from_millis(50);
+const PIGGYBACK_WAIT: Duration = Duration::from_millis(50);
 /// The maximum number of batches waiting to be proposed, each up to about 1 MiB. This is enough for all pending batches
 /// of five nodes.
-const QUEUE: usize = 64;
+const QUEUE_CAPACITY: usize = 64;
 /// How long a new leader may wait for clock readings from a majority before it rejects batches.
 const CLOCKS_WAIT: Duration = Duration::from_secs(1);
 
 /// The result of sending a batch to the leader once. A batch can be sent several times, and each time is a *copy*.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub(crate) enum BatchOutcome {
     /// The batch was applied, either when it was sent this time or when it was sent earlier.
-    Answered {
+    Applied {
         /// The responses to its commands.
-        answers: BatchResponses,
+        responses: BatchResponses,
         /// The term of the entry.
         term: u64,
     },
     /// This copy of the batch changed nothing, because the sending node has abandoned the batch or has restarted.
     Retired,
     /// This copy of the batch is definitely not in any log and never will be.
-    Refused {
+    Rejected {
         /// The current leader, if known.
         leader: Option<NodeId>,
         /// The reason.
-        why: String,
+        reason: String,
     },
     /// This copy of the batch may or may not be in the log.
     Unknown {
         /// The reason.
-        why: String,
+        reason: String,
     },
 }
 
 /// Identifies where to send the outcome of a batch.
 #[derive(Clone, Debug)]
-pub(crate) struct ReplyTo {
+pub(crate) struct ReplySender {
     /// The batcher's session that sent the batch.
     pub session: u64,
     /// The channel for replies.
-    pub sender: mpsc::UnboundedSender<Reply>,
+    pub sender: mpsc::UnboundedSender<BatchReply>,
 }
 
 /// A message that tells the batcher the outcome of a batch that it sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Reply {
+pub(crate) struct BatchReply {
     /// The batcher's session that sent the batch.
     pub session: u64,
     /// The batch's number.
     pub number: BatchNumber,
     /// The outcome.
-    pub outcome: Outcome,
+    pub outcome: BatchOutcome,
 }
 
-impl Arrival {
+impl IncomingBatch {
     /// Returns the size and weight that this batch adds to an entry.
-    fn load(&self) -> Load {
-        Load {
+    fn cost(&self) -> BatchCost {
+        BatchCost {
             bytes: self.copy.batch.len(),
             weight: self.copy.weight,
         }
     }
 }
 
-impl ReplyTo {
-    pub(crate) fn send(&self, number: BatchNumber, outcome: Outcome) {
-        let reply = Reply {
+impl ReplySender {
+    pub(crate) fn send(&self, number: BatchNumber, outcome: BatchOutcome) {
+        let reply = BatchReply {
             session: self.session,
             number,
             outcome,
@@ -111,11 +111,11 @@ impl ReplyTo {
 
 /// A batch that has arrived at the leader.
 #[derive(Debug)]
-pub(crate) struct Arrival {
+pub(crate) struct IncomingBatch {
     /// The batch.
-    pub copy: BatchCopy,
+    pub copy: OutgoingBatch,
     /// Where to send the outcome.
-    pub reply: ReplyTo,
+    pub reply: ReplySender,
     /// When the batch arrived.
     pub at: Instant,
 }
@@ -123,48 +123,48 @@ pub(crate) struct Arrival {
 /// A handle for submitting batches to the proposer.
 #[derive(Clone, Debug)]
 pub(crate) struct ProposerHandle {
-    arrivals: mpsc::Sender<Arrival>,
+    arrivals: mpsc::Sender<IncomingBatch>,
 }
 
 impl ProposerHandle {
     /// Submits a batch, waiting while the queue is full. The batch is rejected if the proposer has stopped.
-    pub(crate) async fn send(&self, arrival: Arrival) {
+    pub(crate) async fn send(&self, arrival: IncomingBatch) {
         if let Err(mpsc::error::SendError(arrival)) = self.arrivals.send(arrival).await {
-            refuse_stopped(&arrival);
+            reject_on_shutdown(&arrival);
         }
     }
 
     /// Submits a batch without waiting. The batch is rejected if the queue is full or the proposer has stopped.
-    pub(crate) fn try_send(&self, arrival: Arrival) {
+    pub(crate) fn try_send(&self, arrival: IncomingBatch) {
         match self.arrivals.try_send(arrival) {
             Ok(()) => {}
-            Err(mpsc::error::TrySendError::Closed(arrival)) => refuse_stopped(&arrival),
+            Err(mpsc::error::TrySendError::Closed(arrival)) => reject_on_shutdown(&arrival),
             Err(mpsc::error::TrySendError::Full(arrival)) => arrival.reply.send(
                 arrival.copy.number,
-                Outcome::Refused {
+                BatchOutcome::Rejected {
                     leader: None,
-                    why: "too many batches of commands are queued on the leader".to_owned(),
+                    reason: "too many batches of commands are queued on the leader".to_owned(),
                 },
             ),
         }
     }
 }
 
-fn refuse_stopped(arrival: &Arrival) {
-    let outcome = Outcome::Refused {
+fn reject_on_shutdown(arrival: &IncomingBatch) {
+    let outcome = BatchOutcome::Rejected {
         leader: None,
-        why: "the node is stopping".to_owned(),
+        reason: "the node is stopping".to_owned(),
     };
     arrival.reply.send(arrival.copy.number, outcome);
 }
 
 /// Returns a handle and the proposer's task, which runs until all handles are dropped.
-pub(crate) fn spawn(
+pub(crate) fn new_proposer_task(
     raft: Raft,
-    time: Arc<Timekeeper>,
+    time: Arc<LeaderClock>,
 ) -> (ProposerHandle, impl Future<Output = ()> + Send + 'static) {
-    let (arrivals, receiver) = mpsc::channel(QUEUE);
-    let proposer = Proposer {
+    let (arrivals, receiver) = mpsc::channel(QUEUE_CAPACITY);
+    let proposer = EntryProposer {
         raft,
         time,
         arrivals: receiver,
@@ -173,58 +173,62 @@ pub(crate) fn spawn(
     (ProposerHandle { arrivals }, proposer.run())
 }
 
-struct Proposer {
+struct EntryProposer {
     raft: Raft,
-    time: Arc<Timekeeper>,
-    arrivals: mpsc::Receiver<Arrival>,
+    time: Arc<LeaderClock>,
+    arrivals: mpsc::Receiver<IncomingBatch>,
     // A batch that did not fit in the previous entry.
-    retained: Option<Arrival>,
+    retained: Option<IncomingBatch>,
 }
 
-impl Proposer {
+impl EntryProposer {
     async fn run(mut self) {
-        let places = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT as usize));
+        let permits = Arc::new(Semaphore::new(ENTRIES_IN_FLIGHT as usize));
         // Order: wait until the number of entries in flight is below the limit, and only then take batches from the
         // queue. More batches can accumulate in the meantime.
-        while let Ok(place) = Arc::clone(&places).acquire_owned().await {
-            let Some(first) = self.next().await else { return };
-            let gathered = self.gather(first, &places).await;
-            self.propose(gathered, place).await;
+        while let Ok(permit) = Arc::clone(&permits).acquire_owned().await {
+            let Some(first) = self.next_batch().await else {
+                return;
+            };
+            let incoming = self.collect_batches(first, &permits).await;
+            self.propose(incoming, permit).await;
         }
     }
 
-    async fn next(&mut self) -> Option<Arrival> {
+    async fn next_batch(&mut self) -> Option<IncomingBatch> {
         loop {
             let arrival = match self.retained.take() {
                 Some(arrival) => arrival,
                 None => self.arrivals.recv().await?,
             };
-            if let Some(arrival) = in_time(arrival) {
+            if let Some(arrival) = reject_if_expired(arrival) {
                 return Some(arrival);
             }
         }
     }
 
     /// Collects batches after `first` until the entry is full, no other entry is in flight, or `FILL_WAIT` has passed.
-    /// If none of the collected batches is urgent, it first waits up to `RIDE_WAIT` for an urgent batch.
-    async fn gather(&mut self, first: Arrival, places: &Semaphore) -> Vec<Arrival> {
+    /// If none of the collected batches is urgent, it first waits up to `PIGGYBACK_WAIT` for an urgent batch.
+    async fn collect_batches(&mut self, first: IncomingBatch, permits: &Semaphore) -> Vec<IncomingBatch> {
         let filled =
-            |since: Instant| timeout_at(since + FILL_WAIT, places.acquire_many(ENTRIES_IN_FLIGHT - 1));
+            |since: Instant| timeout_at(since + FILL_WAIT, permits.acquire_many(ENTRIES_IN_FLIGHT - 1));
         let mut waited = pin!(filled(first.at));
-        let mut held_until = first.copy.can_wait.then(|| first.at + RIDE_WAIT);
-        let mut load = first.load();
-        let pinned = first.copy.pinned;
-        let mut gathered = vec![first];
-        while load.is_wanted() {
+        let mut held_until = first.copy.can_wait.then(|| first.at + PIGGYBACK_WAIT);
+        let mut load = first.cost();
+        let required_term = first.copy.required_term;
+        let mut incoming = vec![first];
+        while load.fits_in_entry() {
             let next = tokio::select! {
                 biased;
                 Some(next) = self.arrivals.recv() => next,
                 _ = &mut waited, if held_until.is_none() => break,
                 () = async { sleep_until(held_until.unwrap_or_else(Instant::now)).await }, if held_until.is_some() => break,
             };
-            let Some(next) = in_time(next) else { continue };
-            let with_next = load.and(next.load());
-            if next.copy.pinned != pinned || !with_next.is_wanted() {
+            let Some(next) = reject_if_expired(next) else {
+                continue;
+            };
+            let with_next = load.plus(next.cost());
+            if next.copy.required_term != required_term || !with_next.fits_in_entry() {
                 self.retained = Some(next);
                 break;
             }
@@ -232,24 +236,24 @@ impl Proposer {
                 waited.set(filled(next.at));
             }
             load = with_next;
-            gathered.push(next);
+            incoming.push(next);
         }
-        gathered
+        incoming
     }
 
-    async fn propose(&self, gathered: Vec<Arrival>, place: OwnedSemaphorePermit) {
-        let pinned = gathered.first().and_then(|arrival| arrival.copy.pinned);
-        let stamp = match self.time.stamp_within(pinned, CLOCKS_WAIT).await {
+    async fn propose(&self, incoming: Vec<IncomingBatch>, permit: OwnedSemaphorePermit) {
+        let required_term = incoming.first().and_then(|arrival| arrival.copy.required_term);
+        let stamp = match self.time.wait_for_timestamp(required_term, CLOCKS_WAIT).await {
             Ok(stamp) => stamp,
-            Err(why) => return self.refuse(gathered, &why),
+            Err(reason) => return self.reject_batches(incoming, &reason),
         };
-        let batches: Vec<Bytes> = gathered
+        let batches: Vec<Bytes> = incoming
             .iter()
             .map(|arrival| arrival.copy.batch.clone())
             .collect();
         let payload = codec::encode_entry_payload(stamp.time, &batches);
-        record_size(batches.len(), payload.len());
-        let (responder, answer) = ProgressResponder::complete_only();
+        record_entry_size(batches.len(), payload.len());
+        let (responder, response) = ProgressResponder::complete_only();
         // Propose the entry only in the term in which it was timestamped. If this node lost the leadership and regained
         // it, another leader may have advanced the clock in between. The entry would then be applied with a timestamp
         // that the other nodes have already passed.
@@ -259,31 +263,31 @@ impl Proposer {
         };
         let write = self
             .raft
-            .write(Payload(payload))
+            .write(EntryBytes(payload))
             .responder(responder)
             .with_leader(leader);
         let sent = write.await;
         tokio::spawn(async move {
             let result = match sent {
-                Ok(()) => answer.await.map_err(|_| RaftCoreError::Stopped),
+                Ok(()) => response.await.map_err(|_| RaftCoreError::Stopped),
                 Err(fatal) => Err(RaftCoreError::Fatal(fatal)),
             };
-            drop(place);
-            answer_all(gathered, result);
+            drop(permit);
+            reply_to_all(incoming, result);
         });
     }
 }
 
-impl Proposer {
+impl EntryProposer {
     /// Rejects batches for which no timestamp is available.
-    fn refuse(&self, gathered: Vec<Arrival>, why: &NoTime) {
+    fn reject_batches(&self, incoming: Vec<IncomingBatch>, reason: &TimestampError) {
         let me = *self.raft.node_id();
         let known = self.raft.metrics().borrow_watched().current_leader;
         let leader = known.filter(|leader| *leader != me).map(NodeId);
-        for arrival in gathered {
-            let outcome = Outcome::Refused {
+        for arrival in incoming {
+            let outcome = BatchOutcome::Rejected {
                 leader,
-                why: why.to_string(),
+                reason: reason.to_string(),
             };
             arrival.reply.send(arrival.copy.number, outcome);
         }
@@ -295,18 +299,19 @@ impl Proposer {
 ///
 /// The callers may have been told minutes ago that the outcome is *unknown*. Their commands must not take effect this
 /// late, or delay new commands.
-fn in_time(arrival: Arrival) -> Option<Arrival> {
+fn reject_if_expired(arrival: IncomingBatch) -> Option<IncomingBatch> {
     if arrival.at.elapsed() < PROPOSE_DEADLINE {
         return Some(arrival);
     }
-    let why = "timed out in the leader's queue".to_owned();
-    arrival
-        .reply
-        .send(arrival.copy.number, Outcome::Refused { leader: None, why });
+    let reason = "timed out in the leader's queue".to_owned();
+    arrival.reply.send(
+        arrival.copy.number,
+        BatchOutcome::Rejected { leader: None, reason },
+    );
     None
 }
 
-fn record_size(batches: usize, bytes: usize) {
+fn record_entry_size(batches: usize, bytes: usize) {
     // Both values are far below the largest integer that a float represents exactly.
     let float = |count: usize| f64::from(u32::try_from(count).unwrap_or(u32::MAX));
     ::metrics::histogram!(metrics::ENTRY_BATCHES).record(float(batches));
@@ -322,44 +327,46 @@ enum RaftCoreError {
     Fatal(Fatal<TypeConfig>),
 }
 
-fn answer_all(gathered: Vec<Arrival>, result: Result<ClientWriteResult<TypeConfig>, RaftCoreError>) {
+fn reply_to_all(incoming: Vec<IncomingBatch>, result: Result<ClientWriteResult<TypeConfig>, RaftCoreError>) {
     let outcome = match result {
         Ok(Ok(response)) => {
             let term = response.log_id.leader_id.term;
             let batches = response.data.0;
-            if batches.len() == gathered.len() {
-                for (arrival, batch) in gathered.into_iter().zip(batches) {
-                    arrival.reply.send(arrival.copy.number, answered(batch, term));
+            if batches.len() == incoming.len() {
+                for (arrival, batch) in incoming.into_iter().zip(batches) {
+                    arrival
+                        .reply
+                        .send(arrival.copy.number, outcome_from_response(batch, term));
                 }
                 return;
             }
-            Outcome::Unknown {
-                why: format!("{} batches received {} responses", gathered.len(), batches.len()),
+            BatchOutcome::Unknown {
+                reason: format!("{} batches received {} responses", incoming.len(), batches.len()),
             }
         }
-        Ok(Err(error)) => not_answered(error),
-        Err(error) => Outcome::Unknown {
-            why: error.to_string(),
+        Ok(Err(error)) => outcome_from_error(error),
+        Err(error) => BatchOutcome::Unknown {
+            reason: error.to_string(),
         },
     };
-    for arrival in gathered {
+    for arrival in incoming {
         arrival.reply.send(arrival.copy.number, outcome.clone());
     }
 }
 
-fn answered(batch: BatchResult, term: u64) -> Outcome {
+fn outcome_from_response(batch: BatchResult, term: u64) -> BatchOutcome {
     match batch {
-        BatchResult::Applied(answers) => Outcome::Answered { answers, term },
-        BatchResult::Retired => Outcome::Retired,
+        BatchResult::Applied(responses) => BatchOutcome::Applied { responses, term },
+        BatchResult::Retired => BatchOutcome::Retired,
     }
 }
 
-fn not_answered(error: ClientWriteError<TypeConfig>) -> Outcome {
+fn outcome_from_error(error: ClientWriteError<TypeConfig>) -> BatchOutcome {
     match error {
         // The Raft core returns this error before it appends anything.
-        ClientWriteError::ForwardToLeader(forward) => Outcome::Refused {
+        ClientWriteError::ForwardToLeader(forward) => BatchOutcome::Rejected {
             leader: forward.leader_id.map(NodeId),
-            why: match forward.reason {
+            reason: match forward.reason {
                 openraft::errors::ForwardReason::NotLeader => "the node is not the leader".to_owned(),
                 openraft::errors::ForwardReason::LeadershipTransfer => {
                     "a leadership transfer is in progress".to_owned()
@@ -369,13 +376,13 @@ fn not_answered(error: ClientWriteError<TypeConfig>) -> Outcome {
                 }
             },
         },
-        discarded @ ClientWriteError::LogEntryDiscarded(_) => Outcome::Unknown {
-            why: discarded.to_string(),
+        discarded @ ClientWriteError::LogEntryDiscarded(_) => BatchOutcome::Unknown {
+            reason: discarded.to_string(),
         },
         // These errors occur only for membership changes and conditional writes, which the proposer never makes.
         other @ (ClientWriteError::ChangeMembershipError(_) | ClientWriteError::PreconditionFailed(_)) => {
-            Outcome::Unknown {
-                why: other.to_string(),
+            BatchOutcome::Unknown {
+                reason: other.to_string(),
             }
         }
     }

@@ -18,19 +18,19 @@ use tokio::task::JoinHandle;
 use super::*;
 use crate::config::PROPOSE_DEADLINE;
 use crate::propose::batcher::BATCHES_IN_FLIGHT;
-use crate::propose::proposer::{Outcome, Reply, ReplyTo};
+use crate::propose::proposer::{BatchOutcome, BatchReply, ReplySender};
 use crate::propose::tests::fake_leader::{FakeLeader, FakeTransport};
-use crate::propose::transport::{BatchCopy, Link, Lost, LostTo};
+use crate::propose::transport::{LeaderLink, LinkClosed, LinkClosedSender, OutgoingBatch};
 
-struct World {
+struct TestBatcher {
     batcher: BatcherHandle,
     leaders: mpsc::UnboundedReceiver<FakeLeader>,
-    leader: watch::Sender<Option<LeaderSeen>>,
+    leader: watch::Sender<Option<KnownLeader>>,
     superseded: Arc<AtomicBool>,
     stop: CancellationToken,
 }
 
-impl World {
+impl TestBatcher {
     fn new() -> Self {
         let (leader, seen) = watch::channel(None);
         let (opened, leaders) = mpsc::unbounded_channel();
@@ -40,7 +40,7 @@ impl World {
             opened,
             superseded: Arc::clone(&superseded),
         });
-        let (batcher, task) = spawn(NodeId(1), BootId(7), seen, transport, stop.clone());
+        let (batcher, task) = new_batcher_task(NodeId(1), BootId(7), seen, transport, stop.clone());
         tokio::spawn(task);
         Self {
             batcher,
@@ -51,16 +51,16 @@ impl World {
         }
     }
 
-    async fn elect(&mut self, node: u64, term: u64) -> FakeLeader {
-        self.see(node, term);
+    async fn elect_leader(&mut self, node: u64, term: u64) -> FakeLeader {
+        self.set_leader(node, term);
         // Wait until the batcher opens a link to the new leader.
         let leader = self.leaders.recv().await.unwrap();
         assert_eq!(leader.seen.node, NodeId(node));
         leader
     }
 
-    fn see(&self, node: u64, term: u64) {
-        self.leader.send_replace(Some(LeaderSeen {
+    fn set_leader(&self, node: u64, term: u64) {
+        self.leader.send_replace(Some(KnownLeader {
             node: NodeId(node),
             peer: format!("node-{node}"),
             term,
@@ -68,27 +68,31 @@ impl World {
     }
 
     /// Waits until two commands are queued in the batcher, with no leader to send them to.
-    async fn both_wait(&self) {
-        self.all_wait(2).await;
+    async fn wait_for_two_queued(&self) {
+        self.wait_for_queued(2).await;
     }
 
     /// Waits until this many small commands are in the batcher.
-    async fn all_wait(&self, commands: usize) {
+    async fn wait_for_queued(&self, commands: usize) {
         let all = OTHERS_KIB;
-        while self.batcher.others.waiters.capacity() < QUEUE
-            || self.batcher.others.room.available_permits() > all - commands
+        while self.batcher.others.waiters.capacity() < QUEUE_CAPACITY
+            || self.batcher.others.budget.available_permits() > all - commands
         {
             tokio::task::yield_now().await;
         }
     }
 
-    fn propose(&self, within: Duration) -> JoinHandle<Answer> {
-        self.propose_pinned(within, None)
+    fn propose(&self, within: Duration) -> JoinHandle<ProposeResult> {
+        self.propose_in_term(within, None)
     }
 
-    fn propose_pinned(&self, within: Duration, pinned: Option<u64>) -> JoinHandle<Answer> {
+    fn propose_in_term(&self, within: Duration, required_term: Option<u64>) -> JoinHandle<ProposeResult> {
         let batcher = self.batcher.clone();
-        tokio::spawn(async move { batcher.propose(command(), pinned, Instant::now() + within).await })
+        tokio::spawn(async move {
+            batcher
+                .propose(command(), required_term, Instant::now() + within)
+                .await
+        })
     }
 }
 
@@ -111,39 +115,39 @@ fn command() -> Command {
 }
 
 #[tokio::test]
-async fn batches_that_can_wait_take_no_slot_from_others() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
+async fn non_urgent_batches_use_separate_slots() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
     let (mut waiting, mut copies) = (Vec::new(), Vec::new());
     for count in 0..BATCHES_IN_FLIGHT {
-        let (batcher, commands) = (world.batcher.clone(), vec![command(); count * 3]);
+        let (batcher, commands) = (fixture.batcher.clone(), vec![command(); count * 3]);
         let deadline = Instant::now() + LONG;
         waiting.push(tokio::spawn(async move {
             batcher
-                .propose_all(commands, Urgency::CanWait, None, deadline)
+                .propose_all(commands, ProposalUrgency::CanWait, None, deadline)
                 .await
         }));
-        copies.push(leader.copy().await);
+        copies.push(leader.recv_batch().await);
     }
 
-    let _urgent = world.propose(LONG);
+    let _urgent = fixture.propose(LONG);
 
-    assert!(!leader.copy().await.can_wait);
+    assert!(!leader.recv_batch().await.can_wait);
     for (count, (proposal, copy)) in waiting.into_iter().zip(copies).enumerate() {
         assert!(copy.can_wait);
-        leader.answer(&copy, 9);
+        leader.reply_applied(&copy, 9);
         assert_eq!(proposal.await.unwrap().unwrap().responses.len(), count * 3);
     }
 }
 
 #[tokio::test]
-async fn a_lone_command_leaves_at_once_and_gets_its_answer() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
+async fn single_command_is_sent_immediately() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
 
-    let proposed = world.propose(LONG);
-    let copy = leader.copy().await;
-    leader.answer(&copy, 9);
+    let proposed = fixture.propose(LONG);
+    let copy = leader.recv_batch().await;
+    leader.reply_applied(&copy, 9);
 
     assert_eq!(copy.batch.commands, [command()]);
     assert_eq!((copy.batch.node, copy.batch.boot), (NodeId(1), BootId(7)));
@@ -153,61 +157,62 @@ async fn a_lone_command_leaves_at_once_and_gets_its_answer() {
 }
 
 #[tokio::test]
-async fn commands_that_are_proposed_together_share_a_batch() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
+async fn commands_proposed_together_share_batch() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
 
-    let together = world
+    let together = fixture
         .batcher
         .propose_together(command(), vec![command()], None, Instant::now() + LONG);
-    let answering = async {
-        let copy = leader.copy().await;
-        leader.answer(&copy, 9);
+    let responding = async {
+        let copy = leader.recv_batch().await;
+        leader.reply_applied(&copy, 9);
         copy
     };
-    let (proposed, copy) = tokio::join!(together, answering);
+    let (proposed, copy) = tokio::join!(together, responding);
 
     assert_eq!(copy.batch.commands, [command(), command()]);
     assert_eq!(proposed.unwrap().index, LogIndex(9));
 }
 
 #[tokio::test]
-async fn a_crowd_of_events_keeps_nothing_else_waiting() {
-    let world = World::new();
-    let crowd = Arc::clone(&world.batcher.events.room).acquire_many_owned(u32::try_from(EVENTS_KIB).unwrap());
-    let _crowd = crowd.await.unwrap();
+async fn full_event_queue_does_not_block_others() {
+    let fixture = TestBatcher::new();
+    let all_permits =
+        Arc::clone(&fixture.batcher.events.budget).acquire_many_owned(u32::try_from(EVENTS_KIB).unwrap());
+    let _crowd = all_permits.await.unwrap();
 
-    let attempt = world.propose(LONG);
+    let attempt = fixture.propose(LONG);
 
-    while world.batcher.others.room.available_permits() == OTHERS_KIB {
+    while fixture.batcher.others.budget.available_permits() == OTHERS_KIB {
         tokio::task::yield_now().await;
     }
     assert!(!attempt.is_finished());
 }
 
 #[tokio::test]
-async fn commands_gather_while_earlier_batches_are_on_their_way() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
+async fn commands_accumulate_while_batches_in_flight() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
     let mut waiting = Vec::new();
     let mut copies = Vec::new();
     for _ in 0..BATCHES_IN_FLIGHT {
-        waiting.push(world.propose(LONG));
-        copies.push(leader.copy().await);
+        waiting.push(fixture.propose(LONG));
+        copies.push(leader.recv_batch().await);
     }
     for _ in 0..10 {
-        waiting.push(world.propose(LONG));
+        waiting.push(fixture.propose(LONG));
     }
     // Wait until all ten commands are in the batcher before responding to a batch, because a response lets the batcher
     // send the next batch.
-    while world.batcher.others.waiters.capacity() < QUEUE
-        || world.batcher.others.room.available_permits() > OTHERS_KIB - BATCHES_IN_FLIGHT - 10
+    while fixture.batcher.others.waiters.capacity() < QUEUE_CAPACITY
+        || fixture.batcher.others.budget.available_permits() > OTHERS_KIB - BATCHES_IN_FLIGHT - 10
     {
         tokio::task::yield_now().await;
     }
 
-    leader.answer(&copies[0], 1);
-    let gathered = leader.copy().await;
+    leader.reply_applied(&copies[0], 1);
+    let gathered = leader.recv_batch().await;
 
     assert_eq!(gathered.batch.commands.len(), 10);
     assert_eq!(
@@ -215,9 +220,9 @@ async fn commands_gather_while_earlier_batches_are_on_their_way() {
         BatchNumber(2),
         "the first is answered"
     );
-    leader.answer(&gathered, 2);
+    leader.reply_applied(&gathered, 2);
     for copy in &copies[1..] {
-        leader.answer(copy, 3);
+        leader.reply_applied(copy, 3);
     }
     for proposed in waiting {
         assert!(proposed.await.unwrap().is_ok());
@@ -225,21 +230,21 @@ async fn commands_gather_while_earlier_batches_are_on_their_way() {
 }
 
 #[tokio::test]
-async fn the_last_place_is_kept_for_a_command_that_is_announced() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let announcement = world.batcher.announce();
-    world.propose(LONG);
-    let first = leader.copy().await;
-    world.propose(LONG);
-    world.all_wait(2).await;
+async fn last_slot_is_reserved_for_announced_command() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let announcement = fixture.batcher.announce_proposal();
+    fixture.propose(LONG);
+    let first = leader.recv_batch().await;
+    fixture.propose(LONG);
+    fixture.wait_for_queued(2).await;
 
     drop(announcement);
-    let announced = world.batcher.propose(command(), None, Instant::now() + LONG);
+    let announced = fixture.batcher.propose(command(), None, Instant::now() + LONG);
     let second = tokio::select! {
         biased;
-        answer = announced => panic!("nothing was answered: {answer:?}"),
-        copy = leader.copy() => copy,
+        response = announced => panic!("nothing was answered: {response:?}"),
+        copy = leader.recv_batch() => copy,
     };
 
     assert_eq!((first.batch.commands.len(), second.batch.commands.len()), (1, 2));
@@ -247,26 +252,26 @@ async fn the_last_place_is_kept_for_a_command_that_is_announced() {
 }
 
 #[tokio::test]
-async fn a_command_that_is_announced_and_never_comes_stops_no_other() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let _announcement = world.batcher.announce();
-    let first = world.propose(LONG);
-    let copy = leader.copy().await;
-    let second = world.propose(LONG);
-    world.all_wait(2).await;
+async fn unused_announcement_does_not_block_commands() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let _announcement = fixture.batcher.announce_proposal();
+    let first = fixture.propose(LONG);
+    let copy = leader.recv_batch().await;
+    let second = fixture.propose(LONG);
+    fixture.wait_for_queued(2).await;
 
-    leader.answer(&copy, 1);
-    let copy = leader.copy().await;
-    leader.answer(&copy, 2);
+    leader.reply_applied(&copy, 1);
+    let copy = leader.recv_batch().await;
+    leader.reply_applied(&copy, 2);
 
     assert_eq!(first.await.unwrap().unwrap().index, LogIndex(1));
     assert_eq!(second.await.unwrap().unwrap().index, LogIndex(2));
 }
 
 #[tokio::test]
-async fn commands_that_are_much_work_share_a_batch_only_as_far_as_an_entry_should_go() {
-    let mut world = World::new();
+async fn heavy_commands_split_at_entry_weight_limit() {
+    let mut fixture = TestBatcher::new();
     let step = || {
         Command::AdvanceJob(AdvanceJob {
             partition: Default::default(),
@@ -279,96 +284,96 @@ async fn commands_that_are_much_work_share_a_batch_only_as_far_as_an_entry_shoul
         })
     };
     for _ in 0..40 {
-        let batcher = world.batcher.clone();
+        let batcher = fixture.batcher.clone();
         tokio::spawn(async move { batcher.propose(step(), None, Instant::now() + LONG).await });
     }
-    world.all_wait(40).await;
+    fixture.wait_for_queued(40).await;
 
-    let mut leader = world.elect(2, 1).await;
+    let mut leader = fixture.elect_leader(2, 1).await;
 
     for expected in [16, 16, 8] {
-        let copy = leader.copy().await;
+        let copy = leader.recv_batch().await;
         assert_eq!(copy.batch.commands.len(), expected);
-        leader.answer(&copy, 1);
+        leader.reply_applied(&copy, 1);
     }
 }
 
 #[tokio::test]
-async fn a_command_has_an_answer_in_time_even_where_the_batcher_is_stuck() {
+async fn command_times_out_when_batcher_is_stuck() {
     let (_leader, seen) = watch::channel(None);
     let (opened, _leaders) = mpsc::unbounded_channel();
     let transport = Box::new(FakeTransport {
         opened,
         superseded: Arc::default(),
     });
-    let (batcher, _stuck) = spawn(NodeId(1), BootId(7), seen, transport, CancellationToken::new());
+    let (batcher, _stuck) = new_batcher_task(NodeId(1), BootId(7), seen, transport, CancellationToken::new());
 
     let error = batcher.propose(command(), None, Instant::now() + SHORT).await;
 
-    assert!(!error.unwrap_err().is_certain(), "it may be sent yet");
+    assert!(!error.unwrap_err().is_definitely_rejected(), "it may be sent yet");
 }
 
 #[tokio::test]
-async fn one_command_without_time_does_not_drag_its_batch_along() {
-    let mut world = World::new();
+async fn expired_command_does_not_fail_its_batch() {
+    let mut fixture = TestBatcher::new();
     // Both commands wait together, because there is no leader yet.
-    let hasty = world.propose(MEDIUM);
-    let patient = world.propose(LONG);
-    world.both_wait().await;
-    let mut leader = world.elect(2, 1).await;
-    let copy = leader.copy().await;
+    let short_deadline = fixture.propose(MEDIUM);
+    let long_deadline = fixture.propose(LONG);
+    fixture.wait_for_two_queued().await;
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let copy = leader.recv_batch().await;
     assert_eq!(copy.batch.commands.len(), 2);
 
-    let error = hasty.await.unwrap().unwrap_err();
-    leader.answer(&copy, 9);
+    let error = short_deadline.await.unwrap().unwrap_err();
+    leader.reply_applied(&copy, 9);
 
-    assert!(!error.is_certain(), "a copy is out: {error}");
-    assert_eq!(patient.await.unwrap().unwrap().index, LogIndex(9));
+    assert!(!error.is_definitely_rejected(), "a copy is out: {error}");
+    assert_eq!(long_deadline.await.unwrap().unwrap().index, LogIndex(9));
 }
 
 #[tokio::test]
-async fn a_command_that_has_no_time_for_the_way_is_not_sent_and_certainly_not_accepted() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let hasty = world.propose(TOO_SHORT);
-    let patient = world.propose(LONG);
+async fn nearly_expired_command_is_rejected_unsent() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let short_deadline = fixture.propose(TOO_SHORT);
+    let long_deadline = fixture.propose(LONG);
 
-    let error = hasty.await.unwrap().unwrap_err();
-    let copy = leader.copy().await;
-    leader.answer(&copy, 9);
+    let error = short_deadline.await.unwrap().unwrap_err();
+    let copy = leader.recv_batch().await;
+    leader.reply_applied(&copy, 9);
 
-    assert!(error.is_certain(), "{error}");
+    assert!(error.is_definitely_rejected(), "{error}");
     assert_eq!(copy.batch.commands.len(), 1);
-    assert!(patient.await.unwrap().is_ok());
+    assert!(long_deadline.await.unwrap().is_ok());
 }
 
 #[tokio::test]
-async fn where_a_batch_was_refused_those_who_have_time_left_go_in_another_one() {
-    let mut world = World::new();
-    let hasty = world.propose(MEDIUM);
-    let patient = world.propose(LONG);
-    world.both_wait().await;
-    let mut leader = world.elect(2, 1).await;
-    let first = leader.copy().await;
-    world.leader.send_replace(None);
-    leader.refuse(&first);
+async fn rejected_batch_resends_unexpired_commands() {
+    let mut fixture = TestBatcher::new();
+    let short_deadline = fixture.propose(MEDIUM);
+    let long_deadline = fixture.propose(LONG);
+    fixture.wait_for_two_queued().await;
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let first = leader.recv_batch().await;
+    fixture.leader.send_replace(None);
+    leader.reject(&first);
 
-    let error = hasty.await.unwrap().unwrap_err();
-    world.see(2, 1);
-    let mut again = leader.copy().await;
+    let error = short_deadline.await.unwrap().unwrap_err();
+    fixture.set_leader(2, 1);
+    let mut again = leader.recv_batch().await;
     while again.number == first.number {
-        again = leader.copy().await;
+        again = leader.recv_batch().await;
     }
-    leader.answer(&again, 9);
+    leader.reply_applied(&again, 9);
 
-    assert!(error.is_certain(), "{error}");
+    assert!(error.is_definitely_rejected(), "{error}");
     assert_eq!(again.batch.commands.len(), 1);
-    assert!(patient.await.unwrap().is_ok());
+    assert!(long_deadline.await.unwrap().is_ok());
 }
 
 #[tokio::test]
-async fn a_command_larger_than_an_entry_is_refused_at_once() {
-    let world = World::new();
+async fn rejects_oversized_command_immediately() {
+    let fixture = TestBatcher::new();
     let large = Command::PutTenant(PutTenant {
         quota: Default::default(),
         id: "acme".parse().unwrap(),
@@ -380,30 +385,37 @@ async fn a_command_larger_than_an_entry_is_refused_at_once() {
         profile: Default::default(),
     });
 
-    let error = world
+    let error = fixture
         .batcher
         .propose(large, None, Instant::now() + PROPOSE_DEADLINE)
         .await
         .unwrap_err();
 
-    assert!(error.is_certain());
+    assert!(error.is_definitely_rejected());
 }
 
 #[tokio::test]
-async fn a_stopping_batcher_leaves_no_command_without_an_answer() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let sent = world.propose(LONG);
-    leader.copy().await;
+async fn shutdown_fails_all_pending_commands() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let sent = fixture.propose(LONG);
+    leader.recv_batch().await;
 
-    world.stop.cancel();
+    fixture.stop.cancel();
 
-    assert!(!sent.await.unwrap().unwrap_err().is_certain());
-    assert!(world.propose(LONG).await.unwrap().unwrap_err().is_certain());
+    assert!(!sent.await.unwrap().unwrap_err().is_definitely_rejected());
+    assert!(
+        fixture
+            .propose(LONG)
+            .await
+            .unwrap()
+            .unwrap_err()
+            .is_definitely_rejected()
+    );
 }
 
 #[test]
-fn a_batch_put_together_from_parts_is_the_batch_encoded_at_once() {
+fn incremental_batch_encoding_matches_direct() {
     let batch = Batch {
         node: NodeId(3),
         boot: BootId(77),

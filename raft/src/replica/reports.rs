@@ -3,7 +3,7 @@
 use pushrail_model::ids::LogIndex;
 
 use crate::replica::Replica;
-use crate::status::{CertificateExpiry, Work};
+use crate::status::{CertificateExpiry, PendingWork};
 
 impl Replica {
     /// Reports that the delivery loops will start no more attempts on a state older than `index`. Until the first such
@@ -13,7 +13,7 @@ impl Replica {
     }
 
     /// Reports the pending work of the delivery loops.
-    pub fn report_work(&self, work: Work) {
+    pub fn report_work(&self, work: PendingWork) {
         self.parts.lease.report_work(work);
     }
 
@@ -29,7 +29,7 @@ impl Replica {
     }
 
     /// Returns when this node's TLS certificates expire, as last reported.
-    pub fn certificates(&self) -> CertificateExpiry {
-        self.parts.lease.reported().certificates
+    pub fn certificate_expiry(&self) -> CertificateExpiry {
+        self.parts.lease.local_status().certificates
     }
 }

@@ -15,50 +15,50 @@ use std::time::Duration;
 use pushrail_model::ids::{LogIndex, NodeId};
 use tokio::time::{Instant, sleep_until};
 
-use crate::status::Copying;
+use crate::status::SnapshotProgress;
 
 /// The size of one chunk.
-const PIECE_BYTES: u32 = 1024 * 1024;
+const CHUNK_BYTES: u32 = 1024 * 1024;
 /// The maximum number of chunks in flight.
-const WINDOW: usize = 4;
+const CHUNKS_IN_FLIGHT: usize = 4;
 /// After a snapshot transfer ends, the log entries that the receiver needs are kept for this long. By then, the leader
 /// has resumed replicating those entries to the receiver.
-const GOES_ON: Duration = Duration::from_secs(10);
+const LOG_RETENTION_AFTER_END: Duration = Duration::from_secs(10);
 /// If a snapshot transfer stays connected but makes no progress, the log entries that the receiver needs are kept for
 /// this long.
-const STUCK: Duration = Duration::from_secs(600);
+const STALL_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// This node's outgoing snapshot transfers.
 #[derive(Debug)]
-pub(crate) struct Transfers {
+pub(crate) struct SnapshotTransfers {
     /// The rate limit, shared by all transfers.
     bytes_per_second: u64,
-    under_way: Mutex<UnderWay>,
+    table: Mutex<TransferTable>,
 }
 
 #[derive(Debug)]
-struct UnderWay {
-    to: BTreeMap<NodeId, Transfer>,
+struct TransferTable {
+    to: BTreeMap<NodeId, TransferState>,
     /// The earliest time at which the next chunk may be sent.
     next: Instant,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Transfer {
+struct TransferState {
     /// When the transfer ended, or `None` if it is still running. Replication from the log resumes after the transfer.
-    ended: Option<Instant>,
+    ended_at: Option<Instant>,
     /// When the transfer last made progress.
-    progressed: Instant,
+    last_progress_at: Instant,
     /// The receiving node needs the log entries after this index, so they must not be purged.
     after: LogIndex,
-    copying: Copying,
+    progress: SnapshotProgress,
 }
 
-impl Transfers {
+impl SnapshotTransfers {
     pub(crate) fn new(bytes_per_second: u64) -> Self {
         Self {
             bytes_per_second: bytes_per_second.max(1),
-            under_way: Mutex::new(UnderWay {
+            table: Mutex::new(TransferTable {
                 to: BTreeMap::new(),
                 next: Instant::now(),
             }),
@@ -66,79 +66,80 @@ impl Transfers {
     }
 
     /// Registers a transfer to node `to`, which needs the log after index `after`.
-    pub(crate) fn begin(&self, to: NodeId, after: LogIndex, bytes: u64) -> Underway<'_> {
-        let copying = Copying { sent: 0, bytes };
+    pub(crate) fn begin(&self, to: NodeId, after: LogIndex, bytes: u64) -> TransferGuard<'_> {
+        let progress = SnapshotProgress { sent: 0, bytes };
         self.lock().to.insert(
             to,
-            Transfer {
-                ended: None,
-                progressed: Instant::now(),
+            TransferState {
+                ended_at: None,
+                last_progress_at: Instant::now(),
                 after,
-                copying,
+                progress,
             },
         );
-        Underway { transfers: self, to }
+        TransferGuard { transfers: self, to }
     }
 
     /// Returns the progress of the active transfer to `node`.
-    pub(crate) fn to(&self, node: NodeId) -> Option<Copying> {
-        let under_way = self.lock();
-        let transfer = under_way
-            .to
-            .get(&node)
-            .filter(|transfer| transfer.ended.is_none());
-        transfer.map(|transfer| transfer.copying)
+    pub(crate) fn progress_for(&self, node: NodeId) -> Option<SnapshotProgress> {
+        let table = self.lock();
+        let transfer = table.to.get(&node).filter(|transfer| transfer.ended_at.is_none());
+        transfer.map(|transfer| transfer.progress)
     }
 
     /// Returns the index after which log entries must be kept for the nodes that are receiving a snapshot.
-    pub(crate) fn needed_after(&self) -> Option<LogIndex> {
-        let mut under_way = self.lock();
-        let ended = |transfer: &Transfer| transfer.ended.is_some_and(|ended| ended.elapsed() >= GOES_ON);
-        under_way.to.retain(|_, transfer| !ended(transfer));
-        let needed = under_way
+    pub(crate) fn log_needed_after(&self) -> Option<LogIndex> {
+        let mut table = self.lock();
+        let is_expired = |transfer: &TransferState| {
+            transfer
+                .ended_at
+                .is_some_and(|is_expired| is_expired.elapsed() >= LOG_RETENTION_AFTER_END)
+        };
+        table.to.retain(|_, transfer| !is_expired(transfer));
+        let needed = table
             .to
             .values()
-            .filter(|transfer| transfer.progressed.elapsed() < STUCK);
+            .filter(|transfer| transfer.last_progress_at.elapsed() < STALL_TIMEOUT);
         needed.map(|transfer| transfer.after).min()
     }
 
-    fn lock(&self) -> MutexGuard<'_, UnderWay> {
-        self.under_way.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, TransferTable> {
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// A guard for an active transfer.
-pub(crate) struct Underway<'a> {
-    transfers: &'a Transfers,
+pub(crate) struct TransferGuard<'a> {
+    transfers: &'a SnapshotTransfers,
     to: NodeId,
 }
 
-impl Underway<'_> {
+impl TransferGuard<'_> {
     /// Records that the receiver has another `bytes` bytes of the snapshot.
-    fn has(&self, bytes: u64) {
+    fn record_progress(&self, bytes: u64) {
         if let Some(transfer) = self.transfers.lock().to.get_mut(&self.to) {
-            transfer.copying.sent += bytes;
-            transfer.progressed = Instant::now();
+            transfer.progress.sent += bytes;
+            transfer.last_progress_at = Instant::now();
         }
     }
 
     /// Waits until the rate limit allows sending `bytes`.
-    async fn pace(&self, bytes: u64) {
+    async fn throttle(&self, bytes: u64) {
         let at = {
-            let mut under_way = self.transfers.lock();
-            let at = under_way.next.max(Instant::now());
-            let takes = Duration::from_micros(bytes * 1_000_000 / self.transfers.bytes_per_second);
-            under_way.next = at + takes;
+            let mut table = self.transfers.lock();
+            let at = table.next.max(Instant::now());
+            let duration = Duration::from_micros(bytes * 1_000_000 / self.transfers.bytes_per_second);
+            table.next = at + duration;
             at
         };
         sleep_until(at).await;
     }
 }
 
-impl Drop for Underway<'_> {
+impl Drop for TransferGuard<'_> {
     fn drop(&mut self) {
         if let Some(transfer) = self.transfers.lock().to.get_mut(&self.to) {
-            transfer.ended = Some(Instant::now());
+            transfer.ended_at = Some(Instant::now());
         }
     }
 }

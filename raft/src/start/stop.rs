@@ -6,26 +6,26 @@ use std::time::Duration;
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::timeout;
 
-use super::Parts;
+use super::ReplicaComponents;
 use crate::leadership::candidates;
 
 /// How long to wait for another node to take over leadership.
-const HAND_OVER: Duration = Duration::from_secs(1);
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 /// How long to wait for open peer calls to finish.
-const LET_GO: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Parts {
+impl ReplicaComponents {
     /// Stops the replica.
     /// Order: stop the batcher first, so that no more commands are accepted. Stop the Raft core before flushing the
     /// state.
     pub(crate) async fn stop(&self) {
-        self.hand_over().await;
+        self.transfer_leadership().await;
         self.stop.cancel();
         if let Err(error) = self.state.raft().shutdown().await {
             tracing::warn!(%error, "the consensus core did not shut down cleanly");
         }
         self.tasks.close();
-        if timeout(LET_GO, self.tasks.wait()).await.is_err() {
+        if timeout(SHUTDOWN_TIMEOUT, self.tasks.wait()).await.is_err() {
             tracing::warn!("some calls between peers did not finish in time; continuing to shut down");
         }
         let runtime = self.runtime.lock().unwrap_or_else(PoisonError::into_inner).take();
@@ -40,7 +40,7 @@ impl Parts {
             state.cancel_rewrites();
             drop((state, log));
             if let Some(runtime) = runtime {
-                runtime.shutdown_timeout(LET_GO);
+                runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
             }
         });
         if closing.await.is_err() {
@@ -51,12 +51,12 @@ impl Parts {
     }
 
     /// Transfers leadership to the best follower, so that the cluster does not have to wait for an election timeout.
-    async fn hand_over(&self) {
+    async fn transfer_leadership(&self) {
         let raft = self.state.raft();
-        let mut others = candidates::others(raft, &self.lease_table, self.clock.monotonic());
+        let mut others = candidates::list_candidates(raft, &self.lease_table, self.clock.monotonic());
         // Skip nodes that are also stopping. If all are, the cluster is left without a leader.
         others.retain(|candidate| !candidate.leaving);
-        let Some(candidate) = candidates::best(&others) else {
+        let Some(candidate) = candidates::best_candidate(&others) else {
             return;
         };
         let candidate = candidate.node;
@@ -64,20 +64,20 @@ impl Parts {
             return;
         }
         let mut server = raft.server_metrics();
-        let given = async {
+        let transferred = async {
             while server.borrow_watched().current_leader == Some(self.node.0) {
                 if server.changed().await.is_err() {
                     return;
                 }
             }
         };
-        if timeout(HAND_OVER, given).await.is_err() {
+        if timeout(TRANSFER_TIMEOUT, transferred).await.is_err() {
             tracing::info!(node = %candidate, "the leadership transfer timed out; continuing to shut down");
         }
     }
 }
 
-impl Drop for Parts {
+impl Drop for ReplicaComponents {
     /// Stops the replica without flushing, as a crash would, so unflushed entries are applied again at the next start.
     /// It still waits for the Raft core's threads, because the database must not close while the process is exiting.
     fn drop(&mut self) {
@@ -90,7 +90,7 @@ impl Drop for Parts {
         if let Some(runtime) = runtime {
             self.state.cancel_rewrites();
             // Use a separate thread, because waiting for a runtime is not allowed in an async context.
-            let ending = std::thread::spawn(move || runtime.shutdown_timeout(LET_GO));
+            let ending = std::thread::spawn(move || runtime.shutdown_timeout(SHUTDOWN_TIMEOUT));
             ending.join().ok();
         }
     }

@@ -21,12 +21,12 @@ use pushrail_model::hint::Hint;
 use pushrail_model::ids::LogIndex;
 use tokio::sync::oneshot;
 
-use crate::error::{Failure, io_error};
+use crate::error::{FatalError, io_error};
 use crate::metrics::APPLY_DURATION_SECONDS;
-use crate::state::persist::Persister;
-use crate::state::{self, Generation, Progress, State};
+use crate::state::persist::StateFlusher;
+use crate::state::{self, ApplyProgress, StateHandle, StoreGeneration};
 use crate::supervisor::catch_panic;
-use crate::types::{EntryAnswers, LogEntry, Payload, StoredMembership, TypeConfig};
+use crate::types::{EntryBytes, EntryResponses, LogEntry, StoredMembership, TypeConfig};
 
 /// Once a database write changes this many rows, no more entries are added to it. Such a write takes some tens of
 /// milliseconds.
@@ -39,26 +39,26 @@ const WRITE_ROWS: usize = 16 * 1024;
 const WRITE_RANGES: usize = 64;
 
 /// Entries with the responders for their results.
-pub(crate) type Group = Vec<EntryResponder<TypeConfig>>;
+pub(crate) type EntryGroup = Vec<EntryResponder<TypeConfig>>;
 
-struct Job {
-    group: Group,
+struct ApplyJob {
+    group: EntryGroup,
     done: oneshot::Sender<Result<(), StoreError>>,
 }
 
 /// A handle to the applier thread, which exits when this is dropped.
-pub(crate) struct Applier {
-    jobs: Option<SyncSender<Job>>,
+pub(crate) struct EntryApplier {
+    jobs: Option<SyncSender<ApplyJob>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Applier {
+impl EntryApplier {
     /// Starts the thread. It reports the number of applied bytes to `persister`.
-    pub(crate) fn start(state: State, persister: Persister) -> std::io::Result<Self> {
+    pub(crate) fn start(state: StateHandle, persister: StateFlusher) -> std::io::Result<Self> {
         let (jobs, received) = sync_channel(1);
         let thread = std::thread::Builder::new()
             .name("apply".to_owned())
-            .spawn(move || serve(&state, &persister, &received))?;
+            .spawn(move || run_apply_loop(&state, &persister, &received))?;
         Ok(Self {
             jobs: Some(jobs),
             thread: Some(thread),
@@ -67,20 +67,23 @@ impl Applier {
 
     /// Applies `group` in order, in as few writes as the limits allow. On return, the changes are readable and all
     /// responses have been sent.
-    pub(crate) async fn apply(&self, group: Group) -> std::io::Result<()> {
+    pub(crate) async fn apply(&self, group: EntryGroup) -> std::io::Result<()> {
         let (done, applied) = oneshot::channel();
-        let gone = || std::io::Error::other("the thread that applies entries has exited");
+        let exited = || std::io::Error::other("the thread that applies entries has exited");
         // Only one group is in progress at a time, so the channel has room and this does not block.
         self.jobs
             .as_ref()
-            .ok_or_else(gone)?
-            .send(Job { group, done })
-            .map_err(|_| gone())?;
-        applied.await.map_err(|_| gone())?.map_err(std::io::Error::other)
+            .ok_or_else(exited)?
+            .send(ApplyJob { group, done })
+            .map_err(|_| exited())?;
+        applied
+            .await
+            .map_err(|_| exited())?
+            .map_err(std::io::Error::other)
     }
 }
 
-impl Drop for Applier {
+impl Drop for EntryApplier {
     fn drop(&mut self) {
         self.jobs = None;
         if let Some(thread) = self.thread.take()
@@ -91,23 +94,23 @@ impl Drop for Applier {
     }
 }
 
-fn serve(state: &State, persister: &Persister, jobs: &Receiver<Job>) {
+fn run_apply_loop(state: &StateHandle, persister: &StateFlusher, jobs: &Receiver<ApplyJob>) {
     while let Ok(job) = jobs.recv() {
-        let began = Instant::now();
+        let started_at = Instant::now();
         let bytes = job.group.iter().map(|(entry, _)| payload_bytes(entry)).sum();
         let result = match catch_panic("applying entries", || apply_group(state, job.group)) {
             Ok(result) => result,
             Err(failure) => {
                 // Order: report the panic before dropping `job.done`. Dropping it makes the Raft core fail with a less
                 // specific error, and only the first error is reported.
-                state.fail(failure);
+                state.report_failure(failure);
                 return;
             }
         };
-        metrics::histogram!(APPLY_DURATION_SECONDS).record(began.elapsed());
+        metrics::histogram!(APPLY_DURATION_SECONDS).record(started_at.elapsed());
         match &result {
-            Ok(()) => persister.applied(bytes),
-            Err(error) => state.fail(Failure::of_store(error)),
+            Ok(()) => persister.record_applied_bytes(bytes),
+            Err(error) => state.report_failure(FatalError::from_store_error(error)),
         }
         // The send fails only if the Raft core has stopped.
         job.done.send(result).ok();
@@ -115,11 +118,11 @@ fn serve(state: &State, persister: &Persister, jobs: &Receiver<Job>) {
 }
 
 /// Applies `group` on the calling thread.
-pub(crate) fn apply_group(state: &State, group: Group) -> Result<(), StoreError> {
-    if let Some(failure) = state.failure().borrow().clone() {
+pub(crate) fn apply_group(state: &StateHandle, group: EntryGroup) -> Result<(), StoreError> {
+    if let Some(failure) = state.watch_failure().borrow().clone() {
         return Err(io_error("apply an entry".into(), std::io::Error::other(failure)));
     }
-    let current = state.current();
+    let current = state.current_generation();
     let mut entries = group.into_iter().peekable();
     while entries.peek().is_some() {
         apply_next(state, &current, &mut entries)?;
@@ -129,17 +132,17 @@ pub(crate) fn apply_group(state: &State, group: Group) -> Result<(), StoreError>
 
 /// Applies as many of `entries` as fit in one write, and commits it.
 fn apply_next(
-    state: &State,
-    current: &Generation,
+    state: &StateHandle,
+    current: &StoreGeneration,
     entries: &mut impl Iterator<Item = EntryResponder<TypeConfig>>,
 ) -> Result<(), StoreError> {
-    let mut last = state.progress().borrow().applied;
+    let mut last = state.watch_progress().borrow().applied;
     let base = current.store.view();
     let mut txn = Txn::new(&base);
     let mut membership = None;
-    let mut answered = Vec::new();
+    let mut replies = Vec::new();
     let mut hints = Vec::new();
-    let mut verifies = false;
+    let mut needs_verification = false;
     for (entry, responder) in entries {
         // Order: entries must arrive in ascending order, or one would be applied twice.
         if last >= Some(entry.log_id) {
@@ -150,9 +153,15 @@ fn apply_next(
             return Err(io_error("apply an entry".into(), std::io::Error::other(text)));
         }
         last = Some(entry.log_id);
-        let answers = apply_entry(&mut txn, entry, &mut membership, &mut hints, &mut verifies)?;
-        answered.extend(responder.map(|responder| (responder, answers)));
-        if verifies || txn.row_count() >= WRITE_ROWS || txn.range_count() >= WRITE_RANGES {
+        let responses = apply_entry(
+            &mut txn,
+            entry,
+            &mut membership,
+            &mut hints,
+            &mut needs_verification,
+        )?;
+        replies.extend(responder.map(|responder| (responder, responses)));
+        if needs_verification || txn.row_count() >= WRITE_ROWS || txn.range_count() >= WRITE_RANGES {
             break;
         }
     }
@@ -161,16 +170,16 @@ fn apply_next(
     };
     current
         .store
-        .commit(&txn.into_changes(), &state::meta(&last, membership.as_ref()))?;
-    if verifies {
-        state.verify_now();
+        .commit(&txn.into_changes(), &state::meta_rows(&last, membership.as_ref()))?;
+    if needs_verification {
+        state.request_verification();
     }
-    state.publish(Progress {
+    state.publish_progress(ApplyProgress {
         applied: Some(last),
         generation: current.number,
     });
-    for (responder, answers) in answered {
-        responder.send(answers);
+    for (responder, responses) in replies {
+        responder.send(responses);
     }
     state.hints().send(hints);
     Ok(())
@@ -181,24 +190,24 @@ fn apply_entry(
     entry: LogEntry,
     membership: &mut Option<StoredMembership>,
     hints: &mut Vec<Hint>,
-    verifies: &mut bool,
-) -> Result<EntryAnswers, StoreError> {
+    needs_verification: &mut bool,
+) -> Result<EntryResponses, StoreError> {
     match entry.payload {
-        EntryPayload::Blank => Ok(EntryAnswers::default()),
-        EntryPayload::Normal(Payload(bytes)) => {
+        EntryPayload::Blank => Ok(EntryResponses::default()),
+        EntryPayload::Normal(EntryBytes(bytes)) => {
             let (term, index) = (entry.log_id.leader_id.term, LogIndex(entry.log_id.index));
             let entry = decode_entry(term, index, &bytes)?;
             let applied = apply(txn, &entry)?;
             let mut commands = entry.batches.iter().flat_map(|batch| &batch.commands);
             // A duplicate batch leaves the verification row unchanged, so it starts no new comparison.
-            *verifies = commands.any(|command| matches!(command, Command::VerifyState(_)))
+            *needs_verification = commands.any(|command| matches!(command, Command::VerifyState(_)))
                 && query::last_verification(txn)?.is_some_and(|row| row.index == index);
             hints.extend(applied.hints);
-            Ok(EntryAnswers(applied.results))
+            Ok(EntryResponses(applied.results))
         }
         EntryPayload::Membership(new) => {
             *membership = Some(StoredMembership::new(Some(entry.log_id), new));
-            Ok(EntryAnswers::default())
+            Ok(EntryResponses::default())
         }
     }
 }
@@ -206,7 +215,7 @@ fn apply_entry(
 /// Returns the size of the entry's batches.
 pub(crate) fn payload_bytes(entry: &LogEntry) -> usize {
     match &entry.payload {
-        EntryPayload::Normal(Payload(bytes)) => bytes.len(),
+        EntryPayload::Normal(EntryBytes(bytes)) => bytes.len(),
         EntryPayload::Blank | EntryPayload::Membership(_) => 0,
     }
 }

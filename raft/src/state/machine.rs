@@ -13,11 +13,11 @@ use pushrail_rocks::RocksOptions;
 use crate::config::ScrubPolicy;
 use crate::error::io_error;
 use crate::hints::HintSender;
-use crate::snapshot::{SnapshotBuilder, SnapshotFiles, SnapshotMeta, Snapshots, on_a_blocking_thread};
-use crate::state::applier::{Applier, payload_bytes};
-use crate::state::persist::{FlushPolicy, Persister};
-use crate::state::scrub::Scrubber;
-use crate::state::{self, Standing, State};
+use crate::snapshot::{SnapshotBuilder, SnapshotFiles, SnapshotMeta, SnapshotStore, run_blocking_io};
+use crate::state::applier::{EntryApplier, payload_bytes};
+use crate::state::persist::{FlushPolicy, StateFlusher};
+use crate::state::scrub::StateScrubber;
+use crate::state::{self, OpenMode, StateHandle};
 use crate::types::{LeaderId, LogId, NodeAddresses, StoredMembership, TypeConfig};
 
 /// The Raft core, with this crate's state machine.
@@ -34,7 +34,7 @@ const GROUP_BYTES: usize = 2 * 1024 * 1024;
 /// The state's paths and maintenance policies.
 pub(crate) struct StateOptions {
     pub(crate) dir: PathBuf,
-    pub(crate) standing: Standing,
+    pub(crate) mode: OpenMode,
     pub(crate) snapshots: PathBuf,
     pub(crate) rocks: RocksOptions,
     pub(crate) flush: FlushPolicy,
@@ -43,23 +43,23 @@ pub(crate) struct StateOptions {
 
 /// The Raft core's handle to the state.
 pub(crate) struct StateMachine {
-    applier: Applier,
-    state: State,
-    snapshots: Snapshots,
+    applier: EntryApplier,
+    state: StateHandle,
+    snapshots: SnapshotStore,
     // The scrub stops when the state machine is dropped.
-    _scrub: Option<Scrubber>,
+    _scrub: Option<StateScrubber>,
 }
 
 impl StateMachine {
-    /// Opens the state. Returns the state machine, which the Raft core uses, and a `State` handle for all other
+    /// Opens the state. Returns the state machine, which the Raft core uses, and a `StateHandle` handle for all other
     /// components.
-    pub(crate) fn open(options: StateOptions, hints: HintSender) -> Result<(Self, State), StoreError> {
-        let state = State::open(&options.dir, options.standing, options.rocks, hints)?;
-        let snapshots = Snapshots::open(&options.snapshots, state.clone())?;
+    pub(crate) fn open(options: StateOptions, hints: HintSender) -> Result<(Self, StateHandle), StoreError> {
+        let state = StateHandle::open(&options.dir, options.mode, options.rocks, hints)?;
+        let snapshots = SnapshotStore::open(&options.snapshots, state.clone())?;
         let start = || {
-            let persister = Persister::start(state.clone(), options.flush)?;
-            let scrub = Scrubber::start(state.clone(), options.scrub)?;
-            Ok((Applier::start(state.clone(), persister)?, scrub))
+            let persister = StateFlusher::start(state.clone(), options.flush)?;
+            let scrub = StateScrubber::start(state.clone(), options.scrub)?;
+            Ok((EntryApplier::start(state.clone(), persister)?, scrub))
         };
         let (applier, scrub) = start().map_err(|error: io::Error| {
             io_error("start a background thread for the state store".into(), error)
@@ -74,7 +74,7 @@ impl StateMachine {
     }
 
     /// Returns the snapshot manager, for sending and receiving snapshots.
-    pub(crate) fn snapshots(&self) -> &Snapshots {
+    pub(crate) fn snapshots(&self) -> &SnapshotStore {
         &self.snapshots
     }
 }
@@ -84,14 +84,14 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotBuilder = SnapshotBuilder;
 
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
-        let current = self.state.current();
+        let current = self.state.current_generation();
         let read = || {
             Ok::<_, StoreError>((
-                state::applied(|key| current.store.meta(key))?,
-                state::membership(|key| current.store.meta(key))?,
+                state::read_last_applied(|key| current.store.meta(key))?,
+                state::read_membership(|key| current.store.meta(key))?,
             ))
         };
-        self.state.watch(read()).map_err(io::Error::other)
+        self.state.fail_on_error(read()).map_err(io::Error::other)
     }
 
     async fn apply<S>(&mut self, mut entries: S) -> io::Result<()>
@@ -123,12 +123,12 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
 
     async fn install_snapshot(&mut self, meta: &SnapshotMeta, snapshot: SnapshotFiles) -> io::Result<()> {
         let (snapshots, meta) = (self.snapshots.clone(), meta.clone());
-        on_a_blocking_thread(move || snapshots.install(&meta, &snapshot)).await
+        run_blocking_io(move || snapshots.install(&meta, &snapshot)).await
     }
 
     async fn get_current_snapshot(&mut self) -> io::Result<Option<SnapshotOf<TypeConfig, SnapshotFiles>>> {
         let snapshots = self.snapshots.clone();
-        on_a_blocking_thread(move || snapshots.newest()).await
+        run_blocking_io(move || snapshots.current_snapshot()).await
     }
 }
 

@@ -7,8 +7,8 @@ use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::error::Failure;
-use crate::state::State;
+use crate::error::FatalError;
+use crate::state::StateHandle;
 
 /// The policy for flushing the state to disk.
 #[derive(Clone, Copy, Debug)]
@@ -29,22 +29,24 @@ impl Default for FlushPolicy {
 }
 
 /// A handle to the flush thread, which exits when this is dropped.
-pub(crate) struct Persister {
+pub(crate) struct StateFlusher {
     wake: Option<Sender<()>>,
     unflushed: Arc<AtomicUsize>,
     bytes_max: usize,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Persister {
-    pub(crate) fn start(state: State, policy: FlushPolicy) -> std::io::Result<Self> {
+impl StateFlusher {
+    pub(crate) fn start(state: StateHandle, policy: FlushPolicy) -> std::io::Result<Self> {
         let (wake, woken) = channel();
         let unflushed = Arc::new(AtomicUsize::new(0));
         let bytes = Arc::clone(&unflushed);
         let thread = std::thread::Builder::new()
             .name("state-flush".to_owned())
             .spawn(move || {
-                state.supervise("flushing the state", || serve(&state, policy, &bytes, &woken));
+                state.run_supervised("flushing the state", || {
+                    run_flush_loop(&state, policy, &bytes, &woken)
+                });
             })?;
         Ok(Self {
             wake: Some(wake),
@@ -55,7 +57,7 @@ impl Persister {
     }
 
     /// Records that `bytes` bytes of entries were applied.
-    pub(crate) fn applied(&self, bytes: usize) {
+    pub(crate) fn record_applied_bytes(&self, bytes: usize) {
         let before = self.unflushed.fetch_add(bytes.max(1), Ordering::AcqRel);
         // Wake the flush thread only for the first unflushed write and when the byte limit is reached. Waking it for
         // each write would cost more than a small write does.
@@ -68,7 +70,7 @@ impl Persister {
     }
 }
 
-impl Drop for Persister {
+impl Drop for StateFlusher {
     fn drop(&mut self) {
         self.wake = None;
         if let Some(thread) = self.thread.take() {
@@ -78,7 +80,7 @@ impl Drop for Persister {
     }
 }
 
-fn serve(state: &State, policy: FlushPolicy, unflushed: &AtomicUsize, woken: &Receiver<()>) {
+fn run_flush_loop(state: &StateHandle, policy: FlushPolicy, unflushed: &AtomicUsize, woken: &Receiver<()>) {
     let mut since: Option<Instant> = None;
     loop {
         let received = match since {
@@ -106,13 +108,13 @@ fn serve(state: &State, policy: FlushPolicy, unflushed: &AtomicUsize, woken: &Re
     }
 }
 
-fn flush(state: &State) {
+fn flush(state: &StateHandle) {
     // Skip the flush if the state has failed, because disk errors are never retried.
-    if state.failure().borrow().is_some() {
+    if state.watch_failure().borrow().is_some() {
         return;
     }
     if let Err(error) = state.flush() {
-        state.fail(Failure::of_store(&error));
+        state.report_failure(FatalError::from_store_error(&error));
     }
-    state.sweep();
+    state.remove_unused_generations();
 }

@@ -10,22 +10,22 @@ use pushrail_rocks::ScrubCursor;
 
 use crate::config::ScrubPolicy;
 use crate::metrics;
-use crate::state::State;
+use crate::state::StateHandle;
 
 /// The number of bytes to read in one step.
-const PIECE: u64 = 256 * 1024;
+const CHUNK_BYTES: u64 = 256 * 1024;
 /// The minimum time between the starts of two scans of the whole state, so that a small state is not read continuously.
-const ROUND: Duration = Duration::from_secs(60);
+const ROUND_INTERVAL_MIN: Duration = Duration::from_secs(60);
 
 /// A handle to the scrub thread, which exits when this is dropped.
-pub(crate) struct Scrubber {
+pub(crate) struct StateScrubber {
     stop: Option<Sender<()>>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Scrubber {
+impl StateScrubber {
     /// Starts the thread, unless the policy disables the scrub.
-    pub(crate) fn start(state: State, policy: ScrubPolicy) -> std::io::Result<Option<Self>> {
+    pub(crate) fn start(state: StateHandle, policy: ScrubPolicy) -> std::io::Result<Option<Self>> {
         let ScrubPolicy::Paced { bytes_per_second } = policy else {
             return Ok(None);
         };
@@ -33,8 +33,8 @@ impl Scrubber {
         let thread = std::thread::Builder::new()
             .name("scrub".to_owned())
             .spawn(move || {
-                let work = || serve(&state, bytes_per_second.max(1), &stopped);
-                state.supervise("checking the state", work);
+                let work = || run_scrub_loop(&state, bytes_per_second.max(1), &stopped);
+                state.run_supervised("checking the state", work);
             })?;
         Ok(Some(Self {
             stop: Some(stop),
@@ -43,7 +43,7 @@ impl Scrubber {
     }
 }
 
-impl Drop for Scrubber {
+impl Drop for StateScrubber {
     fn drop(&mut self) {
         self.stop = None;
         if let Some(thread) = self.thread.take() {
@@ -54,80 +54,84 @@ impl Drop for Scrubber {
 }
 
 /// The progress of one scan of the whole state.
-struct Round {
+struct ScrubRound {
     generation: u64,
-    place: ScrubCursor,
-    began: Instant,
+    cursor: ScrubCursor,
+    started_at: Instant,
     bytes: u64,
 }
 
-impl Round {
-    fn begin(state: &State) -> Self {
+impl ScrubRound {
+    fn begin(state: &StateHandle) -> Self {
         Self {
-            generation: state.current().number,
-            place: ScrubCursor::default(),
-            began: Instant::now(),
+            generation: state.current_generation().number,
+            cursor: ScrubCursor::default(),
+            started_at: Instant::now(),
             bytes: 0,
         }
     }
 }
 
-fn serve(state: &State, bytes_per_second: u64, stopped: &Receiver<()>) {
-    let piece = PIECE.min(bytes_per_second);
-    let mut round = Round::begin(state);
+fn run_scrub_loop(state: &StateHandle, bytes_per_second: u64, stopped: &Receiver<()>) {
+    let chunk_bytes = CHUNK_BYTES.min(bytes_per_second);
+    let mut round = ScrubRound::begin(state);
     // The number of bytes that a full scan reads. It is known only after the first scan. The file sizes do not tell it,
     // because the files are compressed.
     let mut expected = None;
     loop {
         // No view is kept between steps, because it would prevent old files from being deleted during the wait.
-        let step = match read_piece(state, &mut round, piece) {
+        let step = match scrub_next_chunk(state, &mut round, chunk_bytes) {
             Ok(step) => step,
             // Report the error, which stops the process.
-            Err(error) => return drop(state.watch::<()>(Err(error))),
+            Err(error) => return drop(state.fail_on_error::<()>(Err(error))),
         };
         ::metrics::counter!(metrics::SCRUB_BYTES_TOTAL).increment(step.bytes);
-        let wait = match step.more {
+        let wait = match step.has_more {
             true => Duration::from_secs_f64(step.bytes as f64 / bytes_per_second as f64),
             false => {
                 ::metrics::counter!(metrics::SCRUB_ROUNDS_TOTAL).increment(1);
                 expected = Some(round.bytes);
-                let left = ROUND.saturating_sub(round.began.elapsed());
-                round = Round::begin(state);
-                left
+                let remaining = ROUND_INTERVAL_MIN.saturating_sub(round.started_at.elapsed());
+                round = ScrubRound::begin(state);
+                remaining
             }
         };
-        show_progress(state, &round, expected);
+        record_progress_metric(state, &round, expected);
         match stopped.recv_timeout(wait) {
             Err(RecvTimeoutError::Timeout) => {}
             Ok(()) | Err(RecvTimeoutError::Disconnected) => return,
         }
         if round.bytes == 0 {
-            round.began = Instant::now();
+            round.started_at = Instant::now();
         }
     }
 }
 
-struct Step {
+struct ScrubStep {
     bytes: u64,
-    more: bool,
+    has_more: bool,
 }
 
-fn read_piece(state: &State, round: &mut Round, piece: u64) -> Result<Step, StoreError> {
-    let current = state.current();
+fn scrub_next_chunk(
+    state: &StateHandle,
+    round: &mut ScrubRound,
+    chunk_bytes: u64,
+) -> Result<ScrubStep, StoreError> {
+    let current = state.current_generation();
     if current.number != round.generation {
-        *round = Round::begin(state);
+        *round = ScrubRound::begin(state);
     }
-    let read = current.store.scrub(&round.place, piece)?;
+    let read = current.store.scrub(&round.cursor, chunk_bytes)?;
     round.bytes += read.bytes;
-    let more = read.next.is_some();
-    round.place = read.next.unwrap_or_default();
-    Ok(Step {
+    let has_more = read.next.is_some();
+    round.cursor = read.next.unwrap_or_default();
+    Ok(ScrubStep {
         bytes: read.bytes,
-        more,
+        has_more,
     })
 }
 
-fn show_progress(state: &State, round: &Round, expected: Option<u64>) {
+fn record_progress_metric(state: &StateHandle, round: &ScrubRound, expected: Option<u64>) {
     let files = || {
         let found = state.properties().ok()?;
         Some(found.table_bytes + found.blob_bytes)
@@ -144,24 +148,24 @@ mod tests {
     use pushrail_rocks::RocksOptions;
 
     use super::*;
-    use crate::error::Cause;
+    use crate::error::FailureCause;
     use crate::hints::HintSender;
-    use crate::state::Standing;
+    use crate::state::OpenMode;
 
-    fn open(dir: &std::path::Path, standing: Standing) -> State {
-        State::open(dir, standing, RocksOptions::default(), HintSender::default()).unwrap()
+    fn open_state(dir: &std::path::Path, mode: OpenMode) -> StateHandle {
+        StateHandle::open(dir, mode, RocksOptions::default(), HintSender::default()).unwrap()
     }
 
     #[test]
-    fn damage_that_nobody_reads_is_found_in_the_background() {
+    fn scrub_detects_corruption_in_unread_data() {
         let dir = tempfile::tempdir().unwrap();
-        let state = open(dir.path(), Standing::Fresh);
+        let state = open_state(dir.path(), OpenMode::Create);
         let rows = (0..2000_u32).map(|row| WriteOp::Put {
             table: Table::Deliveries,
             key: row.to_be_bytes().to_vec(),
             value: row.to_string().repeat(50).into(),
         });
-        let current = state.current();
+        let current = state.current_generation();
         current.store.commit(&WriteSet(rows.collect()), &[]).unwrap();
         current.store.flush().unwrap();
         drop((current, state));
@@ -174,51 +178,51 @@ mod tests {
         let middle = bytes.len() / 2;
         bytes[middle] ^= 1;
         fs::write(&table, bytes).unwrap();
-        let state = open(dir.path(), Standing::Made);
-        assert_eq!(*state.failure().borrow(), None, "nobody has read it");
+        let state = open_state(dir.path(), OpenMode::Existing);
+        assert_eq!(*state.watch_failure().borrow(), None, "nobody has read it");
 
         let policy = ScrubPolicy::Paced {
             bytes_per_second: 64 * 1024 * 1024,
         };
-        let scrubber = Scrubber::start(state.clone(), policy).unwrap().unwrap();
+        let scrubber = StateScrubber::start(state.clone(), policy).unwrap().unwrap();
         let found = scrubber.thread.as_ref().unwrap();
         while !found.is_finished() {
             std::thread::yield_now();
         }
 
-        let failure = state.failure().borrow().clone().unwrap();
-        assert_eq!(failure.cause, Cause::Damage);
+        let failure = state.watch_failure().borrow().clone().unwrap();
+        assert_eq!(failure.cause, FailureCause::Damage);
         assert!(
             failure
-                .why
+                .reason
                 .contains(&*table.file_name().unwrap().to_string_lossy()),
             "{failure}"
         );
     }
 
     #[test]
-    fn a_whole_state_is_read_to_its_end_and_ends_when_it_is_told() {
+    fn scrub_reads_all_data_and_stops_on_request() {
         let dir = tempfile::tempdir().unwrap();
-        let state = open(dir.path(), Standing::Fresh);
+        let state = open_state(dir.path(), OpenMode::Create);
         let rows = Table::ALL.map(|table| WriteOp::Put {
             table,
             key: b"key".to_vec(),
             value: vec![7; 3000].into(),
         });
         state
-            .current()
+            .current_generation()
             .store
             .commit(&WriteSet(rows.to_vec()), &[])
             .unwrap();
-        let mut round = Round::begin(&state);
+        let mut round = ScrubRound::begin(&state);
 
-        let mut pieces = 1;
-        while read_piece(&state, &mut round, 5000).unwrap().more {
-            pieces += 1;
+        let mut chunks = 1;
+        while scrub_next_chunk(&state, &mut round, 5000).unwrap().has_more {
+            chunks += 1;
         }
 
         assert!(round.bytes >= 3000 * Table::ALL.len() as u64);
-        assert!(pieces >= Table::ALL.len() / 2, "{pieces}");
-        drop(Scrubber::start(state, ScrubPolicy::default()).unwrap());
+        assert!(chunks >= Table::ALL.len() / 2, "{chunks}");
+        drop(StateScrubber::start(state, ScrubPolicy::default()).unwrap());
     }
 }

@@ -7,7 +7,7 @@ use pushrail_model::ids::{LogIndex, NodeId};
 
 /// What one node knows about a comparison of the nodes' states.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Comparison {
+pub struct StateComparison {
     /// The entry at which the states are compared.
     pub index: LogIndex,
     /// The voters at that entry.
@@ -20,7 +20,7 @@ pub struct Comparison {
 
 /// The result of a comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
+pub enum ComparisonOutcome {
     /// Digests are still being computed.
     Running,
     /// All members have the same digest.
@@ -33,22 +33,22 @@ pub enum Outcome {
     NoMajority,
 }
 
-impl Comparison {
+impl StateComparison {
     /// Returns the result so far.
-    pub fn outcome(&self) -> Outcome {
-        match (self.has_mismatch(), self.majority()) {
-            (true, Some(_)) => Outcome::Diverged,
-            _ if !self.finished => Outcome::Running,
-            (true, None) => Outcome::NoMajority,
-            (false, _) if self.digests.values().all(Option::is_some) => Outcome::Agreed,
-            (false, _) => Outcome::Incomplete,
+    pub fn outcome(&self) -> ComparisonOutcome {
+        match (self.has_mismatch(), self.majority_digest()) {
+            (true, Some(_)) => ComparisonOutcome::Diverged,
+            _ if !self.finished => ComparisonOutcome::Running,
+            (true, None) => ComparisonOutcome::NoMajority,
+            (false, _) if self.digests.values().all(Option::is_some) => ComparisonOutcome::Agreed,
+            (false, _) => ComparisonOutcome::Incomplete,
         }
     }
 
     /// Whether a majority has the same digest and this member's digest differs from it.
-    pub fn differs(&self, node: NodeId) -> bool {
+    pub fn differs_from_majority(&self, node: NodeId) -> bool {
         self.digest(node)
-            .zip(self.majority())
+            .zip(self.majority_digest())
             .is_some_and(|(own, agreed)| own != agreed)
     }
 
@@ -57,7 +57,7 @@ impl Comparison {
     }
 
     /// Returns the digest that more than half of all voters share. "All voters" includes those that have not responded.
-    pub(crate) fn majority(&self) -> Option<StateDigest> {
+    pub(crate) fn majority_digest(&self) -> Option<StateDigest> {
         let votes = || self.voters.iter().filter_map(|voter| self.digest(*voter));
         votes().find(|digest| votes().filter(|other| other == digest).count() > self.voters.len() / 2)
     }
@@ -72,18 +72,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_majority_of_all_voters_stops_a_node() {
+    fn divergence_requires_majority_of_voters() {
         // Node 4 is not a voter, and 0 stands for a missing digest.
         for (digests, outcome, stopped) in [
-            ([7, 7, 7, 7], Outcome::Agreed, None),
-            ([7, 7, 0, 7], Outcome::Incomplete, None),
-            ([7, 8, 7, 0], Outcome::Diverged, Some(2)),
-            ([7, 7, 7, 8], Outcome::Diverged, Some(4)),
-            ([7, 8, 0, 7], Outcome::NoMajority, None),
-            ([7, 8, 9, 7], Outcome::NoMajority, None),
+            ([7, 7, 7, 7], ComparisonOutcome::Agreed, None),
+            ([7, 7, 0, 7], ComparisonOutcome::Incomplete, None),
+            ([7, 8, 7, 0], ComparisonOutcome::Diverged, Some(2)),
+            ([7, 7, 7, 8], ComparisonOutcome::Diverged, Some(4)),
+            ([7, 8, 0, 7], ComparisonOutcome::NoMajority, None),
+            ([7, 8, 9, 7], ComparisonOutcome::NoMajority, None),
         ] {
             let digests = digests.map(|digest| (digest > 0).then_some(StateDigest(digest)));
-            let comparison = Comparison {
+            let comparison = StateComparison {
                 index: LogIndex(1),
                 voters: (1..=3).map(NodeId).collect(),
                 digests: (1..).map(NodeId).zip(digests).collect(),
@@ -91,7 +91,10 @@ mod tests {
             };
 
             assert_eq!(comparison.outcome(), outcome);
-            assert_eq!((1..=4).find(|node| comparison.differs(NodeId(*node))), stopped);
+            assert_eq!(
+                (1..=4).find(|node| comparison.differs_from_majority(NodeId(*node))),
+                stopped
+            );
         }
     }
 }

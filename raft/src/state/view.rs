@@ -21,13 +21,13 @@ pub enum Freshness {
 
 /// A consistent view of the state at one index. It is cheap to clone, and keeps old files on disk until it is dropped.
 #[derive(Clone)]
-pub struct View {
+pub struct StateView {
     rows: Arc<dyn StoreReader + Send + Sync>,
     term: u64,
     applied: LogIndex,
 }
 
-impl View {
+impl StateView {
     /// Creates a view of `rows`, which reflect all entries up to `applied`.
     pub(crate) fn new(rows: Arc<dyn StoreReader + Send + Sync>, term: u64, applied: LogIndex) -> Self {
         Self { rows, term, applied }
@@ -48,28 +48,28 @@ impl View {
     }
 }
 
-impl StoreReader for View {
+impl StoreReader for StateView {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.rows.get(table, key)
     }
 
-    fn scan(&self, table: Table, range: KeyRange, visit: &mut RowVisitor<'_>) -> Result<(), StoreError> {
-        self.rows.scan(table, range, visit)
+    fn scan(&self, table: Table, range: KeyRange, request: &mut RowVisitor<'_>) -> Result<(), StoreError> {
+        self.rows.scan(table, range, request)
     }
 
     fn scan_ranges(
         &self,
         table: Table,
         ranges: &[KeyRange],
-        visit: &mut RowVisitor<'_>,
+        request: &mut RowVisitor<'_>,
     ) -> Result<(), StoreError> {
-        self.rows.scan_ranges(table, ranges, visit)
+        self.rows.scan_ranges(table, ranges, request)
     }
 }
 
 /// A query's result and its freshness.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Answered<T> {
+pub struct QueryResult<T> {
     /// The query's result.
     pub value: T,
     /// The token of the state that was read.

@@ -9,13 +9,17 @@ use tokio_util::sync::CancellationToken;
 
 use crate::config::LEASE_INTERVAL;
 use crate::disk::{DiskSpace, free_bytes};
-use crate::lease::LeaseKeeper;
+use crate::lease::LeaseTracker;
 use crate::metrics::{DISK_FREE_BYTES, DISK_RESERVE_BYTES, DISK_RESERVE_REACHED};
-use crate::supervisor::joined;
+use crate::supervisor::propagate_panic;
 
 /// Measures the free space on the disk of `dir`, and stores the result in `lease` for the next lease request.
-pub(crate) async fn measure(dir: PathBuf, reserve_bytes: u64, lease: &LeaseKeeper) -> Option<DiskSpace> {
-    let free = joined(tokio::task::spawn_blocking(move || free_bytes(&dir)).await).flatten();
+pub(crate) async fn measure_free_space(
+    dir: PathBuf,
+    reserve_bytes: u64,
+    lease: &LeaseTracker,
+) -> Option<DiskSpace> {
+    let free = propagate_panic(tokio::task::spawn_blocking(move || free_bytes(&dir)).await).flatten();
     let disk = free.map(|free_bytes| DiskSpace {
         free_bytes,
         reserve_bytes,
@@ -25,16 +29,16 @@ pub(crate) async fn measure(dir: PathBuf, reserve_bytes: u64, lease: &LeaseKeepe
 }
 
 /// Measures the disk of `dir` until the node stops.
-pub(crate) async fn watch(
+pub(crate) async fn monitor_free_space(
     dir: PathBuf,
     reserve_bytes: u64,
-    lease: Arc<LeaseKeeper>,
+    lease: Arc<LeaseTracker>,
     stop: CancellationToken,
 ) {
     gauge!(DISK_RESERVE_BYTES).set(reserve_bytes as f64);
     let mut was_low = false;
     while !stop.is_cancelled() {
-        let disk = measure(dir.clone(), reserve_bytes, &lease).await;
+        let disk = measure_free_space(dir.clone(), reserve_bytes, &lease).await;
         gauge!(DISK_RESERVE_REACHED).set(u8::from(lease.disk_reserve_reached()));
         if let Some(disk) = disk {
             let (free_bytes, is_low) = (disk.free_bytes, disk.is_low());

@@ -20,14 +20,14 @@ use pushrail_rocks::RocksStore;
 use tokio::time::{Instant, sleep};
 
 use crate::disk;
-use crate::error::{Failure, io_error};
+use crate::error::{FatalError, io_error};
 use crate::metrics::ERASURE_PENDING;
-use crate::snapshot::Snapshots;
-use crate::snapshot::transfer::receive::Receiver;
-use crate::state::State;
-use crate::supervisor::blocking;
-use crate::tasks::eraser::record::{Pass, Position, Record};
-use crate::tasks::trim::Trimmer;
+use crate::snapshot::SnapshotStore;
+use crate::snapshot::transfer::receive::SnapshotReceiver;
+use crate::state::StateHandle;
+use crate::supervisor::run_blocking;
+use crate::tasks::eraser::record::{ErasurePass, ErasurePosition, ErasureProgress};
+use crate::tasks::trim::LogTrimmer;
 use crate::time::clock::Clock;
 
 /// The maximum interval at which the eraser polls while it waits.
@@ -39,64 +39,64 @@ const GRACE_MAX: Duration = Duration::from_secs(15 * 60);
 const RETRY_MIN: Duration = Duration::from_secs(10);
 
 /// The task that removes one kind of erased data, payloads or keys, from this node's disk. Each removal is a *pass*.
-pub(crate) struct Eraser {
-    pub(crate) what: ErasureKind,
+pub(crate) struct DiskEraser {
+    pub(crate) kind: ErasureKind,
     pub(crate) within: Duration,
-    pub(crate) state: State,
-    pub(crate) trimmer: Trimmer,
-    pub(crate) snapshots: Snapshots,
-    pub(crate) receiver: Receiver,
+    pub(crate) state: StateHandle,
+    pub(crate) trimmer: LogTrimmer,
+    pub(crate) snapshots: SnapshotStore,
+    pub(crate) receiver: SnapshotReceiver,
     pub(crate) clock: Arc<dyn Clock>,
 }
 
-impl Eraser {
+impl DiskEraser {
     /// Runs erasure passes until the node stops.
     pub(crate) async fn run(self) {
         let stop = &self.trimmer.stop;
-        while let Some(served) = stop.run_until_cancelled(self.serve_generation()).await {
+        while let Some(served) = stop.run_until_cancelled(self.run_for_generation()).await {
             if let Err(error) = served {
-                self.state.fail(Failure::of_store(&error));
+                self.state.report_failure(FatalError::from_store_error(&error));
                 return stop.cancelled().await;
             }
         }
     }
 
     /// Runs erasure passes until a snapshot replaces the state.
-    async fn serve_generation(&self) -> Result<(), StoreError> {
+    async fn run_for_generation(&self) -> Result<(), StoreError> {
         let path = self.record_path();
-        let mut saved = Record::load(&path);
+        let mut saved = ErasureProgress::load(&path);
         let mut record = saved;
         loop {
-            let (last, now) = self.position()?;
+            let (last, now) = self.last_erasure_position()?;
             // Order: read first, then check that no snapshot has replaced the database. This proves that the read came
             // from the database that `record` belongs to.
             if self.record_path() != path {
                 return Ok(());
             }
             let pending = last.index > record.clean.index;
-            if self.what == ErasureKind::Payloads {
+            if self.kind == ErasureKind::Payloads {
                 metrics::gauge!(ERASURE_PENDING).set(u8::from(pending));
             }
             if !pending {
                 record.clean.time_micros = last.time_micros;
             } else if let Some(pass) = record.pass {
-                self.finish(pass).await?;
+                self.finish_pass(pass).await?;
                 if self.record_path() != path {
                     return Ok(());
                 }
-                record = Record {
+                record = ErasureProgress {
                     clean: pass.upto,
                     pass: None,
                 };
-                tracing::info!(what = ?self.what, index = pass.upto.index, "erased data was removed from the disk");
+                tracing::info!(what = ?self.kind, index = pass.upto.index, "erased data was removed from the disk");
             } else if record.is_due(now, self.within) {
-                record.pass = Some(self.begin(last).await?);
+                record.pass = Some(self.begin_pass(last).await?);
             }
             if pending && record != saved {
-                save(record, &path).await;
+                save_progress(record, &path).await;
                 saved = record;
             } else {
-                self.pause().await;
+                self.sleep_poll_interval().await;
             }
         }
     }
@@ -105,11 +105,11 @@ impl Eraser {
     ///
     /// If the state's clock and the wall clock differ, the earlier of the two is used as the position's time, and the
     /// later one as the current time. The next erasure pass then starts too early rather than too late.
-    fn position(&self) -> Result<(Position, Timestamp), StoreError> {
+    fn last_erasure_position(&self) -> Result<(ErasurePosition, Timestamp), StoreError> {
         let view = self.state.view()?;
         let (state_time, wall) = (query::clock(&view)?, self.clock.wall());
-        let position = Position {
-            index: erasure::last_erasure(&view, self.what)?.map_or(0, |last| last.index.0),
+        let position = ErasurePosition {
+            index: erasure::last_erasure(&view, self.kind)?.map_or(0, |last| last.index.0),
             time_micros: state_time.min(wall).0,
         };
         Ok((position, state_time.max(wall)))
@@ -118,72 +118,75 @@ impl Eraser {
     /// Begins an erasure pass.
     /// Order: flush the state and the log before the pass is recorded, because after a restart a recorded pass resumes
     /// without flushing again.
-    async fn begin(&self, upto: Position) -> Result<Pass, StoreError> {
+    async fn begin_pass(&self, up_to: ErasurePosition) -> Result<ErasurePass, StoreError> {
         let (state, log) = (self.state.clone(), self.trimmer.log.clone());
-        blocking(move || state.flush()).await?;
-        let log_offset = blocking(move || log.rotate()).await.map_err(log_error)?;
-        self.trimmer.log.flushed().await.map_err(log_error)?;
-        Ok(Pass {
-            upto,
+        run_blocking(move || state.flush()).await?;
+        let log_offset = run_blocking(move || log.rotate())
+            .await
+            .map_err(log_purge_error)?;
+        self.trimmer.log.wait_for_flush().await.map_err(log_purge_error)?;
+        Ok(ErasurePass {
+            upto: up_to,
             log_offset,
-            began_micros: self.clock.wall().0,
+            started_at_micros: self.clock.wall().0,
         })
     }
 
-    async fn finish(&self, pass: Pass) -> Result<(), StoreError> {
+    async fn finish_pass(&self, pass: ErasurePass) -> Result<(), StoreError> {
         let waited = self
             .clock
             .wall()
-            .since(Timestamp(pass.began_micros))
+            .since(Timestamp(pass.started_at_micros))
             .as_duration();
         sleep((self.within / 8).min(GRACE_MAX).saturating_sub(waited)).await;
-        self.purge_log(pass.log_offset).await.map_err(log_error)?;
+        self.purge_log(pass.log_offset).await.map_err(log_purge_error)?;
         while !self.rewrite_state().await? {}
         // Order: remove checkpoints and other copies only after the state's files have been rewritten. Any checkpoint
         // created before the rewrite has hard links to the old files, which contain the erased data.
-        self.remove_copies().await;
+        self.remove_stale_copies().await;
         Ok(())
     }
 
     async fn purge_log(&self, offset: u64) -> io::Result<()> {
         let log = &self.trimmer.log;
-        let began = Instant::now();
-        while let Some(last) = log.last_before(offset) {
+        let started_at = Instant::now();
+        while let Some(last) = log.last_index_before_offset(offset) {
             // Increase the requested purge index over time, or the purge might never happen. When the Raft core loses
             // leadership, it drops any purge that it had postponed. After that, it only accepts a request for a higher
             // index than the dropped one.
             self.trimmer
-                .purge(last + began.elapsed().as_secs() / RETRY_MIN.as_secs())
+                .purge(last + started_at.elapsed().as_secs() / RETRY_MIN.as_secs())
                 .await;
-            self.pause().await;
+            self.sleep_poll_interval().await;
         }
         // Flush twice to be sure that the purged files are gone. The log removes them after one flush completes, and
         // before the next flush begins.
-        log.flushed().await?;
-        log.flushed().await
+        log.wait_for_flush().await?;
+        log.wait_for_flush().await
     }
 
     /// Rewrites the state's files. Returns whether the erased rows are gone from disk.
     async fn rewrite_state(&self) -> Result<bool, StoreError> {
-        let (store, tables) = (self.state.current().store.clone(), self.what.tables());
+        let (store, tables) = (self.state.current_generation().store.clone(), self.kind.tables());
         let retry = (self.within / 100).max(RETRY_MIN);
         let sequence = store.sequence();
         while store.has_view_before(sequence)? {
-            self.pause().await;
+            self.sleep_poll_interval().await;
         }
         // Rewrite only if there is enough free space. All nodes rewrite at about the same time, so filling the disk
         // would stop them all.
         let (needed_bytes, free_bytes) = (store.estimate_rewrite_bytes(tables)?, free_bytes(&store));
         if free_bytes < needed_bytes {
-            tracing::error!(what = ?self.what, needed_bytes, free_bytes, "erasure is waiting for free disk space, which it needs to rewrite the files that contain the \
+            tracing::error!(what = ?self.kind, needed_bytes, free_bytes, "erasure is waiting for free disk space, which it needs to rewrite the files that contain the \
                  erased data");
             sleep(retry).await;
             return Ok(false);
         }
-        let mut replaced = blocking(move || store.rewrite(tables)).await?;
+        let mut replaced = run_blocking(move || store.rewrite(tables)).await?;
         let deadline = Instant::now() + retry;
         loop {
-            replaced = blocking(move || replaced.into_iter().filter(|path| path.exists()).collect()).await;
+            replaced =
+                run_blocking(move || replaced.into_iter().filter(|path| path.exists()).collect()).await;
             if replaced.is_empty() {
                 return Ok(true);
             }
@@ -194,29 +197,29 @@ impl Eraser {
                 );
                 return Ok(false);
             }
-            self.pause().await;
+            self.sleep_poll_interval().await;
         }
     }
 
     /// Removes checkpoints, replaced states and partial downloads. Waits for any transfer that is making progress.
-    async fn remove_copies(&self) {
-        let made = self.snapshots.made();
+    async fn remove_stale_copies(&self) {
+        let checkpoint_count = self.snapshots.checkpoint_count();
         loop {
             let (state, snapshots) = (self.state.clone(), self.snapshots.clone());
-            let sending = self.trimmer.peers.transfers().needed_after().is_some();
-            let idle = self.receiver.idle();
+            let sending = self.trimmer.peers.transfers().log_needed_after().is_some();
+            let idle = self.receiver.try_lock_transfers();
             let remove = move || {
-                state.sweep();
-                let stale = snapshots.checkpoints_before(made)?;
-                if idle.is_none() || state.has_retired() || (sending && !stale.is_empty()) {
+                state.remove_unused_generations();
+                let stale = snapshots.checkpoints_before(checkpoint_count)?;
+                if idle.is_none() || state.has_retired_generations() || (sending && !stale.is_empty()) {
                     return Ok(false);
                 }
                 stale.iter().try_for_each(std::fs::remove_dir_all)?;
-                snapshots.forget_fetched().map_err(io::Error::other)
+                snapshots.remove_downloads().map_err(io::Error::other)
             };
-            match blocking(remove).await {
+            match run_blocking(remove).await {
                 Ok(true) => return,
-                Ok(false) => self.pause().await,
+                Ok(false) => self.sleep_poll_interval().await,
                 Err(error) => {
                     tracing::warn!(%error, "an old snapshot that may contain erased data could not be removed; retrying");
                     sleep(RETRY_MIN).await;
@@ -227,20 +230,20 @@ impl Eraser {
 
     fn record_path(&self) -> PathBuf {
         self.state
-            .current()
+            .current_generation()
             .store
             .path()
-            .join(format!("erased-{}", self.what as u8))
+            .join(format!("erased-{}", self.kind as u8))
     }
 
-    async fn pause(&self) {
+    async fn sleep_poll_interval(&self) {
         sleep((self.within / 40).min(POLL_MAX)).await;
     }
 }
 
-async fn save(record: Record, path: &Path) {
+async fn save_progress(record: ErasureProgress, path: &Path) {
     let path = path.to_path_buf();
-    if let Err(error) = blocking(move || record.save(&path)).await {
+    if let Err(error) = run_blocking(move || record.save(&path)).await {
         tracing::warn!(%error, "the progress of an erasure could not be saved to disk; the erasure continues");
     }
 }
@@ -250,6 +253,6 @@ fn free_bytes(store: &RocksStore) -> u64 {
     disk::free_bytes(&store.path()).unwrap_or(u64::MAX)
 }
 
-fn log_error(error: io::Error) -> StoreError {
+fn log_purge_error(error: io::Error) -> StoreError {
     io_error("erase entries from the log".into(), error)
 }

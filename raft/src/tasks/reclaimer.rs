@@ -11,21 +11,21 @@ use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use crate::disk;
-use crate::error::Failure;
-use crate::snapshot::Snapshots;
-use crate::state::State;
-use crate::supervisor::blocking;
+use crate::error::FatalError;
+use crate::snapshot::SnapshotStore;
+use crate::state::StateHandle;
+use crate::supervisor::run_blocking;
 
 /// The time between two checks for deletions.
-const POLL: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The interval between checks of the blob files, and the delay before retrying a step that lacked disk space.
-const RETRY: Duration = Duration::from_secs(60);
+const RETRY_INTERVAL: Duration = Duration::from_secs(60);
 /// The column families that hold data with a retention period.
 const FAMILIES: [TableFamily; 3] = [TableFamily::Events, TableFamily::Attempts, TableFamily::Queue];
 
 /// Limits on the compaction work that a node spends on reclaiming the disk space of deleted rows.
 #[derive(Clone, Copy)]
-struct Effort {
+struct CompactionLimits {
     /// The shortest time between two compactions of a column family.
     interval_min: Duration,
     /// The limit on the average compaction rate of a column family.
@@ -34,94 +34,96 @@ struct Effort {
     blob_cost_max: u64,
 }
 
-const RELAXED: Effort = Effort {
+const RELAXED: CompactionLimits = CompactionLimits {
     interval_min: Duration::from_secs(60),
     bytes_per_second: 512 * 1024,
     blob_cost_max: 3,
 };
 
 /// The compaction limits while the free disk space is less than twice the disk reserve.
-const URGENT: Effort = Effort {
+const URGENT: CompactionLimits = CompactionLimits {
     interval_min: Duration::from_secs(2),
     bytes_per_second: 64 * 1024 * 1024,
     blob_cost_max: 50,
 };
 
 /// Reclaims the disk space of one node.
-pub(crate) struct Reclaimer {
-    pub(crate) state: State,
-    pub(crate) snapshots: Snapshots,
+pub(crate) struct SpaceReclaimer {
+    pub(crate) state: StateHandle,
+    pub(crate) snapshots: SnapshotStore,
     pub(crate) reserve_bytes: u64,
     pub(crate) stop: CancellationToken,
 }
 
-impl Reclaimer {
+impl SpaceReclaimer {
     /// Reclaims space until the node stops.
     pub(crate) async fn run(self) {
-        if let Some(Err(error)) = self.stop.run_until_cancelled(self.serve()).await {
-            self.state.fail(Failure::of_store(&error));
+        if let Some(Err(error)) = self.stop.run_until_cancelled(self.run_reclaim_loop()).await {
+            self.state.report_failure(FatalError::from_store_error(&error));
             self.stop.cancelled().await;
         }
     }
 
-    async fn serve(&self) -> Result<(), StoreError> {
-        let mut resting_since = FAMILIES.map(|_| Instant::now());
-        let mut collect_at = Instant::now() + RETRY;
+    async fn run_reclaim_loop(&self) -> Result<(), StoreError> {
+        let mut idle_since = FAMILIES.map(|_| Instant::now());
+        let mut collect_at = Instant::now() + RETRY_INTERVAL;
         loop {
-            sleep(POLL).await;
-            for (family, since) in FAMILIES.into_iter().zip(&mut resting_since) {
+            sleep(POLL_INTERVAL).await;
+            for (family, since) in FAMILIES.into_iter().zip(&mut idle_since) {
                 match self.compact(family, since.elapsed()).await? {
                     ReclaimOutcome::Done => (*since, collect_at) = (Instant::now(), Instant::now()),
-                    ReclaimOutcome::InsufficientSpace => *since = Instant::now() + RETRY,
+                    ReclaimOutcome::InsufficientSpace => *since = Instant::now() + RETRY_INTERVAL,
                     ReclaimOutcome::Skipped => {}
                 }
             }
-            if Instant::now() >= collect_at && self.collect_blobs().await? != ReclaimOutcome::Done {
-                collect_at = Instant::now() + RETRY;
+            if Instant::now() >= collect_at && self.collect_blob_garbage().await? != ReclaimOutcome::Done {
+                collect_at = Instant::now() + RETRY_INTERVAL;
             }
         }
     }
 
-    async fn compact(&self, family: TableFamily, rested: Duration) -> Result<ReclaimOutcome, StoreError> {
-        let store = self.state.current().store.clone();
+    async fn compact(&self, family: TableFamily, idle_for: Duration) -> Result<ReclaimOutcome, StoreError> {
+        let store = self.state.current_generation().store.clone();
         if !store.has_deletions(family) {
             return Ok(ReclaimOutcome::Skipped);
         }
-        let Some((effort, _)) = self.allowance(&store).await else {
+        let Some((limits, _)) = self.limits_and_free_bytes(&store).await else {
             return Ok(ReclaimOutcome::Skipped);
         };
-        let paced = Duration::from_secs(store.table_bytes(family)? / effort.bytes_per_second);
-        if rested < paced.max(effort.interval_min) {
+        let rate_interval = Duration::from_secs(store.table_bytes(family)? / limits.bytes_per_second);
+        if idle_for < rate_interval.max(limits.interval_min) {
             return Ok(ReclaimOutcome::Skipped);
         }
         let sequence = store.sequence();
         while store.has_view_before(sequence)? {
-            sleep(POLL).await;
+            sleep(POLL_INTERVAL).await;
         }
-        self.step(store, move |store, _, room_bytes| {
-            store.compact_deleted(family, sequence, room_bytes)
+        self.run_reclaim_step(store, move |store, _, available_bytes| {
+            store.compact_deleted(family, sequence, available_bytes)
         })
         .await
     }
 
-    async fn collect_blobs(&self) -> Result<ReclaimOutcome, StoreError> {
-        let store = self.state.current().store.clone();
-        self.step(store, |store, effort, room_bytes| {
-            store.collect_blob_garbage(effort.blob_cost_max, room_bytes)
+    async fn collect_blob_garbage(&self) -> Result<ReclaimOutcome, StoreError> {
+        let store = self.state.current_generation().store.clone();
+        self.run_reclaim_step(store, |store, limits, available_bytes| {
+            store.collect_blob_garbage(limits.blob_cost_max, available_bytes)
         })
         .await
     }
 
-    async fn step(
+    async fn run_reclaim_step(
         &self,
         store: RocksStore,
-        work: impl FnOnce(&RocksStore, Effort, u64) -> Result<ReclaimOutcome, StoreError> + Send + 'static,
+        work: impl FnOnce(&RocksStore, CompactionLimits, u64) -> Result<ReclaimOutcome, StoreError>
+        + Send
+        + 'static,
     ) -> Result<ReclaimOutcome, StoreError> {
-        let Some((effort, free_bytes)) = self.allowance(&store).await else {
+        let Some((limits, free_bytes)) = self.limits_and_free_bytes(&store).await else {
             return Ok(ReclaimOutcome::Skipped);
         };
         // Leave an eighth of the free space for the log and for flushes.
-        let reclaimed = blocking(move || work(&store, effort, free_bytes - free_bytes / 8)).await?;
+        let reclaimed = run_blocking(move || work(&store, limits, free_bytes - free_bytes / 8)).await?;
         if reclaimed == ReclaimOutcome::InsufficientSpace {
             tracing::warn!(
                 free_bytes,
@@ -135,10 +137,10 @@ impl Reclaimer {
     ///
     /// Returns `None` during a backup or a snapshot transfer. Those operations keep hard links to the current files, so
     /// a compaction would use more space and free none.
-    async fn allowance(&self, store: &RocksStore) -> Option<(Effort, u64)> {
+    async fn limits_and_free_bytes(&self, store: &RocksStore) -> Option<(CompactionLimits, u64)> {
         let (snapshots, path) = (self.snapshots.clone(), store.path());
-        let free_bytes = blocking(move || {
-            let checkpoints = snapshots.checkpoints_before(snapshots.made()).ok()?;
+        let free_bytes = run_blocking(move || {
+            let checkpoints = snapshots.checkpoints_before(snapshots.checkpoint_count()).ok()?;
             checkpoints
                 .is_empty()
                 .then(|| disk::free_bytes(&path).unwrap_or(u64::MAX))

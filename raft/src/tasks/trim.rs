@@ -16,91 +16,91 @@ use tokio_util::sync::CancellationToken;
 use crate::config::LogLimits;
 use crate::local::DataDir;
 use crate::log::store::{LogExtent, LogStore};
-use crate::peer::connections::Peers;
-use crate::state::own::OwnState;
+use crate::peer::connections::PeerRegistry;
+use crate::state::local::LocalState;
 
 /// The interval between checks of the log's size.
-const LOOK: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Keeps the log within its size limits.
 #[derive(Clone)]
-pub(crate) struct Trimmer {
-    pub(crate) state: OwnState,
+pub(crate) struct LogTrimmer {
+    pub(crate) state: LocalState,
     pub(crate) log: LogStore,
     pub(crate) limits: LogLimits,
-    pub(crate) peers: Arc<Peers>,
+    pub(crate) peers: Arc<PeerRegistry>,
     pub(crate) dir: Arc<Mutex<Option<DataDir>>>,
     pub(crate) stop: CancellationToken,
 }
 
 /// The next step in trimming the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+enum TrimStep {
     /// Do nothing.
-    Rest,
+    Idle,
     /// Take a snapshot first, because the newest snapshot covers none of the entries to purge.
     Snapshot,
     /// Purge all entries up to this index.
     Purge(u64),
 }
 
-impl Trimmer {
+impl LogTrimmer {
     /// Trims the log periodically until the node stops.
     pub(crate) async fn run(self) {
-        let mut tick = tokio::time::interval(LOOK);
+        let mut tick = tokio::time::interval(CHECK_INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             tokio::select! {
                 _ = tick.tick() => {}
                 () = self.stop.cancelled() => return,
             }
-            self.take(next(
+            self.execute_step(next_step(
                 &self.log.extent(),
                 &self.limits,
-                self.goes(),
-                self.snapshot(),
+                self.last_purgeable_index(),
+                self.snapshot_index(),
             ))
             .await;
         }
     }
 
-    /// Takes one step toward purging the log up to `upto`, even if the log is within its size limits.
-    pub(crate) async fn purge(&self, upto: u64) {
-        self.take(towards(
+    /// Takes one step toward purging the log up to `up_to`, even if the log is within its size limits.
+    pub(crate) async fn purge(&self, up_to: u64) {
+        self.execute_step(step_toward_purge(
             &self.log.extent(),
-            upto.min(self.goes()),
-            self.snapshot(),
+            up_to.min(self.last_purgeable_index()),
+            self.snapshot_index(),
         ))
         .await;
     }
 
-    async fn take(&self, step: Step) {
-        if step == Step::Rest || !self.allowed() {
+    async fn execute_step(&self, step: TrimStep) {
+        if step == TrimStep::Idle || !self.is_purge_allowed() {
             return;
         }
         let trigger = self.state.raft().trigger();
-        let asked = match step {
-            Step::Rest => Ok(()),
-            Step::Snapshot => trigger.snapshot().await,
-            Step::Purge(upto) => {
-                tracing::debug!(upto, "purging the oldest log entries");
-                trigger.purge_log(upto).await
+        let triggered = match step {
+            TrimStep::Idle => Ok(()),
+            TrimStep::Snapshot => trigger.snapshot().await,
+            TrimStep::Purge(up_to) => {
+                tracing::debug!(upto = up_to, "purging the oldest log entries");
+                trigger.purge_log(up_to).await
             }
         };
         // The request fails only if the Raft core has stopped, which another task reports.
-        asked.ok();
+        triggered.ok();
     }
 
     /// Returns the last index of the newest snapshot.
-    fn snapshot(&self) -> Option<u64> {
+    fn snapshot_index(&self) -> Option<u64> {
         let core = self.state.raft().data_metrics();
         core.borrow_watched().snapshot.map(|id| id.index)
     }
 
     /// Returns the last index that may be purged: it has been applied, and no snapshot transfer needs it.
-    fn goes(&self) -> u64 {
-        let applied = self.state.applied().0;
-        let needed = self.peers.transfers().needed_after();
+    fn last_purgeable_index(&self) -> u64 {
+        let applied = self.state.applied_index().0;
+        let needed = self.peers.transfers().log_needed_after();
         needed.map_or(applied, |needed| applied.min(needed.0))
     }
 
@@ -109,48 +109,50 @@ impl Trimmer {
     ///
     /// Order: record the data format in the data directory before purging anything, so that the first release refuses
     /// to open the directory.
-    fn allowed(&self) -> bool {
+    fn is_purge_allowed(&self) -> bool {
         let Ok(format) = query::format(&self.state.view()) else {
             return false;
         };
         let mut dir = self.dir.lock().unwrap_or_else(PoisonError::into_inner);
-        format >= format::FORMAT_V2 && dir.as_mut().is_some_and(|dir| dir.raise(format).is_ok())
+        format >= format::FORMAT_V2 && dir.as_mut().is_some_and(|dir| dir.raise_format(format).is_ok())
     }
 }
 
-/// Returns the next step for a log of this `extent`, in which entries up to index `goes` may be purged.
-fn next(extent: &LogExtent, limits: &LogLimits, goes: u64, snapshot: Option<u64>) -> Step {
-    surplus(extent, limits).map_or(Step::Rest, |upto| towards(extent, upto.min(goes), snapshot))
+/// Returns the next step for a log of this `extent`, in which entries up to index `purgeable` may be purged.
+fn next_step(extent: &LogExtent, limits: &LogLimits, purgeable: u64, snapshot: Option<u64>) -> TrimStep {
+    purge_target(extent, limits).map_or(TrimStep::Idle, |up_to| {
+        step_toward_purge(extent, up_to.min(purgeable), snapshot)
+    })
 }
 
-/// Returns the next step toward purging the log up to `upto`.
-fn towards(extent: &LogExtent, upto: u64, snapshot: Option<u64>) -> Step {
-    if upto < extent.first {
-        return Step::Rest;
+/// Returns the next step toward purging the log up to `up_to`.
+fn step_toward_purge(extent: &LogExtent, up_to: u64, snapshot: Option<u64>) -> TrimStep {
+    if up_to < extent.first {
+        return TrimStep::Idle;
     }
     // Purge the entries that the existing snapshot covers before taking a new snapshot. Under load the log is always
-    // ahead of the newest snapshot, so waiting for a snapshot that covers `upto` might never end.
-    match snapshot.map(|held| held.min(upto)) {
-        Some(held) if held >= extent.first => Step::Purge(held),
-        Some(_) | None => Step::Snapshot,
+    // ahead of the newest snapshot, so waiting for a snapshot that covers `up_to` might never end.
+    match snapshot.map(|covered| covered.min(up_to)) {
+        Some(covered) if covered >= extent.first => TrimStep::Purge(covered),
+        Some(_) | None => TrimStep::Snapshot,
     }
 }
 
 /// Returns the index up to which the log must be purged to shrink to three quarters of its limits. Returns `None` if
 /// the log does not exceed its limits.
-fn surplus(extent: &LogExtent, limits: &LogLimits) -> Option<u64> {
+fn purge_target(extent: &LogExtent, limits: &LogLimits) -> Option<u64> {
     let kept = limits.entries / 4 * 3;
-    let too_many = (extent.entries() > limits.entries).then(|| extent.end - 1 - kept);
+    let too_many = (extent.entry_count() > limits.entries).then(|| extent.end - 1 - kept);
     let kept = limits.bytes / 4 * 3;
     let mut left = extent.bytes;
     let too_large = (extent.bytes > limits.bytes).then(|| {
         // Purge in whole log files, because disk space is freed only when a file is removed.
-        let go = extent.files.iter().take_while(|file| {
-            let goes = left > kept;
+        let to_purge = extent.files.iter().take_while(|file| {
+            let purgeable = left > kept;
             left = left.saturating_sub(file.bytes);
-            goes
+            purgeable
         });
-        go.last().and_then(|file| file.last)
+        to_purge.last().and_then(|file| file.last)
     });
     too_many.max(too_large.flatten())
 }
@@ -180,37 +182,43 @@ mod tests {
     }
 
     #[test]
-    fn a_log_within_its_limits_is_left_alone() {
-        assert_eq!(next(&extent(0, 400), &LIMITS, 399, None), Step::Rest);
-        assert_eq!(next(&extent(0, 0), &LIMITS, 0, None), Step::Rest);
+    fn log_within_limits_is_not_purged() {
+        assert_eq!(next_step(&extent(0, 400), &LIMITS, 399, None), TrimStep::Idle);
+        assert_eq!(next_step(&extent(0, 0), &LIMITS, 0, None), TrimStep::Idle);
     }
 
     #[test]
-    fn of_too_many_entries_three_quarters_of_the_limit_stay() {
+    fn purges_to_three_quarters_of_entry_limit() {
         let long = extent(0, 401);
 
-        assert_eq!(next(&long, &LIMITS, 400, None), Step::Snapshot);
-        assert_eq!(next(&long, &LIMITS, 400, Some(99)), Step::Purge(99));
-        assert_eq!(next(&extent(100, 501), &LIMITS, 500, Some(99)), Step::Snapshot);
-        assert_eq!(next(&long, &LIMITS, 400, Some(100)), Step::Purge(100));
+        assert_eq!(next_step(&long, &LIMITS, 400, None), TrimStep::Snapshot);
+        assert_eq!(next_step(&long, &LIMITS, 400, Some(99)), TrimStep::Purge(99));
+        assert_eq!(
+            next_step(&extent(100, 501), &LIMITS, 500, Some(99)),
+            TrimStep::Snapshot
+        );
+        assert_eq!(next_step(&long, &LIMITS, 400, Some(100)), TrimStep::Purge(100));
     }
 
     #[test]
-    fn of_too_many_bytes_whole_files_go() {
+    fn byte_limit_purges_whole_files() {
         let limits = LogLimits {
             entries: u64::MAX,
             ..LIMITS
         };
 
-        let step = next(&extent(200, 1250), &limits, 1249, Some(1000));
+        let step = next_step(&extent(200, 1250), &limits, 1249, Some(1000));
 
         // The log has 1050 bytes. Three files of 100 bytes are purged, so 750 bytes remain.
-        assert_eq!(step, Step::Purge(499));
+        assert_eq!(step, TrimStep::Purge(499));
     }
 
     #[test]
-    fn what_is_not_applied_stays() {
-        assert_eq!(next(&extent(0, 900), &LIMITS, 50, Some(50)), Step::Purge(50));
-        assert_eq!(next(&extent(51, 900), &LIMITS, 50, Some(50)), Step::Rest);
+    fn unapplied_entries_are_not_purged() {
+        assert_eq!(
+            next_step(&extent(0, 900), &LIMITS, 50, Some(50)),
+            TrimStep::Purge(50)
+        );
+        assert_eq!(next_step(&extent(51, 900), &LIMITS, 50, Some(50)), TrimStep::Idle);
     }
 }

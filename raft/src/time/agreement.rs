@@ -9,66 +9,68 @@ use std::collections::{BTreeMap, BTreeSet};
 use pushrail_model::ids::NodeId;
 
 /// How far a wall clock is ahead of the leader's monotonic clock, in microseconds.
-pub(crate) type Offset = i64;
+pub(crate) type ClockOffset = i64;
 
 /// The clock offsets that a leader knows, including its own.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Clocks {
+pub(crate) struct MemberClocks {
     pub(crate) leader: NodeId,
     pub(crate) voters: BTreeSet<NodeId>,
-    pub(crate) offsets: BTreeMap<NodeId, Offset>,
+    pub(crate) offsets: BTreeMap<NodeId, ClockOffset>,
     /// How far two clocks may differ and still agree, in microseconds.
     pub(crate) bound: u64,
 }
 
 /// Whether the members' clocks agree.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Agreement {
+pub(crate) enum ClockAgreement {
     /// The result is not known yet, because fewer than a majority have reported their clocks.
-    Unheard { heard: usize, needed: usize },
+    TooFewReports { reported: usize, needed: usize },
     /// The leader's clock agrees with the clocks of a majority.
-    Agreed { median: Offset },
+    Agreed { median: ClockOffset },
     /// The leader's clock does not agree with a majority, so the leader must not propose. `transfer_candidates` are the
     /// members that could take over as leader, because their clocks do agree with a majority.
-    Apart {
-        median: Offset,
+    Skewed {
+        median: ClockOffset,
         transfer_candidates: BTreeSet<NodeId>,
     },
 }
 
-impl Agreement {
+impl ClockAgreement {
     /// Returns the lower median of the clocks, if a majority has reported.
-    pub(crate) fn median(&self) -> Option<Offset> {
+    pub(crate) fn median(&self) -> Option<ClockOffset> {
         match self {
-            Self::Unheard { .. } => None,
-            Self::Agreed { median } | Self::Apart { median, .. } => Some(*median),
+            Self::TooFewReports { .. } => None,
+            Self::Agreed { median } | Self::Skewed { median, .. } => Some(*median),
         }
     }
 }
 
-impl Clocks {
+impl MemberClocks {
     /// Determines whether the leader's clock agrees with a majority.
-    pub(crate) fn agreement(&self) -> Agreement {
-        let known = self.known();
+    pub(crate) fn check_agreement(&self) -> ClockAgreement {
+        let known = self.voter_offsets();
         let needed = self.voters.len() / 2 + 1;
         let (Some(median), true) = (median(known.values().copied()), known.len() >= needed) else {
-            return Agreement::Unheard {
-                heard: known.len(),
+            return ClockAgreement::TooFewReports {
+                reported: known.len(),
                 needed,
             };
         };
         let trusted: BTreeSet<NodeId> = known
             .iter()
             .filter(|(_, offset)| {
-                let agreeing = known.values().filter(|other| self.agree(**offset, **other));
+                let agreeing = known
+                    .values()
+                    .filter(|other| self.is_within_bound(**offset, **other));
                 agreeing.count() >= needed
             })
             .map(|(node, _)| *node)
             .collect();
         if trusted.contains(&self.leader) {
-            Agreement::Agreed { median }
+            ClockAgreement::Agreed { median }
         } else {
-            Agreement::Apart {
+            ClockAgreement::Skewed {
                 median,
                 transfer_candidates: trusted,
             }
@@ -77,32 +79,32 @@ impl Clocks {
 
     /// Returns the members whose clocks differ from the median by more than the bound, with the difference in
     /// microseconds.
-    pub(crate) fn off(&self) -> BTreeMap<NodeId, i64> {
-        let Some(median) = self.agreement().median() else {
+    pub(crate) fn skewed_members(&self) -> BTreeMap<NodeId, i64> {
+        let Some(median) = self.check_agreement().median() else {
             return BTreeMap::new();
         };
-        self.known()
+        self.voter_offsets()
             .into_iter()
             .map(|(node, offset)| (node, offset.saturating_sub(median)))
-            .filter(|(_, off)| off.unsigned_abs() > self.bound)
+            .filter(|(_, skew)| skew.unsigned_abs() > self.bound)
             .collect()
     }
 
     /// Returns the voters' offsets. The clocks of other members are ignored.
-    fn known(&self) -> BTreeMap<NodeId, Offset> {
+    fn voter_offsets(&self) -> BTreeMap<NodeId, ClockOffset> {
         let voting = |node: &NodeId| self.voters.contains(node);
         let known = self.offsets.iter().filter(|(node, _)| voting(node));
         known.map(|(node, offset)| (*node, *offset)).collect()
     }
 
-    fn agree(&self, one: Offset, other: Offset) -> bool {
-        one.abs_diff(other) <= self.bound
+    fn is_within_bound(&self, first: ClockOffset, other: ClockOffset) -> bool {
+        first.abs_diff(other) <= self.bound
     }
 }
 
 /// Returns the lower median.
-fn median(offsets: impl Iterator<Item = Offset>) -> Option<Offset> {
-    let mut sorted: Vec<Offset> = offsets.collect();
+fn median(offsets: impl Iterator<Item = ClockOffset>) -> Option<ClockOffset> {
+    let mut sorted: Vec<ClockOffset> = offsets.collect();
     sorted.sort_unstable();
     let middle = sorted.len().checked_sub(1)? / 2;
     sorted.get(middle).copied()
@@ -120,9 +122,9 @@ mod tests {
     const BOUND: u64 = 10_000_000;
 
     /// Returns clocks with node 1 as the leader. `None` means that a node has not reported.
-    fn clocks(offsets: &[Option<Offset>]) -> Clocks {
+    fn clocks(offsets: &[Option<ClockOffset>]) -> MemberClocks {
         let nodes = (1..).map(NodeId);
-        Clocks {
+        MemberClocks {
             leader: NodeId(1),
             voters: nodes.clone().take(offsets.len()).collect(),
             offsets: nodes
@@ -138,44 +140,44 @@ mod tests {
     }
 
     #[test]
-    fn one_wrong_clock_of_three_changes_nothing() {
-        for wrong in [HOUR, -HOUR, YEAR, -YEAR] {
-            let told = clocks(&[Some(0), Some(wrong), Some(SECOND)]);
+    fn tolerates_one_skewed_clock_of_three() {
+        for error in [HOUR, -HOUR, YEAR, -YEAR] {
+            let readings = clocks(&[Some(0), Some(error), Some(SECOND)]);
 
-            let Agreement::Agreed { median } = told.agreement() else {
-                panic!("{told:?}");
+            let ClockAgreement::Agreed { median } = readings.check_agreement() else {
+                panic!("{readings:?}");
             };
             assert!((0..=SECOND).contains(&median), "{median}");
-            let off = told.off();
-            assert_eq!(off.keys().collect::<Vec<_>>(), [&NodeId(2)]);
+            let skew = readings.skewed_members();
+            assert_eq!(skew.keys().collect::<Vec<_>>(), [&NodeId(2)]);
         }
     }
 
     #[test]
-    fn a_leader_with_a_wrong_clock_proposes_nothing_and_knows_its_heirs() {
-        for wrong in [HOUR, -HOUR, YEAR, -YEAR] {
-            let told = clocks(&[Some(wrong), Some(0), Some(SECOND)]);
+    fn skewed_leader_lists_transfer_candidates() {
+        for error in [HOUR, -HOUR, YEAR, -YEAR] {
+            let readings = clocks(&[Some(error), Some(0), Some(SECOND)]);
 
-            let Agreement::Apart {
+            let ClockAgreement::Skewed {
                 median,
                 transfer_candidates: found,
-            } = told.agreement()
+            } = readings.check_agreement()
             else {
-                panic!("{told:?}");
+                panic!("{readings:?}");
             };
             assert!((0..=SECOND).contains(&median), "{median}");
             assert_eq!(found, transfer_candidates(&[2, 3]));
-            assert_eq!(told.off().keys().collect::<Vec<_>>(), [&NodeId(1)]);
+            assert_eq!(readings.skewed_members().keys().collect::<Vec<_>>(), [&NodeId(1)]);
         }
     }
 
     #[test]
-    fn where_no_two_clocks_agree_nobody_may_lead() {
-        let told = clocks(&[Some(0), Some(HOUR), Some(YEAR)]);
+    fn no_candidates_when_all_clocks_disagree() {
+        let readings = clocks(&[Some(0), Some(HOUR), Some(YEAR)]);
 
         assert_eq!(
-            told.agreement(),
-            Agreement::Apart {
+            readings.check_agreement(),
+            ClockAgreement::Skewed {
                 median: HOUR,
                 transfer_candidates: transfer_candidates(&[])
             }
@@ -183,44 +185,50 @@ mod tests {
     }
 
     #[test]
-    fn two_of_three_that_agree_are_a_majority() {
+    fn two_agreeing_clocks_of_three_suffice() {
         assert_eq!(
-            clocks(&[Some(0), Some(HOUR), Some(HOUR)]).agreement(),
-            Agreement::Apart {
+            clocks(&[Some(0), Some(HOUR), Some(HOUR)]).check_agreement(),
+            ClockAgreement::Skewed {
                 median: HOUR,
                 transfer_candidates: transfer_candidates(&[2, 3])
             }
         );
         assert_eq!(
-            clocks(&[Some(HOUR), Some(0), Some(HOUR)]).agreement(),
-            Agreement::Agreed { median: HOUR }
+            clocks(&[Some(HOUR), Some(0), Some(HOUR)]).check_agreement(),
+            ClockAgreement::Agreed { median: HOUR }
         );
     }
 
     #[test]
-    fn a_majority_is_heard_before_anything_is_said() {
+    fn agreement_needs_reports_from_majority() {
         assert_eq!(
-            clocks(&[Some(0), None, None]).agreement(),
-            Agreement::Unheard { heard: 1, needed: 2 }
+            clocks(&[Some(0), None, None]).check_agreement(),
+            ClockAgreement::TooFewReports {
+                reported: 1,
+                needed: 2
+            }
         );
         assert_eq!(
-            clocks(&[Some(SECOND), Some(0), None]).agreement(),
-            Agreement::Agreed { median: 0 },
+            clocks(&[Some(SECOND), Some(0), None]).check_agreement(),
+            ClockAgreement::Agreed { median: 0 },
             "the lower middle of an even number"
         );
-        assert_eq!(clocks(&[Some(7)]).agreement(), Agreement::Agreed { median: 7 });
+        assert_eq!(
+            clocks(&[Some(7)]).check_agreement(),
+            ClockAgreement::Agreed { median: 7 }
+        );
     }
 
     #[test]
-    fn who_does_not_vote_is_not_asked() {
-        let mut told = clocks(&[Some(0), Some(SECOND), None]);
-        told.offsets.insert(NodeId(9), YEAR);
+    fn ignores_clocks_of_non_voters() {
+        let mut readings = clocks(&[Some(0), Some(SECOND), None]);
+        readings.offsets.insert(NodeId(9), YEAR);
 
-        assert_eq!(told.agreement(), Agreement::Agreed { median: 0 });
-        assert!(told.off().is_empty());
+        assert_eq!(readings.check_agreement(), ClockAgreement::Agreed { median: 0 });
+        assert!(readings.skewed_members().is_empty());
     }
 
-    fn any_offset() -> impl Strategy<Value = Offset> {
+    fn any_offset() -> impl Strategy<Value = ClockOffset> {
         prop_oneof![
             -20 * SECOND..20 * SECOND,
             -2 * HOUR..2 * HOUR,
@@ -235,20 +243,20 @@ mod tests {
         #[test]
         fn no_minority_moves_the_median_out_of_the_majoritys_range(
             good in prop::collection::vec(0..BOUND as i64, 2..5),
-            wrong in prop::collection::vec(any_offset(), 0..4),
+            error in prop::collection::vec(any_offset(), 0..4),
             leader in 0_usize..5,
         ) {
-            prop_assume!(wrong.len() < good.len());
+            prop_assume!(error.len() < good.len());
             let leader = leader % good.len();
             let mut all = good.clone();
             all.swap(0, leader);
-            all.extend(&wrong);
-            let told = clocks(&all.iter().copied().map(Some).collect::<Vec<_>>());
+            all.extend(&error);
+            let readings = clocks(&all.iter().copied().map(Some).collect::<Vec<_>>());
 
             let (low, high) = (good.iter().min().unwrap(), good.iter().max().unwrap());
-            match told.agreement() {
-                Agreement::Agreed { median } => prop_assert!((low..=high).contains(&&median)),
-                Agreement::Unheard { .. } | Agreement::Apart { .. } => prop_assert!(false, "{:?}", told),
+            match readings.check_agreement() {
+                ClockAgreement::Agreed { median } => prop_assert!((low..=high).contains(&&median)),
+                ClockAgreement::TooFewReports { .. } | ClockAgreement::Skewed { .. } => prop_assert!(false, "{:?}", readings),
             }
         }
 
@@ -260,18 +268,18 @@ mod tests {
         ) {
             let mut offsets = offsets;
             offsets[0] = offsets[0].or(Some(0));
-            let told = clocks(&offsets);
-            match told.agreement() {
-                Agreement::Unheard { heard, needed } => prop_assert!(heard < needed),
-                Agreement::Agreed { median } => {
-                    prop_assert!(told.offsets[&NodeId(1)].abs_diff(median) <= BOUND);
-                    prop_assert!(!told.off().contains_key(&NodeId(1)));
+            let readings = clocks(&offsets);
+            match readings.check_agreement() {
+                ClockAgreement::TooFewReports { reported, needed } => prop_assert!(reported < needed),
+                ClockAgreement::Agreed { median } => {
+                    prop_assert!(readings.offsets[&NodeId(1)].abs_diff(median) <= BOUND);
+                    prop_assert!(!readings.skewed_members().contains_key(&NodeId(1)));
                 }
-                Agreement::Apart { transfer_candidates, .. } => {
+                ClockAgreement::Skewed { transfer_candidates, .. } => {
                     prop_assert!(!transfer_candidates.contains(&NodeId(1)));
                     for candidate in transfer_candidates {
-                        let there = Clocks { leader: candidate, ..told.clone() };
-                        let agreed = matches!(there.agreement(), Agreement::Agreed { .. });
+                        let there = MemberClocks { leader: candidate, ..readings.clone() };
+                        let agreed = matches!(there.check_agreement(), ClockAgreement::Agreed { .. });
                         prop_assert!(agreed, "a transfer candidate may propose");
                     }
                 }

@@ -29,14 +29,15 @@ impl Clock for SystemClock {
     }
 
     fn monotonic(&self) -> Instant {
-        static BEGINNING: LazyLock<(Instant, Duration)> = LazyLock::new(|| (Instant::now(), since_boot()));
-        let (instant, counted) = *BEGINNING;
-        instant + since_boot().saturating_sub(counted)
+        static REFERENCE: LazyLock<(Instant, Duration)> =
+            LazyLock::new(|| (Instant::now(), time_since_boot()));
+        let (instant, uptime) = *REFERENCE;
+        instant + time_since_boot().saturating_sub(uptime)
     }
 }
 
 /// Returns the time since the machine booted, including suspensions.
-fn since_boot() -> Duration {
+fn time_since_boot() -> Duration {
     // `Monotonic` stops during a suspension on Linux, but keeps running on other systems.
     #[cfg(target_os = "linux")]
     let clock = ClockId::Boottime;
@@ -53,11 +54,11 @@ fn since_boot() -> Duration {
 /// Time keeps running between adjustments, so that leases and timers still work.
 #[derive(Debug, Default)]
 pub struct TestClock {
-    ahead: Mutex<Ahead>,
+    ahead: Mutex<TestClockOffsets>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Ahead {
+struct TestClockOffsets {
     // How far the wall clock is ahead, in microseconds. A negative value means that the clock was turned back.
     wall: i64,
     monotonic: Duration,
@@ -72,28 +73,28 @@ impl TestClock {
     /// Advances both the wall clock and the monotonic clock.
     pub fn advance(&self, by: Duration) {
         let mut ahead = self.lock();
-        ahead.wall = ahead.wall.saturating_add(micros(by));
+        ahead.wall = ahead.wall.saturating_add(to_micros(by));
         ahead.monotonic += by;
     }
 
     /// Moves only the wall clock forward, as an operator or a time server might.
     pub fn jump_wall(&self, by: Duration) {
         let mut ahead = self.lock();
-        ahead.wall = ahead.wall.saturating_add(micros(by));
+        ahead.wall = ahead.wall.saturating_add(to_micros(by));
     }
 
     /// Moves only the wall clock back.
     pub fn turn_wall_back(&self, by: Duration) {
         let mut ahead = self.lock();
-        ahead.wall = ahead.wall.saturating_sub(micros(by));
+        ahead.wall = ahead.wall.saturating_sub(to_micros(by));
     }
 
-    fn lock(&self) -> MutexGuard<'_, Ahead> {
+    fn lock(&self) -> MutexGuard<'_, TestClockOffsets> {
         self.ahead.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn micros(span: Duration) -> i64 {
+fn to_micros(span: Duration) -> i64 {
     i64::try_from(span.as_micros()).unwrap_or(i64::MAX)
 }
 
@@ -114,30 +115,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_counting_clock_goes_as_fast_as_the_machines() {
+    fn monotonic_clock_tracks_real_time() {
         let before = Instant::now();
-        let counted = SystemClock.monotonic();
+        let monotonic = SystemClock.monotonic();
         let after = Instant::now();
         while after.elapsed() < Duration::from_millis(20) {
             std::thread::yield_now();
         }
 
-        let passed = SystemClock.monotonic() - counted;
+        let passed = SystemClock.monotonic() - monotonic;
 
         assert!(passed >= Duration::from_millis(20), "{passed:?}");
         assert!(passed <= before.elapsed(), "{passed:?}");
     }
 
     #[test]
-    fn a_wall_clock_is_moved_alone_or_together_with_the_counting_one() {
+    fn wall_clock_moves_alone_or_with_monotonic() {
         let clock = TestClock::new();
-        let (wall, counted) = (clock.wall(), clock.monotonic());
+        let (wall, monotonic) = (clock.wall(), clock.monotonic());
 
         clock.advance(Duration::from_secs(3600));
         clock.turn_wall_back(Duration::from_secs(7200));
 
         assert!(clock.wall() <= wall.minus(Span::from_secs(3590)));
-        assert!(clock.monotonic() - counted >= Duration::from_secs(3600));
+        assert!(clock.monotonic() - monotonic >= Duration::from_secs(3600));
         clock.jump_wall(Duration::from_secs(7200));
         assert!(clock.wall() >= wall.plus(Span::HOUR));
     }

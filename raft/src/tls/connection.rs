@@ -10,14 +10,14 @@ use tokio_rustls::TlsStream;
 
 /// A TCP connection with or without TLS.
 #[derive(Debug)]
-pub enum Connection {
+pub enum MaybeTlsStream {
     /// A plaintext connection.
     Plain(TcpStream),
     /// A TLS connection.
     Tls(Box<TlsStream<TcpStream>>),
 }
 
-impl AsyncRead for Connection {
+impl AsyncRead for MaybeTlsStream {
     fn poll_read(
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -30,7 +30,7 @@ impl AsyncRead for Connection {
     }
 }
 
-impl AsyncWrite for Connection {
+impl AsyncWrite for MaybeTlsStream {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_write(cx, bytes),

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use pushrail_model::ids::NodeId;
 use pushrail_raft::config::ReplicaConfig;
-use pushrail_raft::error::{InitError, StartError, Unfit};
+use pushrail_raft::error::{IneligibleMember, InitError, StartError};
 use pushrail_raft::replica::Replica;
 use pushrail_raft::time::clock::Clock;
 use pushrail_raft::types::NodeAddresses;
@@ -16,115 +16,124 @@ use pushrail_raft::wire::proto;
 use pushrail_raft::wire::proto::peer_client::PeerClient;
 use tonic::{Code, Request, Status};
 
-use crate::world::{World, addresses, eventually, knows, make_tenant};
+use crate::test_cluster::{TestCluster, create_tenant, eventually, free_addresses, has_tenant};
 
-fn unfit(result: Result<(), InitError>) -> Vec<Unfit> {
+fn expect_ineligible_members(result: Result<(), InitError>) -> Vec<IneligibleMember> {
     match result {
-        Err(InitError::Unfit(unfit)) => unfit,
+        Err(InitError::IneligibleMembers(ineligible)) => ineligible,
         other => panic!("{other:?}"),
     }
 }
 
-fn unformed(world: &World) -> bool {
-    world
-        .running()
+fn is_uninitialized(cluster: &TestCluster) -> bool {
+    cluster
+        .running_nodes()
         .into_iter()
-        .all(|node| !world.replica(node).status().initialised)
+        .all(|node| !cluster.replica(node).status().initialised)
 }
 
 /// Returns the cluster's members, with the addresses of `node` replaced by `addresses`.
-fn but(world: &World, node: u64, addresses: NodeAddresses) -> BTreeMap<NodeId, NodeAddresses> {
-    let mut members = world.members();
+fn members_with_address(
+    cluster: &TestCluster,
+    node: u64,
+    addresses: NodeAddresses,
+) -> BTreeMap<NodeId, NodeAddresses> {
+    let mut members = cluster.members();
     members.insert(NodeId(node), addresses);
     members
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_absent_member_is_named_and_nothing_is_formed_until_it_is_there() {
-    let mut world = World::unformed(3).await;
-    world.stop(3).await;
+async fn init_fails_until_absent_member_starts() {
+    let mut cluster = TestCluster::start_uninitialized(3).await;
+    cluster.stop(3).await;
 
-    let refused = unfit(world.replica(1).init(world.members()).await);
+    let rejected = expect_ineligible_members(cluster.replica(1).init(cluster.members()).await);
 
-    assert_eq!(refused.len(), 1, "{refused:?}");
-    assert_eq!(refused[0].node, NodeId(3));
-    assert_eq!(refused[0].address, world.members()[&NodeId(3)].peer);
-    assert!(refused[0].why.contains("does not respond"), "{refused:?}");
-    assert!(unformed(&world));
+    assert_eq!(rejected.len(), 1, "{rejected:?}");
+    assert_eq!(rejected[0].node, NodeId(3));
+    assert_eq!(rejected[0].address, cluster.members()[&NodeId(3)].peer);
+    assert!(rejected[0].reason.contains("does not respond"), "{rejected:?}");
+    assert!(is_uninitialized(&cluster));
 
-    world.start(3).await;
-    world.replica(1).init(world.members()).await.unwrap();
-    world.all_follow().await;
+    cluster.start(3).await;
+    cluster.replica(1).init(cluster.members()).await.unwrap();
+    cluster.wait_until_all_joined().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_that_is_another_node_than_was_said_is_named_and_nothing_is_formed() {
-    let world = World::unformed(3).await;
-    let twisted = but(&world, 2, world.members()[&NodeId(3)].clone());
-    let twisted = twisted
+async fn init_rejects_member_with_wrong_node_id() {
+    let cluster = TestCluster::start_uninitialized(3).await;
+    let swapped = members_with_address(&cluster, 2, cluster.members()[&NodeId(3)].clone());
+    let swapped = swapped
         .into_iter()
         .filter(|(node, _)| *node != NodeId(3))
         .collect();
 
-    let refused = unfit(world.replica(1).init(twisted).await);
+    let rejected = expect_ineligible_members(cluster.replica(1).init(swapped).await);
 
-    assert_eq!(refused[0].node, NodeId(2));
-    assert!(refused[0].why.contains("is node 3"), "{refused:?}");
-    assert!(unformed(&world));
-    world.replica(1).init(world.members()).await.unwrap();
+    assert_eq!(rejected[0].node, NodeId(2));
+    assert!(rejected[0].reason.contains("is node 3"), "{rejected:?}");
+    assert!(is_uninitialized(&cluster));
+    cluster.replica(1).init(cluster.members()).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_address_of_the_node_itself_is_found_before_anything_is_formed() {
-    let world = World::unformed(3).await;
+async fn init_rejects_wrong_own_address() {
+    let cluster = TestCluster::start_uninitialized(3).await;
 
-    let refused = unfit(world.replica(1).init(but(&world, 1, addresses())).await);
+    let rejected = expect_ineligible_members(
+        cluster
+            .replica(1)
+            .init(members_with_address(&cluster, 1, free_addresses()))
+            .await,
+    );
 
-    assert_eq!(refused[0].node, NodeId(1));
-    assert!(unformed(&world));
+    assert_eq!(rejected[0].node, NodeId(1));
+    assert!(is_uninitialized(&cluster));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_member_of_another_cluster_is_named_and_both_clusters_stay_as_they_are() {
-    let other = World::three().await;
-    let world = World::unformed(3).await;
-    let stolen = but(&world, 3, other.members()[&NodeId(3)].clone());
+async fn init_rejects_member_of_other_cluster() {
+    let other = TestCluster::start_three_nodes().await;
+    let cluster = TestCluster::start_uninitialized(3).await;
+    let with_foreign = members_with_address(&cluster, 3, other.members()[&NodeId(3)].clone());
 
-    let refused = unfit(world.replica(1).init(stolen).await);
+    let rejected = expect_ineligible_members(cluster.replica(1).init(with_foreign).await);
 
-    assert_eq!(refused[0].node, NodeId(3));
-    assert!(refused[0].why.contains("belongs to cluster"), "{refused:?}");
-    assert!(unformed(&world));
-    make_tenant(&other.replica(3), "acme").await;
-    world.replica(1).init(world.members()).await.unwrap();
+    assert_eq!(rejected[0].node, NodeId(3));
+    assert!(rejected[0].reason.contains("belongs to cluster"), "{rejected:?}");
+    assert!(is_uninitialized(&cluster));
+    create_tenant(&other.replica(3), "acme").await;
+    cluster.replica(1).init(cluster.members()).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_foundings_at_once_make_one_cluster_of_the_same_members_and_never_two_of_others() {
-    let world = World::unformed(3).await;
+async fn concurrent_inits_never_form_two_clusters() {
+    let cluster = TestCluster::start_uninitialized(3).await;
     let without = |node| {
-        let mut members = world.members();
+        let mut members = cluster.members();
         members.remove(&NodeId(node));
         members
     };
 
-    let (first, third) = (world.replica(1), world.replica(3));
-    let (one, other) = tokio::join!(first.init(without(3)), third.init(without(1)));
+    let (first, third) = (cluster.replica(1), cluster.replica(3));
+    let (first_result, third_result) = tokio::join!(first.init(without(3)), third.init(without(1)));
 
     assert!(
-        one.is_err() || other.is_err(),
-        "node 2 belongs to one cluster: {one:?} {other:?}"
+        first_result.is_err() || third_result.is_err(),
+        "node 2 belongs to one cluster: {first_result:?} {third_result:?}"
     );
 }
 
 /// Copies all files under `from` to `to`.
-pub(crate) fn copy(from: &Path, to: &Path) {
+pub(crate) fn copy_dir(from: &Path, to: &Path) {
     fs::create_dir(to).unwrap();
     for entry in fs::read_dir(from).unwrap() {
         let path = entry.unwrap().path();
         let target = to.join(path.file_name().unwrap());
         if path.is_dir() {
-            copy(&path, &target);
+            copy_dir(&path, &target);
         } else {
             fs::copy(&path, target).unwrap();
         }
@@ -132,111 +141,113 @@ pub(crate) fn copy(from: &Path, to: &Path) {
 }
 
 /// Copies a node's data directory and returns a configuration to start the copy at another address.
-fn copied(world: &World, node: u64) -> ReplicaConfig {
-    let mut config = world.config(node);
+fn config_for_copied_dir(cluster: &TestCluster, node: u64) -> ReplicaConfig {
+    let mut config = cluster.config(node);
     let copied = config.data_dir.with_extension("copied");
-    copy(&config.data_dir, &copied);
+    copy_dir(&config.data_dir, &copied);
     config.data_dir = copied;
-    config.peer_listen = addresses().peer.parse().unwrap();
+    config.peer_listen = free_addresses().peer.parse().unwrap();
     config
 }
 
-async fn start(world: &World, config: ReplicaConfig) -> Result<Replica, StartError> {
-    let clock = Arc::clone(&world.clock) as Arc<dyn Clock>;
+async fn start_replica(cluster: &TestCluster, config: ReplicaConfig) -> Result<Replica, StartError> {
+    let clock = Arc::clone(&cluster.clock) as Arc<dyn Clock>;
     Replica::start(config, clock).await
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_copied_directory_is_refused_beside_the_node_that_it_was_taken_from() {
-    let mut world = World::three().await;
-    world.stop(3).await;
-    let config = copied(&world, 3);
-    world.start(3).await;
+async fn rejects_copy_of_running_nodes_directory() {
+    let mut cluster = TestCluster::start_three_nodes().await;
+    cluster.stop(3).await;
+    let config = config_for_copied_dir(&cluster, 3);
+    cluster.start(3).await;
 
-    let beside = start(&world, config.clone()).await.err();
-    make_tenant(&world.replica(3), "acme").await;
-    world.stop(3).await;
-    let alone = start(&world, config).await.err();
+    let beside = start_replica(&cluster, config.clone()).await.err();
+    create_tenant(&cluster.replica(3), "acme").await;
+    cluster.stop(3).await;
+    let alone = start_replica(&cluster, config).await.err();
 
-    for refused in [beside, alone] {
-        let Some(StartError::Damaged { why, .. }) = refused else {
-            panic!("{refused:?}");
+    for rejected in [beside, alone] {
+        let Some(StartError::Damaged { reason, .. }) = rejected else {
+            panic!("{rejected:?}");
         };
-        assert!(why.contains("node 3 is already running at"), "{why}");
+        assert!(reason.contains("node 3 is already running at"), "{reason}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn of_a_node_and_its_copy_one_alone_goes_on_and_the_other_ends_with_the_reason() {
-    let mut world = World::three().await;
-    world.stop(3).await;
-    let config = copied(&world, 3);
-    let copy = start(&world, config).await.unwrap();
-    let leader = world.replica(world.leader().await);
+async fn only_one_of_node_and_its_copy_keeps_running() {
+    let mut cluster = TestCluster::start_three_nodes().await;
+    cluster.stop(3).await;
+    let config = config_for_copied_dir(&cluster, 3);
+    let copy = start_replica(&cluster, config).await.unwrap();
+    let leader = cluster.replica(cluster.leader().await);
     eventually("the leader hears the copy", || {
         leader.leadership().is_some_and(|leadership| {
             leadership.members.iter().any(|member| {
                 member
                     .report
                     .as_ref()
-                    .is_some_and(|report| report.boot == copy.boot())
+                    .is_some_and(|report| report.boot == copy.boot_id())
             })
         })
     })
     .await;
 
-    world.start(3).await;
+    cluster.start(3).await;
 
-    let failed = world.replica(3).failed();
-    let why = tokio::time::timeout(Duration::from_secs(10), failed)
+    let failed = cluster.replica(3).wait_for_failure();
+    let reason = tokio::time::timeout(Duration::from_secs(10), failed)
         .await
         .unwrap();
     assert!(
-        why.why.contains("another process is or was running as node 3"),
-        "{why}"
+        reason
+            .reason
+            .contains("another process is or was running as node 3"),
+        "{reason}"
     );
     copy.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_with_a_wiped_directory_counts_again_once_it_has_caught_up() {
-    let mut world = World::three().await;
-    make_tenant(&world.replica(1), "before").await;
+async fn wiped_node_votes_again_after_catching_up() {
+    let mut cluster = TestCluster::start_three_nodes().await;
+    create_tenant(&cluster.replica(1), "before").await;
     for node in [1, 2, 3] {
-        world.stop(node).await;
+        cluster.stop(node).await;
     }
-    fs::remove_dir_all(world.config(3).data_dir).unwrap();
-    world.start(1).await;
-    world.start(3).await;
+    fs::remove_dir_all(cluster.config(3).data_dir).unwrap();
+    cluster.start(1).await;
+    cluster.start(3).await;
     // Two of three nodes are running, but one has lost its votes and entries, so they must not form a majority.
-    let wiped = world.replica(3);
-    let refused = ask_for_a_vote(&world, 1, 3).await.unwrap_err();
-    assert_eq!(refused.code(), Code::FailedPrecondition, "{refused}");
+    let wiped = cluster.replica(3);
+    let rejected = send_pre_vote(&cluster, 1, 3).await.unwrap_err();
+    assert_eq!(rejected.code(), Code::FailedPrecondition, "{rejected}");
 
-    world.start(2).await;
+    cluster.start(2).await;
     eventually("the wiped one is let in again", || wiped.lease().is_held()).await;
-    eventually("and votes", || wiped.status().votes).await;
-    world.stop(1).await;
+    eventually("and votes", || wiped.status().can_vote).await;
+    cluster.stop(1).await;
 
-    make_tenant(&wiped, "after").await;
-    assert!(knows(&wiped.view(), "before"));
+    create_tenant(&wiped, "after").await;
+    assert!(has_tenant(&wiped.view(), "before"));
 }
 
 /// Sends node `to` a pre-vote request that names node `from` as the candidate.
-async fn ask_for_a_vote(world: &World, from: u64, to: u64) -> Result<proto::VoteResponse, Status> {
-    let address = world.members()[&NodeId(to)].peer.clone();
+async fn send_pre_vote(cluster: &TestCluster, from: u64, to: u64) -> Result<proto::VoteResponse, Status> {
+    let address = cluster.members()[&NodeId(to)].peer.clone();
     let mut client = PeerClient::connect(format!("http://{address}")).await.unwrap();
-    let asking = world.replica(from).status();
+    let candidate = cluster.replica(from).status();
     let mut request = Request::new(proto::VoteRequest {
         vote: Some(proto::Vote {
-            term: asking.term + 1,
+            term: candidate.term + 1,
             node: from,
             committed: false,
         }),
         last: Some(proto::LogId {
-            term: asking.term,
+            term: candidate.term,
             node: from,
-            index: asking.last_log.0,
+            index: candidate.last_log.0,
         }),
         leadership_transfer: false,
     });
@@ -247,7 +258,7 @@ async fn ask_for_a_vote(world: &World, from: u64, to: u64) -> Result<proto::Vote
     metadata.insert("pushrail-boot", 1.into());
     metadata.insert("pushrail-run", 1.into());
     metadata.insert("pushrail-target", to.into());
-    let cluster = format!("{:032x}", asking.cluster.unwrap());
+    let cluster = format!("{:032x}", candidate.cluster.unwrap());
     metadata.insert("pushrail-cluster", cluster.parse().unwrap());
     client.pre_vote(request).await.map(tonic::Response::into_inner)
 }

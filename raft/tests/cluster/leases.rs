@@ -10,16 +10,16 @@ use pushrail_model::shard::ShardId;
 use pushrail_model::time::Span;
 use pushrail_raft::error::ReadError;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::status::{DeliveryLoad, Work};
+use pushrail_raft::status::{DeliveryLoad, PendingWork};
 use pushrail_raft::time::clock::Clock;
 
-use crate::world::{World, eventually, make_tenant};
+use crate::test_cluster::{TestCluster, create_tenant, eventually};
 
 fn shard() -> ShardId {
     ShardId::new(5).unwrap()
 }
 
-async fn give(replica: &Replica, to: u64, from_epoch: u64) -> LogIndex {
+async fn assign_shard(replica: &Replica, to: u64, from_epoch: u64) -> LogIndex {
     let proposed = replica
         .propose(Command::AssignShards(AssignShards {
             moves: vec![ShardMove {
@@ -35,66 +35,66 @@ async fn give(replica: &Replica, to: u64, from_epoch: u64) -> LogIndex {
     proposed.index
 }
 
-async fn all_hold_leases(world: &World) {
+async fn wait_for_all_leases(cluster: &TestCluster) {
     eventually("every node holds a lease", || {
-        world
-            .running()
+        cluster
+            .running_nodes()
             .into_iter()
-            .all(|node| world.replica(node).lease().is_held())
+            .all(|node| cluster.replica(node).lease().is_held())
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_holds_a_lease_and_knows_the_states_time() {
-    let world = World::three().await;
-    all_hold_leases(&world).await;
-    let before: Vec<_> = world
-        .running()
+async fn every_node_gets_lease_and_state_time() {
+    let cluster = TestCluster::start_three_nodes().await;
+    wait_for_all_leases(&cluster).await;
+    let before: Vec<_> = cluster
+        .running_nodes()
         .into_iter()
-        .map(|node| world.replica(node).lease().state_now())
+        .map(|node| cluster.replica(node).lease().state_now())
         .collect();
 
-    world.clock.advance(Duration::from_millis(500));
+    cluster.clock.advance(Duration::from_millis(500));
 
-    for (node, before) in world.running().into_iter().zip(before) {
-        let lease = world.replica(node).lease();
+    for (node, before) in cluster.running_nodes().into_iter().zip(before) {
+        let lease = cluster.replica(node).lease();
         let now = lease.state_now();
         assert!(now >= before.plus(Span::from_millis(500)), "it is counted on");
-        assert!(now <= world.clock.wall(), "it is not ahead of the leader");
+        assert!(now <= cluster.clock.wall(), "it is not ahead of the leader");
         assert!(lease.remaining() <= Duration::from_secs(2));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_learns_the_delivery_lag_of_any_member() {
-    let world = World::three().await;
-    let leader = world.leader().await;
-    let follower = world.replica(leader % 3 + 1);
+async fn delivery_lag_propagates_to_all_nodes() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.leader().await;
+    let follower = cluster.replica(leader % 3 + 1);
 
     for lag in [Duration::from_secs(2), Duration::ZERO] {
         let load = Some(DeliveryLoad {
             lag,
             ..DeliveryLoad::default()
         });
-        follower.report_work(Work {
+        follower.report_work(PendingWork {
             load,
-            ..Work::default()
+            ..PendingWork::default()
         });
 
-        let knows = |node| world.replica(node).delivery_lag() == lag;
+        let knows = |node| cluster.replica(node).delivery_lag() == lag;
         eventually("all nodes know the lag", || {
-            world.running().into_iter().all(knows)
+            cluster.running_nodes().into_iter().all(knows)
         })
         .await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_leader_sees_what_the_members_report() {
-    let world = World::three().await;
-    let leader = world.replica(world.leader().await);
-    let work = Work {
+async fn leader_receives_member_reports() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.replica(cluster.leader().await);
+    let work = PendingWork {
         depth: 17,
         oldest_due_age: Duration::from_secs(3),
         shards: 341,
@@ -103,17 +103,17 @@ async fn the_leader_sees_what_the_members_report() {
             ..DeliveryLoad::default()
         }),
     };
-    for node in world.running() {
-        world.replica(node).report_work(work.clone());
-        world.replica(node).report_fence(LogIndex(2));
+    for node in cluster.running_nodes() {
+        cluster.replica(node).report_work(work.clone());
+        cluster.replica(node).report_fence(LogIndex(2));
     }
 
     eventually("all reports are here", || {
         leader.leadership().is_some_and(|leadership| {
-            leadership.settled
+            leadership.previous_leases_expired
                 && leadership.members.len() == 3
                 && leadership.members.iter().all(|member| {
-                    !member.lease_over
+                    !member.lease_expired
                         && member
                             .report
                             .as_ref()
@@ -122,7 +122,7 @@ async fn the_leader_sees_what_the_members_report() {
         })
     })
     .await;
-    let follower = world.replica(world.follower().await);
+    let follower = cluster.replica(cluster.follower().await);
     assert_eq!(follower.leadership(), None);
     let status = follower.cluster_status().await.unwrap();
     assert!(
@@ -134,21 +134,21 @@ async fn the_leader_sees_what_the_members_report() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fence_is_awaited_until_the_owner_reports_it() {
-    let world = World::three().await;
-    let owner = world.follower().await;
-    give(&world.replica(owner), owner, 0).await;
-    let index = make_tenant(&world.replica(owner), "acme").await.index;
-    all_hold_leases(&world).await;
-    let batcher = world.replica(world.leader().await);
-    all_but_report_fences(&world, owner);
+async fn fence_waits_for_owner_report() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let owner = cluster.follower().await;
+    assign_shard(&cluster.replica(owner), owner, 0).await;
+    let index = create_tenant(&cluster.replica(owner), "acme").await.index;
+    wait_for_all_leases(&cluster).await;
+    let batcher = cluster.replica(cluster.leader().await);
+    report_fences_except(&cluster, owner);
 
     let early = batcher
         .await_fence(shard(), index, Duration::from_millis(300))
         .await;
-    world.replica(owner).report_fence(index);
+    cluster.replica(owner).report_fence(index);
     let late = batcher.await_fence(shard(), index, Duration::from_secs(10)).await;
-    let elsewhere = world
+    let elsewhere = cluster
         .replica(owner)
         .await_fence(shard(), index, Duration::from_secs(10))
         .await;
@@ -157,7 +157,7 @@ async fn a_fence_is_awaited_until_the_owner_reports_it() {
         early,
         Err(ReadError::Fence {
             owner: NodeId(owner),
-            wanted: index
+            requested: index
         })
     );
     assert_eq!(late, Ok(()));
@@ -165,11 +165,11 @@ async fn a_fence_is_awaited_until_the_owner_reports_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_waits_for_the_fence_of_a_shard_without_an_owner() {
-    let world = World::three().await;
-    let index = make_tenant(&world.replica(1), "acme").await.index;
+async fn unowned_shard_is_fenced_immediately() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let index = create_tenant(&cluster.replica(1), "acme").await.index;
 
-    let fenced = world
+    let fenced = cluster
         .replica(2)
         .await_fence(shard(), index, Duration::from_secs(5))
         .await;
@@ -178,45 +178,45 @@ async fn nobody_waits_for_the_fence_of_a_shard_without_an_owner() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_fence_of_a_dead_owner_is_there_once_its_lease_is_over() {
-    let mut world = World::three().await;
-    let owner = world.follower().await;
-    give(&world.replica(owner), owner, 0).await;
-    all_hold_leases(&world).await;
-    let leader = world.leader().await;
-    all_but_report_fences(&world, owner);
+async fn dead_owner_is_fenced_after_lease_expiry() {
+    let mut cluster = TestCluster::start_three_nodes().await;
+    let owner = cluster.follower().await;
+    assign_shard(&cluster.replica(owner), owner, 0).await;
+    wait_for_all_leases(&cluster).await;
+    let leader = cluster.leader().await;
+    report_fences_except(&cluster, owner);
 
-    world.stop(owner).await;
-    let index = make_tenant(&world.replica(leader), "acme").await.index;
-    let begun = world.clock.monotonic();
-    let fenced = world
+    cluster.stop(owner).await;
+    let index = create_tenant(&cluster.replica(leader), "acme").await.index;
+    let started_at = cluster.clock.monotonic();
+    let fenced = cluster
         .replica(leader)
         .await_fence(shard(), index, Duration::from_secs(10))
         .await;
 
     assert_eq!(fenced, Ok(()));
     assert!(
-        world.clock.monotonic() - begun < Duration::from_secs(4),
+        cluster.clock.monotonic() - started_at < Duration::from_secs(4),
         "a lease and a margin"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_move_in_between_does_not_free_the_old_owner_from_its_fence() {
-    let world = World::three().await;
-    let owner = world.follower().await;
-    give(&world.replica(owner), owner, 0).await;
-    let index = make_tenant(&world.replica(owner), "acme").await.index;
-    all_hold_leases(&world).await;
-    let leader = world.leader().await;
-    let batcher = world.replica(leader);
-    all_but_report_fences(&world, owner);
+async fn fence_waits_for_old_owner_after_shard_move() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let owner = cluster.follower().await;
+    assign_shard(&cluster.replica(owner), owner, 0).await;
+    let index = create_tenant(&cluster.replica(owner), "acme").await.index;
+    wait_for_all_leases(&cluster).await;
+    let leader = cluster.leader().await;
+    let batcher = cluster.replica(leader);
+    report_fences_except(&cluster, owner);
 
-    give(&batcher, leader, 1).await;
+    assign_shard(&batcher, leader, 1).await;
     let early = batcher
         .await_fence(shard(), index, Duration::from_millis(300))
         .await;
-    world.replica(owner).report_fence(index);
+    cluster.replica(owner).report_fence(index);
     let late = batcher.await_fence(shard(), index, Duration::from_secs(10)).await;
 
     assert!(matches!(early, Err(ReadError::Fence { .. })), "{early:?}");
@@ -224,8 +224,8 @@ async fn a_move_in_between_does_not_free_the_old_owner_from_its_fence() {
 }
 
 /// Reports the highest possible fence on every node except `owner`.
-fn all_but_report_fences(world: &World, owner: u64) {
+fn report_fences_except(cluster: &TestCluster, owner: u64) {
     for node in (1..=3).filter(|node| *node != owner) {
-        world.replica(node).report_fence(LogIndex(u64::MAX));
+        cluster.replica(node).report_fence(LogIndex(u64::MAX));
     }
 }

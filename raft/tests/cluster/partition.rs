@@ -8,11 +8,11 @@ use pushrail_raft::config::PeerFilter;
 
 /// A filter that isolates selected nodes in fault tests. All nodes of a test share one instance.
 #[derive(Debug, Default)]
-pub(crate) struct CutFilter {
+pub(crate) struct PartitionFilter {
     cut_off: Mutex<BTreeSet<NodeId>>,
 }
 
-impl CutFilter {
+impl PartitionFilter {
     /// Blocks all messages to and from `node`.
     pub(crate) fn cut(&self, node: NodeId) {
         self.cut_off
@@ -22,7 +22,7 @@ impl CutFilter {
     }
 
     /// Allows messages to and from `node` again.
-    pub(crate) fn heal(&self, node: NodeId) {
+    pub(crate) fn reconnect(&self, node: NodeId) {
         self.cut_off
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
@@ -30,7 +30,7 @@ impl CutFilter {
     }
 }
 
-impl PeerFilter for CutFilter {
+impl PeerFilter for PartitionFilter {
     fn allows(&self, from: NodeId, to: NodeId) -> bool {
         let cut_off = self.cut_off.lock().unwrap_or_else(PoisonError::into_inner);
         !cut_off.contains(&from) && !cut_off.contains(&to)
@@ -38,8 +38,8 @@ impl PeerFilter for CutFilter {
 }
 
 #[test]
-fn a_node_that_is_cut_off_neither_speaks_nor_is_spoken_to() {
-    let filter = CutFilter::default();
+fn filter_blocks_isolated_node_both_ways() {
+    let filter = PartitionFilter::default();
     filter.cut(NodeId(1));
 
     assert!(!filter.allows(NodeId(1), NodeId(2)));

@@ -8,45 +8,45 @@ use pushrail_machine::command::Batch;
 use pushrail_model::ids::{BatchNumber, BootId, NodeId};
 use pushrail_model::limits;
 use pushrail_raft::error::InitError;
-use pushrail_raft::replica::Urgency;
+use pushrail_raft::replica::ProposalUrgency;
 use pushrail_raft::wire::proto;
 use pushrail_raft::wire::proto::forward_answer::Outcome;
 use pushrail_raft::wire::proto::peer_client::PeerClient;
 use tonic::Request;
 
-use crate::world::{World, eventually, knows, make_tenant, tenant};
+use crate::test_cluster::{TestCluster, create_tenant, eventually, has_tenant, put_tenant_command};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_command_may_go_through_any_node() {
-    let world = World::three().await;
+async fn any_node_can_propose_commands() {
+    let cluster = TestCluster::start_three_nodes().await;
 
-    for node in world.running() {
-        make_tenant(&world.replica(node), &format!("through-{node}")).await;
+    for node in cluster.running_nodes() {
+        create_tenant(&cluster.replica(node), &format!("through-{node}")).await;
     }
 
     eventually("all nodes know all tenants", || {
-        world.running().into_iter().all(|node| {
-            let view = world.replica(node).view();
-            (1..=3).all(|through| knows(&view, &format!("through-{through}")))
+        cluster.running_nodes().into_iter().all(|node| {
+            let view = cluster.replica(node).view();
+            (1..=3).all(|through| has_tenant(&view, &format!("through-{through}")))
         })
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn many_commands_at_a_time_are_each_answered_and_share_entries() {
-    let world = World::three().await;
-    let before = world.replica(1).status().committed;
+async fn concurrent_commands_share_log_entries() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let before = cluster.replica(1).status().committed;
 
-    let mut asked = Vec::new();
+    let mut proposals = Vec::new();
     for number in 0..600 {
-        let replica = world.replica(number % 3 + 1);
-        asked.push(tokio::spawn(async move {
-            make_tenant(&replica, &format!("many-{number}")).await
+        let replica = cluster.replica(number % 3 + 1);
+        proposals.push(tokio::spawn(async move {
+            create_tenant(&replica, &format!("many-{number}")).await
         }));
     }
     let mut indexes = Vec::new();
-    for proposed in asked {
+    for proposed in proposals {
         indexes.push(proposed.await.unwrap().index);
     }
 
@@ -55,17 +55,25 @@ async fn many_commands_at_a_time_are_each_answered_and_share_entries() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn commands_that_can_wait_share_the_entry_of_another_node_or_get_their_own() {
-    let world = World::three().await;
+async fn non_urgent_commands_piggyback_or_commit_alone() {
+    let cluster = TestCluster::start_three_nodes().await;
     let propose = |node, name: String| {
-        let commands = vec![tenant(&format!("{name}-a")), tenant(&format!("{name}-b"))];
-        let replica = world.replica(node);
-        tokio::spawn(async move { replica.propose_all(commands, Urgency::CanWait).await.unwrap() })
+        let commands = vec![
+            put_tenant_command(&format!("{name}-a")),
+            put_tenant_command(&format!("{name}-b")),
+        ];
+        let replica = cluster.replica(node);
+        tokio::spawn(async move {
+            replica
+                .propose_all(commands, ProposalUrgency::CanWait)
+                .await
+                .unwrap()
+        })
     };
 
-    let began = std::time::Instant::now();
+    let started_at = std::time::Instant::now();
     let alone = propose(1, "alone".to_owned()).await.unwrap();
-    assert!(began.elapsed() >= Duration::from_millis(50));
+    assert!(started_at.elapsed() >= Duration::from_millis(50));
     assert_eq!(alone.responses.len(), 2);
 
     for round in 0..30 {
@@ -73,7 +81,7 @@ async fn commands_that_can_wait_share_the_entry_of_another_node_or_get_their_own
         let (riding, mut indexes) = (propose(node, format!("riding-{round}")), Vec::new());
         while !riding.is_finished() {
             let name = format!("urgent-{round}-{}", indexes.len());
-            indexes.push(make_tenant(&world.replica(node % 3 + 1), &name).await.index);
+            indexes.push(create_tenant(&cluster.replica(node % 3 + 1), &name).await.index);
         }
         let index = riding.await.unwrap().token.index;
         // The test passes if the proposals share an entry in at least one round. On a slow machine, the other node may
@@ -86,35 +94,35 @@ async fn commands_that_can_wait_share_the_entry_of_another_node_or_get_their_own
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn forming_the_cluster_again_changes_nothing_and_another_one_is_refused() {
-    let world = World::three().await;
-    let named = world.replica(1).status().cluster;
+async fn repeated_init_requires_same_members() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let cluster_id = cluster.replica(1).status().cluster;
 
-    world.replica(2).init(world.members()).await.unwrap();
-    let mut others = world.members();
+    cluster.replica(2).init(cluster.members()).await.unwrap();
+    let mut others = cluster.members();
     others.remove(&NodeId(3));
-    let refused = world.replica(1).init(others).await;
+    let rejected = cluster.replica(1).init(others).await;
 
-    assert_eq!(refused, Err(InitError::AlreadyInitialised));
-    assert_eq!(world.replica(2).status().cluster, named);
+    assert_eq!(rejected, Err(InitError::AlreadyInitialised));
+    assert_eq!(cluster.replica(2).status().cluster, cluster_id);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_that_is_no_member_forms_no_cluster() {
-    let world = World::unformed(1).await;
-    let mut members = world.members();
+async fn non_member_cannot_initialize_cluster() {
+    let cluster = TestCluster::start_uninitialized(1).await;
+    let mut members = cluster.members();
     let addresses = members.remove(&NodeId(1)).unwrap();
     members.insert(NodeId(2), addresses);
 
-    let refused = world.replica(1).init(members).await;
+    let rejected = cluster.replica(1).init(members).await;
 
-    assert!(matches!(refused, Err(InitError::Members(_))), "{refused:?}");
+    assert!(matches!(rejected, Err(InitError::Members(_))), "{rejected:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leaders_decision_dies_with_its_term() {
-    let world = World::three().await;
-    let leader = world.replica(world.leader().await);
+async fn leader_proposal_is_bound_to_its_term() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.replica(cluster.leader().await);
     let mut term = None;
     eventually("the leader knows that it leads", || {
         term = leader.leadership().map(|leadership| leadership.term);
@@ -123,20 +131,27 @@ async fn a_leaders_decision_dies_with_its_term() {
     .await;
     let term = term.unwrap();
 
-    leader.propose_leading(term, tenant("now")).await.unwrap();
-    let early = leader.propose_leading(term - 1, tenant("early")).await;
-    let follower = world.replica(world.follower().await);
-    let elsewhere = follower.propose_leading(term, tenant("elsewhere")).await;
+    leader
+        .propose_as_leader(term, put_tenant_command("now"))
+        .await
+        .unwrap();
+    let early = leader
+        .propose_as_leader(term - 1, put_tenant_command("early"))
+        .await;
+    let follower = cluster.replica(cluster.follower().await);
+    let elsewhere = follower
+        .propose_as_leader(term, put_tenant_command("elsewhere"))
+        .await;
 
-    assert!(early.unwrap_err().is_certain());
-    assert!(elsewhere.unwrap_err().is_certain());
-    assert!(!knows(&leader.view(), "early"));
+    assert!(early.unwrap_err().is_definitely_rejected());
+    assert!(elsewhere.unwrap_err().is_definitely_rejected());
+    assert!(!has_tenant(&leader.view(), "early"));
 }
 
 /// Forwards batches to node `to`, as another node's batcher would, and returns their outcomes.
-async fn forward(world: &World, to: u64, batches: Vec<proto::ForwardBatch>) -> Vec<Outcome> {
+async fn forward_batches(cluster: &TestCluster, to: u64, batches: Vec<proto::ForwardBatch>) -> Vec<Outcome> {
     let count = batches.len();
-    let address = world.members()[&NodeId(to)].peer.clone();
+    let address = cluster.members()[&NodeId(to)].peer.clone();
     let mut client = PeerClient::connect(format!("http://{address}")).await.unwrap();
     // Keep the stream open until all responses have arrived.
     let stream = futures::StreamExt::chain(futures::stream::iter(batches), futures::stream::pending());
@@ -149,13 +164,13 @@ async fn forward(world: &World, to: u64, batches: Vec<proto::ForwardBatch>) -> V
     ] {
         request.metadata_mut().insert(name, value.into());
     }
-    let mut answers = client.forward(request).await.unwrap().into_inner();
+    let mut responses = client.forward(request).await.unwrap().into_inner();
     let mut outcomes = Vec::new();
     while outcomes.len() < count {
-        let answer = tokio::time::timeout(Duration::from_secs(10), answers.message())
+        let response = tokio::time::timeout(Duration::from_secs(10), responses.message())
             .await
             .unwrap();
-        outcomes.push(answer.unwrap().unwrap().outcome.unwrap());
+        outcomes.push(response.unwrap().unwrap().outcome.unwrap());
     }
     outcomes
 }
@@ -166,7 +181,7 @@ fn batch(boot: u64, number: u64, lowest_open: u64, id: &str) -> proto::ForwardBa
         boot: BootId(boot),
         number: BatchNumber(number),
         lowest_open: BatchNumber(lowest_open),
-        commands: vec![tenant(id)],
+        commands: vec![put_tenant_command(id)],
     });
     proto::ForwardBatch {
         number,
@@ -175,55 +190,55 @@ fn batch(boot: u64, number: u64, lowest_open: u64, id: &str) -> proto::ForwardBa
     }
 }
 
-fn answers(outcome: &Outcome) -> pushrail_machine::responses::BatchResponses {
-    let Outcome::Answered(answered) = outcome else {
+fn decode_responses(outcome: &Outcome) -> pushrail_machine::responses::BatchResponses {
+    let Outcome::Answered(applied) = outcome else {
         panic!("{outcome:?}");
     };
-    codec::decode_responses(answered.answers.clone()).unwrap()
+    codec::decode_responses(applied.answers.clone()).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_that_arrives_twice_finds_its_first() {
-    let world = World::three().await;
-    let leader = world.leader().await;
+async fn duplicate_batch_gets_original_response() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.leader().await;
 
-    let first = forward(&world, leader, vec![batch(1, 1, 1, "acme")]).await;
-    let second = forward(&world, leader, vec![batch(1, 1, 1, "acme")]).await;
+    let first = forward_batches(&cluster, leader, vec![batch(1, 1, 1, "acme")]).await;
+    let second = forward_batches(&cluster, leader, vec![batch(1, 1, 1, "acme")]).await;
 
     assert_eq!(
-        answers(&first[0]),
-        answers(&second[0]),
+        decode_responses(&first[0]),
+        decode_responses(&second[0]),
         "the same entry and the same answers"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_of_an_earlier_start_is_retired() {
-    let world = World::three().await;
-    let leader = world.leader().await;
-    forward(&world, leader, vec![batch(2, 1, 1, "acme")]).await;
+async fn batch_from_earlier_boot_is_retired() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.leader().await;
+    forward_batches(&cluster, leader, vec![batch(2, 1, 1, "acme")]).await;
 
-    let late = forward(&world, leader, vec![batch(1, 7, 7, "late")]).await;
+    let late = forward_batches(&cluster, leader, vec![batch(1, 7, 7, "late")]).await;
 
     assert!(matches!(late[0], Outcome::Retired(_)), "{late:?}");
-    assert!(!knows(&world.replica(leader).view(), "late"));
+    assert!(!has_tenant(&cluster.replica(leader).view(), "late"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_batch_that_no_node_could_apply_is_refused_before_it_is_in_the_log() {
-    let world = World::three().await;
-    let leader = world.leader().await;
-    let sound = batch(1, 1, 1, "acme");
+async fn invalid_batch_is_rejected_before_append() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.leader().await;
+    let valid = batch(1, 1, 1, "acme");
     let unreadable = Bytes::from_static(b"not a batch at all");
     // Field 5 of the batch holds a command with the unknown field number 99.
-    let of_tomorrow = Bytes::from_static(&[0x08, 9, 0x18, 3, 0x2a, 3, 0x9a, 0x06, 0]);
+    let unknown_command = Bytes::from_static(&[0x08, 9, 0x18, 3, 0x2a, 3, 0x9a, 0x06, 0]);
     let too_large = Bytes::from(vec![0; limits::ENTRY_BYTES_MAX + 1]);
-    let refused: Vec<_> = [
+    let rejected: Vec<_> = [
         (2, unreadable),
-        (3, of_tomorrow),
+        (3, unknown_command),
         (4, too_large),
         // A valid batch, but the message gives a batch number that differs from the one inside the batch.
-        (5, sound.batch.clone()),
+        (5, valid.batch.clone()),
     ]
     .into_iter()
     .map(|(number, batch)| proto::ForwardBatch {
@@ -233,34 +248,34 @@ async fn a_batch_that_no_node_could_apply_is_refused_before_it_is_in_the_log() {
     })
     .collect();
 
-    let outcomes = forward(&world, leader, refused).await;
+    let outcomes = forward_batches(&cluster, leader, rejected).await;
 
     for outcome in outcomes {
         assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
     }
     // The cluster still works, so no node applied any of the invalid batches.
-    answers(&forward(&world, leader, vec![sound]).await[0]);
-    make_tenant(&world.replica(world.follower().await), "after").await;
+    decode_responses(&forward_batches(&cluster, leader, vec![valid]).await[0]);
+    create_tenant(&cluster.replica(cluster.follower().await), "after").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_refuses_batches_and_names_the_leader() {
-    let world = World::three().await;
-    let leader = world.leader().await;
-    let follower = world.follower().await;
+async fn follower_rejects_batch_with_leader_hint() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
 
-    let refused = forward(&world, follower, vec![batch(1, 1, 1, "acme")]).await;
+    let rejected = forward_batches(&cluster, follower, vec![batch(1, 1, 1, "acme")]).await;
 
-    let Outcome::Refused(refused) = &refused[0] else {
-        panic!("{refused:?}");
+    let Outcome::Refused(rejected) = &rejected[0] else {
+        panic!("{rejected:?}");
     };
-    assert_eq!(refused.leader, Some(leader));
+    assert_eq!(rejected.leader, Some(leader));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_of_another_cluster_is_turned_away() {
-    let world = World::three().await;
-    let address = world.members()[&NodeId(1)].peer.clone();
+async fn rejects_node_from_other_cluster() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let address = cluster.members()[&NodeId(1)].peer.clone();
     let mut client = PeerClient::connect(format!("http://{address}")).await.unwrap();
     let request = || {
         let mut request = Request::new(proto::ReadIndexRequest {});
@@ -277,15 +292,15 @@ async fn a_node_of_another_cluster_is_turned_away() {
     };
 
     // The node can recognize another cluster only after it has read its own cluster ID from the log.
-    let refused = tokio::time::timeout(Duration::from_secs(10), async {
+    let rejected = tokio::time::timeout(Duration::from_secs(10), async {
         loop {
-            if let Err(refused) = client.read_index(request()).await {
-                break refused;
+            if let Err(rejected) = client.read_index(request()).await {
+                break rejected;
             }
         }
     })
     .await
     .expect("a stranger is refused in time");
 
-    assert_eq!(refused.code(), tonic::Code::FailedPrecondition);
+    assert_eq!(rejected.code(), tonic::Code::FailedPrecondition);
 }

@@ -7,20 +7,20 @@ use pushrail_model::token::ConsistencyToken;
 use pushrail_raft::error::ReadError;
 use pushrail_raft::state::view::Freshness;
 
-use crate::world::{World, knows, make_tenant};
+use crate::test_cluster::{TestCluster, create_tenant, has_tenant};
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_linearizable_read_on_a_follower_sees_what_was_just_acknowledged() {
-    let world = World::three().await;
-    let follower = world.replica(world.follower().await);
-    let leader = world.replica(world.leader().await);
+async fn linearizable_follower_read_sees_last_write() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let follower = cluster.replica(cluster.follower().await);
+    let leader = cluster.replica(cluster.leader().await);
 
     for number in 0..20 {
         let id = format!("tenant-{number}");
-        let proposed = make_tenant(&leader, &id).await;
+        let proposed = create_tenant(&leader, &id).await;
 
         let read = follower
-            .read(Freshness::Linearizable, move |view| knows(view, &id))
+            .read(Freshness::Linearizable, move |view| has_tenant(view, &id))
             .await
             .unwrap();
 
@@ -31,18 +31,18 @@ async fn a_linearizable_read_on_a_follower_sees_what_was_just_acknowledged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_read_at_least_as_new_as_a_token_sees_what_its_giver_did() {
-    let world = World::three().await;
-    let leader = world.replica(world.leader().await);
+async fn read_with_token_sees_that_write() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.replica(cluster.leader().await);
 
     for number in 0..20 {
         let id = format!("tenant-{number}");
-        let token = make_tenant(&leader, &id).await.token;
-        for node in world.running() {
+        let token = create_tenant(&leader, &id).await.token;
+        for node in cluster.running_nodes() {
             let id = id.clone();
-            let read = world
+            let read = cluster
                 .replica(node)
-                .read(Freshness::AtLeast(token), move |view| knows(view, &id))
+                .read(Freshness::AtLeast(token), move |view| has_tenant(view, &id))
                 .await;
             assert!(read.unwrap().value);
         }
@@ -50,40 +50,40 @@ async fn a_read_at_least_as_new_as_a_token_sees_what_its_giver_did() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_token_of_another_group_is_refused() {
-    let world = World::unformed(1).await;
+async fn rejects_token_from_other_raft_group() {
+    let cluster = TestCluster::start_uninitialized(1).await;
     let foreign = ConsistencyToken {
         group: 1,
         term: 1,
         index: LogIndex(1),
     };
 
-    let read = world.replica(1).read(Freshness::AtLeast(foreign), |_| ()).await;
+    let read = cluster.replica(1).read(Freshness::AtLeast(foreign), |_| ()).await;
 
     assert_eq!(read.unwrap_err(), ReadError::ForeignToken);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_state_that_has_not_come_so_far_says_so() {
-    let world = World::three().await;
-    let replica = world.replica(1);
+async fn wait_for_unapplied_index_reports_behind() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let replica = cluster.replica(1);
 
-    let wanted = LogIndex(1_000_000);
-    let waited = replica.await_applied(wanted, Duration::from_millis(50)).await;
+    let requested = LogIndex(1_000_000);
+    let waited = replica.await_applied(requested, Duration::from_millis(50)).await;
 
     assert!(
-        matches!(waited, Err(ReadError::Behind { wanted: w, .. }) if w == wanted),
+        matches!(waited, Err(ReadError::Behind { requested: w, .. }) if w == requested),
         "{waited:?}"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn every_node_tells_the_leaders_view_of_all() {
-    let world = World::three().await;
-    let leader = world.leader().await;
+async fn every_node_returns_leaders_cluster_status() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.leader().await;
 
-    for node in world.running() {
-        let status = world.replica(node).cluster_status().await.unwrap();
+    for node in cluster.running_nodes() {
+        let status = cluster.replica(node).cluster_status().await.unwrap();
         assert_eq!(status.leader.0, leader);
         let members: Vec<u64> = status.members.iter().map(|member| member.node.0).collect();
         assert_eq!(members, [1, 2, 3]);

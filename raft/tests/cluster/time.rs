@@ -9,133 +9,142 @@ use pushrail_model::time::{Span, Timestamp};
 use pushrail_raft::replica::Replica;
 use pushrail_raft::time::clock::Clock;
 
-use crate::world::{World, eventually, make_tenant, tenant};
+use crate::test_cluster::{TestCluster, create_tenant, eventually, put_tenant_command};
 
 const HOUR: i64 = 3_600_000_000;
 const YEAR: i64 = 365 * 24 * HOUR;
-const WRONG: [i64; 4] = [HOUR, -HOUR, YEAR, -YEAR];
+const SKEWS: [i64; 4] = [HOUR, -HOUR, YEAR, -YEAR];
 /// A timeout that allows for elections.
-const SOON: Duration = Duration::from_secs(10);
+const ELECTION_WAIT: Duration = Duration::from_secs(10);
 
 /// Proposes a command and returns the state's time after it is applied.
-async fn stamp(replica: &Replica, id: &str) -> Timestamp {
-    let begun = Instant::now();
+async fn propose_and_read_time(replica: &Replica, id: &str) -> Timestamp {
+    let started_at = Instant::now();
     loop {
-        match replica.propose(tenant(id)).await {
+        match replica.propose(put_tenant_command(id)).await {
             Ok(proposed) => {
-                replica.await_applied(proposed.index, SOON).await.unwrap();
+                replica
+                    .await_applied(proposed.index, ELECTION_WAIT)
+                    .await
+                    .unwrap();
                 return query::clock(&replica.view()).unwrap();
             }
-            Err(error) => assert!(begun.elapsed() < SOON, "nothing is accepted: {error}"),
+            Err(error) => assert!(
+                started_at.elapsed() < ELECTION_WAIT,
+                "nothing is accepted: {error}"
+            ),
         }
     }
 }
 
 /// Asserts that the state's time matches the true time, allowing for the small deviation that an election may cause.
-fn assert_right(world: &World, time: Timestamp) {
-    let apart = Span(time.0.abs_diff(world.clock.wall().0)).as_duration();
+fn assert_near_true_time(cluster: &TestCluster, time: Timestamp) {
+    let difference = Span(time.0.abs_diff(cluster.clock.wall().0)).as_duration();
     assert!(
-        apart < Duration::from_secs(5),
-        "the state's time is off by {apart:?}"
+        difference < Duration::from_secs(5),
+        "the state's time is off by {difference:?}"
     );
 }
 
 /// Waits until every node holds a lease, which means that deliveries can continue.
-async fn leases_are_held(world: &World) {
+async fn wait_for_all_leases(cluster: &TestCluster) {
     eventually("every node holds a lease", || {
-        world
-            .running()
+        cluster
+            .running_nodes()
             .into_iter()
-            .all(|node| world.replica(node).lease().is_held())
+            .all(|node| cluster.replica(node).lease().is_held())
     })
     .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_with_a_wrong_clock_changes_nothing_and_is_named() {
-    let world = World::three().await;
-    let leader = world.leader().await;
-    let follower = world.follower().await;
-    for (round, wrong) in WRONG.into_iter().enumerate() {
-        world.set_wall(follower, wrong);
+async fn skewed_follower_is_reported_and_ignored() {
+    let cluster = TestCluster::start_three_nodes().await;
+    let leader = cluster.leader().await;
+    let follower = cluster.follower().await;
+    for (round, skew) in SKEWS.into_iter().enumerate() {
+        cluster.set_clock_skew(follower, skew);
 
-        let time = stamp(&world.replica(follower), &format!("tenant-{round}")).await;
+        let time = propose_and_read_time(&cluster.replica(follower), &format!("tenant-{round}")).await;
 
-        assert_right(&world, time);
-        assert_eq!(world.leader().await, leader);
-        leases_are_held(&world).await;
+        assert_near_true_time(&cluster, time);
+        assert_eq!(cluster.leader().await, leader);
+        wait_for_all_leases(&cluster).await;
         // Timestamps for outgoing requests use the majority's time, not the node's own clock.
-        assert_right(&world, world.replica(follower).lease().wall_now());
-        let mut told = None;
-        let asked = world.replica(follower);
-        let begun = Instant::now();
-        while told.is_none_or(|ahead: i64| ahead.abs_diff(wrong) > 2_000_000) {
-            assert!(begun.elapsed() < SOON, "{told:?} of {wrong}");
-            let status = asked.cluster_status().await.unwrap();
-            assert_eq!(status.clocks_apart, None);
+        assert_near_true_time(&cluster, cluster.replica(follower).lease().wall_now());
+        let mut reported = None;
+        let queried = cluster.replica(follower);
+        let started_at = Instant::now();
+        while reported.is_none_or(|ahead: i64| ahead.abs_diff(skew) > 2_000_000) {
+            assert!(started_at.elapsed() < ELECTION_WAIT, "{reported:?} of {skew}");
+            let status = queried.cluster_status().await.unwrap();
+            assert_eq!(status.clock_skew, None);
             let member = status.members.iter().find(|member| member.node.0 == follower);
-            told = member.unwrap().clock_ahead;
+            reported = member.unwrap().clock_ahead;
         }
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_leader_with_a_wrong_clock_steps_aside_and_stamps_nothing_meanwhile() {
-    let world = World::three().await;
-    for (round, wrong) in WRONG.into_iter().enumerate() {
-        let leader = world.leader().await;
-        let term = world.replica(leader).status().term;
-        world.set_wall(leader, wrong);
+async fn skewed_leader_steps_down_without_proposing() {
+    let cluster = TestCluster::start_three_nodes().await;
+    for (round, skew) in SKEWS.into_iter().enumerate() {
+        let leader = cluster.leader().await;
+        let term = cluster.replica(leader).status().term;
+        cluster.set_clock_skew(leader, skew);
 
-        let time = stamp(&world.replica(leader), &format!("tenant-{round}")).await;
+        let time = propose_and_read_time(&cluster.replica(leader), &format!("tenant-{round}")).await;
 
-        assert_right(&world, time);
-        let next = world.leader().await;
+        assert_near_true_time(&cluster, time);
+        let next = cluster.leader().await;
         assert_ne!(next, leader);
-        assert!(world.replica(next).status().term > term);
-        leases_are_held(&world).await;
-        world.set_wall(leader, 0);
+        assert!(cluster.replica(next).status().term > term);
+        wait_for_all_leases(&cluster).await;
+        cluster.set_clock_skew(leader, 0);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn two_wrong_clocks_of_three_that_agree_take_no_time_with_them() {
-    for wrong in [HOUR, YEAR, -YEAR] {
-        let world = World::three().await;
-        assert_right(&world, stamp(&world.replica(1), "before").await);
-        leases_are_held(&world).await;
+async fn skewed_majority_does_not_shift_state_time() {
+    for skew in [HOUR, YEAR, -YEAR] {
+        let cluster = TestCluster::start_three_nodes().await;
+        assert_near_true_time(
+            &cluster,
+            propose_and_read_time(&cluster.replica(1), "before").await,
+        );
+        wait_for_all_leases(&cluster).await;
         // The first leader is one of the two nodes with a wrong clock.
-        let right = world.leader().await % 3 + 1;
-        for node in world.running() {
-            world.set_wall(node, if node == right { 0 } else { wrong });
+        let accurate = cluster.leader().await % 3 + 1;
+        for node in cluster.running_nodes() {
+            cluster.set_clock_skew(node, if node == accurate { 0 } else { skew });
         }
 
         for round in 0..5 {
-            let time = stamp(&world.replica(right), &format!("tenant-{round}")).await;
-            assert_right(&world, time);
+            let time = propose_and_read_time(&cluster.replica(accurate), &format!("tenant-{round}")).await;
+            assert_near_true_time(&cluster, time);
         }
-        for node in world.running() {
-            world.set_wall(node, if node == right { wrong } else { 0 });
+        for node in cluster.running_nodes() {
+            cluster.set_clock_skew(node, if node == accurate { skew } else { 0 });
         }
         // A leader change does not make the time jump either.
-        let leader = world.leader().await;
-        world.filter.cut(NodeId(leader));
-        let next = world.leader_without(Some(leader)).await;
-        world.filter.heal(NodeId(leader));
-        let time = stamp(&world.replica(next), "after").await;
+        let leader = cluster.leader().await;
+        cluster.filter.cut(NodeId(leader));
+        let next = cluster.wait_for_leader_except(Some(leader)).await;
+        cluster.filter.reconnect(NodeId(leader));
+        let time = propose_and_read_time(&cluster.replica(next), "after").await;
 
-        assert_right(&world, time);
-        leases_are_held(&world).await;
+        assert_near_true_time(&cluster, time);
+        wait_for_all_leases(&cluster).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn where_no_two_clocks_agree_nothing_is_accepted_and_all_are_named_until_they_do() {
-    let world = World::three().await;
-    make_tenant(&world.replica(1), "before").await;
-    let leader = world.leader().await;
-    let [one, other]: [u64; 2] = world
-        .running()
+async fn writes_fail_while_all_clocks_disagree() {
+    let cluster = TestCluster::start_three_nodes().await;
+    create_tenant(&cluster.replica(1), "before").await;
+    let leader = cluster.leader().await;
+    let [first, other]: [u64; 2] = cluster
+        .running_nodes()
         .into_iter()
         .filter(|node| *node != leader)
         .collect::<Vec<_>>()
@@ -143,55 +152,59 @@ async fn where_no_two_clocks_agree_nothing_is_accepted_and_all_are_named_until_t
         .unwrap();
     // The leader notices a change of its own clock immediately, and a change of another node's clock at that node's
     // next lease request.
-    world.set_wall(leader, HOUR);
-    world.set_wall(one, YEAR);
-    world.set_wall(other, -YEAR);
+    cluster.set_clock_skew(leader, HOUR);
+    cluster.set_clock_skew(first, YEAR);
+    cluster.set_clock_skew(other, -YEAR);
     eventually("no leader grants a lease", || {
-        world
-            .running()
+        cluster
+            .running_nodes()
             .into_iter()
-            .all(|node| !world.replica(node).lease().is_held())
+            .all(|node| !cluster.replica(node).lease().is_held())
     })
     .await;
 
-    let refused = world.replica(one).propose(tenant("refused")).await.unwrap_err();
-    let status = world.replica(other).cluster_status().await.unwrap();
+    let rejected = cluster
+        .replica(first)
+        .propose(put_tenant_command("refused"))
+        .await
+        .unwrap_err();
+    let status = cluster.replica(other).cluster_status().await.unwrap();
 
-    assert!(refused.is_certain(), "{refused}");
-    let why = status.clocks_apart.unwrap();
+    assert!(rejected.is_definitely_rejected(), "{rejected}");
+    let reason = status.clock_skew.unwrap();
     for node in 1..=3 {
-        assert!(why.contains(&format!("node {node} ")), "{why}");
+        assert!(reason.contains(&format!("node {node} ")), "{reason}");
     }
     assert!(
-        refused.to_string().contains("clocks differ by more than"),
-        "{refused}"
+        rejected.to_string().contains("clocks differ by more than"),
+        "{rejected}"
     );
-    for node in [leader, one, other] {
-        world.set_wall(node, 0);
+    for node in [leader, first, other] {
+        cluster.set_clock_skew(node, 0);
     }
-    let time = stamp(&world.replica(one), "accepted").await;
-    assert_right(&world, time);
-    leases_are_held(&world).await;
+    let time = propose_and_read_time(&cluster.replica(first), "accepted").await;
+    assert_near_true_time(&cluster, time);
+    wait_for_all_leases(&cluster).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_wrong_clock_at_the_start_of_all_nodes_changes_nothing() {
-    let mut world = World::three().await;
-    make_tenant(&world.replica(1), "before").await;
+async fn skewed_clock_at_cluster_start_is_ignored() {
+    let mut cluster = TestCluster::start_three_nodes().await;
+    create_tenant(&cluster.replica(1), "before").await;
     for node in 1..=3 {
-        world.stop(node).await;
+        cluster.stop(node).await;
     }
-    world.set_wall(2, YEAR);
-    world.clock.advance(Duration::from_secs(3600));
+    cluster.set_clock_skew(2, YEAR);
+    cluster.clock.advance(Duration::from_secs(3600));
 
     for node in 1..=3 {
-        world.start(node).await;
+        cluster.start(node).await;
     }
 
-    let time = stamp(&world.replica(1), "after").await;
-    assert_right(&world, time);
+    let time = propose_and_read_time(&cluster.replica(1), "after").await;
+    assert_near_true_time(&cluster, time);
     assert_ne!(
-        world.leader().await,
+        cluster.leader().await,
         2,
         "whose clock is wrong does not lead for long"
     );

@@ -9,7 +9,7 @@ use pushrail_api::NODE_HEADER;
 use pushrail_api::reasons::TLS_REQUIRED;
 use pushrail_api::{Accepted, failure};
 use pushrail_model::ids::NodeId;
-use pushrail_raft::tls::refuse::is_grpc;
+use pushrail_raft::tls::reject::is_grpc;
 use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt as _};
 

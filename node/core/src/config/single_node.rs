@@ -4,7 +4,7 @@
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
-use pushrail_raft::directory::SECRETS;
+use pushrail_raft::directory::SECRETS_DIR;
 
 use crate::config::Config;
 use crate::config::keys::{Keys, Source};
@@ -35,7 +35,11 @@ impl Config {
 
 /// Returns the directory of the generated files. The path starts with `/` or `./`, as the `_file` keys require.
 pub(crate) fn secrets(data_dir: &Path) -> PathBuf {
-    Path::new(".").join(data_dir).join(SECRETS).components().collect()
+    Path::new(".")
+        .join(data_dir)
+        .join(SECRETS_DIR)
+        .components()
+        .collect()
 }
 
 /// If `single_node` is on, sets the keys that the user has left to the node.

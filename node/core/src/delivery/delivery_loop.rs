@@ -15,10 +15,10 @@ use pushrail_model::format::FORMAT_V3;
 use pushrail_model::hint::{Hint, QueueKey};
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::hints::{HintStream, Notice};
+use pushrail_raft::hints::{HintEvent, HintStream};
 use pushrail_raft::replica::Replica;
-use pushrail_raft::state::view::View;
-use pushrail_raft::status::Work;
+use pushrail_raft::state::view::StateView;
+use pushrail_raft::status::PendingWork;
 use tokio::sync::mpsc::UnboundedReceiver;
 use tracing::{debug, error};
 
@@ -94,7 +94,7 @@ impl DeliveryLoop {
     ) -> Self {
         Self {
             // Order: subscribe to hints before the first read, so that no change is missed.
-            hints: launcher.context.replica.hints(),
+            hints: launcher.context.replica.subscribe_hints(),
             owned: OwnedShards::new(launcher.context.node),
             launcher,
             links,
@@ -160,18 +160,18 @@ impl DeliveryLoop {
         }
     }
 
-    fn on_notice(&mut self, notice: Notice) {
+    fn on_notice(&mut self, notice: HintEvent) {
         match notice {
-            Notice::Hint(Hint::Due { queue, due, only }) => match only {
+            HintEvent::Hint(Hint::Due { queue, due, only }) => match only {
                 Some(seq) => self.queue.note_row(queue, (due, seq)),
                 None => self.queue.note_due(queue, due),
             },
-            Notice::Hint(Hint::Health { .. }) => {}
-            Notice::Hint(Hint::Destination { queue }) => self.queue.resume(queue),
-            Notice::Hint(Hint::Shard(shard)) => {
+            HintEvent::Hint(Hint::Health { .. }) => {}
+            HintEvent::Hint(Hint::Destination { queue }) => self.queue.resume(queue),
+            HintEvent::Hint(Hint::Shard(shard)) => {
                 self.owned.note(shard);
             }
-            Notice::Missed => {
+            HintEvent::Missed => {
                 debug!("missed some notifications of state changes; rescanning all queues");
                 self.owned.reload_all();
             }
@@ -224,10 +224,10 @@ impl DeliveryLoop {
         self.replica().lease().state_now()
     }
 
-    fn round(&mut self, view: &View) -> Result<Remaining, StoreError> {
+    fn round(&mut self, view: &StateView) -> Result<Remaining, StoreError> {
         let generation = self.replica().lease().store_generation;
         for (shard, is_owned) in self.owned.observe(&mut self.queue, view, generation)? {
-            self.hints.wake_for(shard, is_owned);
+            self.hints.set_wake_for_shard(shard, is_owned);
         }
         let now = self.state_now();
         let reached = |of: fn(Shutdown) -> Instant| {
@@ -274,7 +274,13 @@ impl DeliveryLoop {
         Ok(Remaining::More)
     }
 
-    fn start(&mut self, view: &View, queue: QueueKey, row: Row, now: Timestamp) -> Result<(), StoreError> {
+    fn start(
+        &mut self,
+        view: &StateView,
+        queue: QueueKey,
+        row: Row,
+        now: Timestamp,
+    ) -> Result<(), StoreError> {
         // The shard is being handed over, and the handover is waiting for a long-running attempt of this destination.
         // Start no more deliveries for the destination, because more attempts would only delay the handover.
         if self.owned.is_leaving(queue.shard) && self.queue.hangs(queue, now) {
@@ -370,7 +376,13 @@ impl DeliveryLoop {
 
     /// Chooses the delivery to start. This is normally `row`, which has been due the longest. A failing destination is
     /// probed with single events, and every second probe uses a delivery that was never attempted.
-    fn chosen(&mut self, view: &View, queue: QueueKey, row: Row, now: Timestamp) -> Result<Row, StoreError> {
+    fn chosen(
+        &mut self,
+        view: &StateView,
+        queue: QueueKey,
+        row: Row,
+        now: Timestamp,
+    ) -> Result<Row, StoreError> {
         if !self.queue.probes_untried(queue) {
             return Ok(row);
         }
@@ -382,7 +394,7 @@ impl DeliveryLoop {
         Ok(untried.unwrap_or(row))
     }
 
-    fn report(&mut self, view: &View) -> Result<(), StoreError> {
+    fn report(&mut self, view: &StateView) -> Result<(), StoreError> {
         let elapsed = self.reported_at.elapsed();
         if elapsed < REPORT_INTERVAL {
             return Ok(());
@@ -399,7 +411,7 @@ impl DeliveryLoop {
             .map_or(Duration::ZERO, |due| self.state_now().since(due).as_duration());
         let shards = self.owned.count();
         let load = Some(self.load.report(elapsed, ThreadTimes::now()));
-        self.replica().report_work(Work {
+        self.replica().report_work(PendingWork {
             depth,
             oldest_due_age: age,
             shards: u32::try_from(shards).unwrap_or(u32::MAX),

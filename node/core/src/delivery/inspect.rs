@@ -8,7 +8,7 @@ use pushrail_model::delivery::DeliveryState;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::{Epoch, NodeId};
 use pushrail_model::time::Timestamp;
-use pushrail_raft::faulty::{self, Bug};
+use pushrail_raft::faulty::{self, InjectedBug};
 
 use crate::delivery::backlog::Row;
 
@@ -43,7 +43,7 @@ pub(crate) fn inspect(
     let Some(due) = query::due::load_for_dispatch(view, queue, row.1)? else {
         return Ok(Inspection::Gone);
     };
-    if due.destination.state.is_on_hold() && !faulty::has(Bug::IgnorePause) {
+    if due.destination.state.is_on_hold() && !faulty::is_enabled(InjectedBug::IgnorePause) {
         return Ok(Inspection::Held);
     }
     // If the delivery was rescheduled, this row is outdated. The queue reads the delivery's new row when it becomes

@@ -9,7 +9,7 @@ use pushrail_model::attempt::Attempt;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::ids::LogIndex;
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Outcome};
-use pushrail_raft::replica::Urgency;
+use pushrail_raft::replica::ProposalUrgency;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio_util::sync::CancellationToken;
@@ -81,7 +81,7 @@ impl Launcher {
                     // destination.
                     let is_urgent = is_ordered || attempts.iter().any(disables);
                     let attempts = attempts.into_iter().map(|attempt| CompletedAttempt { queue, kind, attempt });
-                    recorder.record(attempts.collect(), if is_urgent { Urgency::Now } else { Urgency::CanWait });
+                    recorder.record(attempts.collect(), if is_urgent { ProposalUrgency::Now } else { ProposalUrgency::CanWait });
                 }
                 // The attempt is abandoned, and the shard's next owner will repeat it.
                 () = cancel.cancelled() => {}

@@ -14,7 +14,7 @@ use pushrail_model::ids::{Epoch, NodeId};
 use pushrail_model::shard::ShardId;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::state::view::View;
+use pushrail_raft::state::view::StateView;
 use tokio::runtime::Handle;
 use tokio::sync::mpsc::UnboundedSender;
 use tracing::{debug, info, warn};
@@ -190,7 +190,7 @@ impl OwnedShards {
     pub(crate) fn observe(
         &mut self,
         queue: &mut Queue,
-        view: &View,
+        view: &StateView,
         generation: u64,
     ) -> Result<Vec<(ShardId, bool)>, StoreError> {
         let mut read = Vec::new();
@@ -263,7 +263,7 @@ impl OwnedShards {
     }
 
     /// Loads each destination's first due row into the queue, for shards that are newly owned or are being reread.
-    pub(crate) fn load(&mut self, queue: &mut Queue, view: &View) -> Result<(), StoreError> {
+    pub(crate) fn load(&mut self, queue: &mut Queue, view: &StateView) -> Result<(), StoreError> {
         let until = Instant::now() + LOAD_TIME;
         while let Some(shard) = self.to_load.pop_front() {
             if self.serves(shard) {

@@ -18,9 +18,9 @@ use pushrail_model::outcome::{Observed, Outcome};
 use pushrail_model::response::{RecordResult, Response};
 use pushrail_model::verdict::Verdict;
 use pushrail_raft::error::ReadError;
-use pushrail_raft::faulty::{self, Bug};
-use pushrail_raft::replica::{Replica, Urgency};
-use pushrail_raft::supervisor::joined;
+use pushrail_raft::faulty::{self, InjectedBug};
+use pushrail_raft::replica::{ProposalUrgency, Replica};
+use pushrail_raft::supervisor::propagate_panic;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
@@ -55,7 +55,7 @@ pub(crate) struct CompletedAttempt {
 pub(crate) type Recorded = Vec<(QueueKey, EventSeq)>;
 
 enum Input {
-    Attempts(Vec<CompletedAttempt>, Urgency),
+    Attempts(Vec<CompletedAttempt>, ProposalUrgency),
     Hurry(bool),
 }
 
@@ -70,7 +70,7 @@ pub(crate) struct RecorderHandle {
 
 impl RecorderHandle {
     /// Records the attempts of one request. Urgent attempts are recorded in the order of the calls.
-    pub(crate) fn record(&self, attempts: Vec<CompletedAttempt>, urgency: Urgency) {
+    pub(crate) fn record(&self, attempts: Vec<CompletedAttempt>, urgency: ProposalUrgency) {
         self.inputs.send(Input::Attempts(attempts, urgency)).ok();
     }
 
@@ -107,7 +107,7 @@ async fn run(
         tokio::select! {
             input = inbox.recv(), if is_open => match input {
                 Some(Input::Attempts(mut attempts, urgency)) => {
-                    if faulty::has(Bug::LoseOutcome) {
+                    if faulty::is_enabled(InjectedBug::LoseOutcome) {
                         let lost = attempts.extract_if(.., |one| one.attempt.delivery.seq.index.is_multiple_of(50));
                         recorded(lost.map(|one| (one.queue, one.attempt.delivery.seq)).collect());
                     }
@@ -120,10 +120,10 @@ async fn run(
                 }
             },
             () = async { sleep_until(due.unwrap_or_else(Instant::now)).await }, if due.is_some() => {}
-            // `joined` propagates a panic from the task. If the panic were swallowed, the task's attempts would never
+            // `propagate_panic` propagates a panic from the task. If the panic were swallowed, the task's attempts would never
             // be recorded and nothing would report it.
             Some(task) = proposing.join_next() => {
-                let Some((urgency, (index, deliveries))) = joined(task) else { return };
+                let Some((urgency, (index, deliveries))) = propagate_panic(task) else { return };
                 // Allow the next proposal right away. It does not need to wait until this node has applied the current
                 // proposal.
                 pending.proposed(urgency);
@@ -134,7 +134,7 @@ async fn run(
                     }
                 });
             }
-            Some(task) = applying.join_next() => drop(joined(task)),
+            Some(task) = applying.join_next() => drop(propagate_panic(task)),
             else => return,
         }
     }
@@ -156,8 +156,8 @@ struct Pending {
 }
 
 impl Pending {
-    fn add(&mut self, attempts: Vec<CompletedAttempt>, urgency: Urgency, now: Instant) {
-        if urgency == Urgency::Now || self.hurries {
+    fn add(&mut self, attempts: Vec<CompletedAttempt>, urgency: ProposalUrgency, now: Instant) {
+        if urgency == ProposalUrgency::Now || self.hurries {
             self.urgent.extend(attempts);
         } else if !attempts.is_empty() {
             self.others.extend(attempts);
@@ -178,23 +178,23 @@ impl Pending {
         self.others_due.filter(|_| self.others_in_flight < PROPOSALS_MAX)
     }
 
-    fn next_proposal(&mut self, now: Instant) -> Option<(Vec<CompletedAttempt>, Urgency)> {
+    fn next_proposal(&mut self, now: Instant) -> Option<(Vec<CompletedAttempt>, ProposalUrgency)> {
         if !self.is_proposing_urgent && (self.nudges || !self.urgent.is_empty()) {
             (self.is_proposing_urgent, self.nudges) = (true, false);
-            return Some((take_proposal(&mut self.urgent), Urgency::Now));
+            return Some((take_proposal(&mut self.urgent), ProposalUrgency::Now));
         }
         self.next_due()
             .filter(|due| *due <= now || self.others.len() >= PROPOSAL_ATTEMPTS_MAX)?;
         let attempts = take_proposal(&mut self.others);
         self.others_due.take_if(|_| self.others.is_empty());
         self.others_in_flight += 1;
-        Some((attempts, Urgency::CanWait))
+        Some((attempts, ProposalUrgency::CanWait))
     }
 
-    fn proposed(&mut self, urgency: Urgency) {
+    fn proposed(&mut self, urgency: ProposalUrgency) {
         match urgency {
-            Urgency::Now => self.is_proposing_urgent = false,
-            Urgency::CanWait => self.others_in_flight -= 1,
+            ProposalUrgency::Now => self.is_proposing_urgent = false,
+            ProposalUrgency::CanWait => self.others_in_flight -= 1,
         }
     }
 }
@@ -250,7 +250,7 @@ fn commands(attempts: &[CompletedAttempt]) -> Vec<Command> {
 async fn record(
     replica: &Replica,
     mut attempts: Vec<CompletedAttempt>,
-    urgency: Urgency,
+    urgency: ProposalUrgency,
 ) -> (LogIndex, Recorded) {
     // The sort is stable, so the attempts of each ordering key keep their order.
     attempts.sort_by_cached_key(|completed| completed.attempt.delivery.partition);

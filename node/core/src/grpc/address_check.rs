@@ -15,7 +15,7 @@ use pushrail_api::failure::refused_by;
 use pushrail_api::v1::ClusterStatusRequest;
 use pushrail_api::{Client, ClientError, ClientOptions, Patience};
 use pushrail_model::ids::NodeId;
-use pushrail_raft::error::Unfit;
+use pushrail_raft::error::IneligibleMember;
 use pushrail_raft::types::NodeAddresses;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout};
@@ -34,7 +34,7 @@ const PAUSE: Duration = Duration::from_millis(100);
 
 /// Checks each member's client and HTTP addresses. Returns the addresses at which a different node responds, or no node
 /// responds.
-pub(super) async fn wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -> Vec<Unfit> {
+pub(super) async fn wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -> Vec<IneligibleMember> {
     let asked = members.iter().map(|(&node, addresses)| async move {
         let (client, http) = tokio::join!(
             node_at_client_address(&addresses.client),
@@ -49,14 +49,23 @@ pub(super) async fn wrong_addresses(members: &BTreeMap<NodeId, NodeAddresses>) -
     unfit.filter_map(Result::err).collect()
 }
 
-fn check_answer(node: NodeId, address: &str, port: &str, found: Result<NodeId, String>) -> Result<(), Unfit> {
+fn check_answer(
+    node: NodeId,
+    address: &str,
+    port: &str,
+    found: Result<NodeId, String>,
+) -> Result<(), IneligibleMember> {
     let why = match found {
         Ok(found) if found == node => return Ok(()),
         Ok(found) => format!("is node {found}: correct the node id or the {port} address"),
         Err(why) => format!("does not respond as expected ({why}): start it, or correct its {port} address"),
     };
     let address = address.to_owned();
-    Err(Unfit { node, address, why })
+    Err(IneligibleMember {
+        node,
+        address,
+        reason: why,
+    })
 }
 
 /// Returns the node that serves gRPC calls at this address.

@@ -15,10 +15,10 @@ use pushrail_machine::restore::NO_OWNER;
 use pushrail_model::ids::NodeId;
 use pushrail_model::member::DesiredMember;
 use pushrail_model::shard::SHARDS;
-use pushrail_raft::config::LEASE;
+use pushrail_raft::config::LEASE_DURATION;
 use pushrail_raft::error::InitError;
 use pushrail_raft::state::view::Freshness;
-use pushrail_raft::status::{Build, CertificateExpiry, MemberStatus, Status as Replication};
+use pushrail_raft::status::{BuildInfo, CertificateExpiry, MemberStatus, ReplicaStatus as Replication};
 use pushrail_raft::types::NodeAddresses;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -177,7 +177,7 @@ impl Cluster {
             log_bytes: here.log_bytes,
             log_entries: here.log_entries,
             snapshot_index: here.snapshot.map_or(0, |index| index.0),
-            awaits_resume: replica.awaits_resume(),
+            awaits_resume: replica.is_awaiting_resume(),
             disk_reserve_reached: replica.disk_reserve_reached(),
             locked_destinations: keyring.locked_destinations(),
             locked_signing_keys: locked_signing_keys.sum(),
@@ -197,7 +197,7 @@ impl Cluster {
                 response.term = seen.term;
                 response.committed_index = seen.committed.0;
                 response.time_ahead = seen.time_ahead.map(convert::ahead);
-                response.clocks_apart = seen.clocks_apart.clone().unwrap_or_default();
+                response.clocks_apart = seen.clock_skew.clone().unwrap_or_default();
                 let lag = |applied: u64| seen.committed.0.saturating_sub(applied);
                 response.members = seen
                     .members
@@ -213,7 +213,7 @@ impl Cluster {
             member.removing = wishes.get(&NodeId(node)).is_some_and(DesiredMember::is_retired);
             if NodeId(node) == here.node {
                 show_build(member, replica.build());
-                show_certificates(member, replica.certificates());
+                show_certificates(member, replica.certificate_expiry());
             }
         }
         Ok(response)
@@ -224,7 +224,7 @@ fn not_formed(error: InitError) -> ApiError {
     match error {
         InitError::AlreadyInitialised => ApiError::ClusterExists,
         InitError::Members(why) => ApiError::invalid("members", why),
-        InitError::Unfit(unfit) => ApiError::MembersUnfit(unfit),
+        InitError::IneligibleMembers(unfit) => ApiError::MembersUnfit(unfit),
         InitError::Unfinished(why) | InitError::Stopped(why) => ApiError::Unknown { why },
     }
 }
@@ -246,11 +246,11 @@ fn reported(
         joining: !member.voter,
         // A new leader has not heard from every member yet. A member without a report is therefore shown as down only
         // once its lease must have expired, and as unknown until then.
-        live: member.lease_over.then_some(false),
+        live: member.lease_expired.then_some(false),
         lag_entries: lag(0),
         shards_owned: shards.get(&member.node).copied().unwrap_or_default(),
         clock_ahead: member.clock_ahead.map(convert::ahead),
-        copying: member.copying.map(|copying| Copying {
+        copying: member.snapshot_progress.map(|copying| Copying {
             sent_bytes: copying.sent,
             total_bytes: copying.bytes,
         }),
@@ -259,7 +259,7 @@ fn reported(
     if let Some((report, ago)) = &member.report {
         // A member with a recent report is live even if it has no lease, because no node gets a lease while the clocks
         // differ too much.
-        shown.live = Some(*ago < LEASE);
+        shown.live = Some(*ago < LEASE_DURATION);
         shown.last_seen = convert::length(*ago);
         shown.applied_index = report.applied.0;
         shown.lag_entries = lag(report.applied.0);
@@ -276,14 +276,14 @@ fn reported(
         shown.oldest_due_age = convert::length(age).filter(|_| !age.is_zero());
         // Estimate the time left on the member's lease from when the member last reported. The estimate is an upper
         // bound. A node that lags behind the log gets no lease at all.
-        let lease = LEASE.saturating_sub(*ago);
-        let holds = !member.lease_over && !report.behind && !lease.is_zero();
+        let lease = LEASE_DURATION.saturating_sub(*ago);
+        let holds = !member.lease_expired && !report.behind && !lease.is_zero();
         shown.lease_remaining = convert::length(lease).filter(|_| holds);
     }
     shown
 }
 
-fn show_build(member: &mut Member, build: Option<&Build>) {
+fn show_build(member: &mut Member, build: Option<&BuildInfo>) {
     if let Some(build) = build {
         member.version.clone_from(&build.version);
         member.commit.clone_from(&build.commit);

@@ -5,8 +5,8 @@ use pushrail_machine::command::{Command, RaiseFormat};
 use pushrail_machine::query;
 use pushrail_model::format;
 use pushrail_model::response::Response;
-use pushrail_raft::config::LEASE;
-use pushrail_raft::error::Unfit;
+use pushrail_raft::config::LEASE_DURATION;
+use pushrail_raft::error::IneligibleMember;
 use pushrail_raft::status::MemberStatus;
 use tokio::time::Instant;
 
@@ -26,7 +26,7 @@ pub(super) async fn raise(operations: &Operations) -> Result<RaiseFormatResponse
         return Ok(answer(present, view.token().to_string()));
     }
     let members = replica.cluster_status().await?.members;
-    let outdated: Vec<Unfit> = members
+    let outdated: Vec<IneligibleMember> = members
         .iter()
         .filter_map(|member| outdated(member, present))
         .collect();
@@ -52,20 +52,20 @@ pub(super) async fn raise(operations: &Operations) -> Result<RaiseFormatResponse
 /// Returns the newest data format that a member supports, or `None` if the member has not reported recently.
 fn newest(member: &MemberStatus) -> Option<u32> {
     let (report, ago) = member.report.as_ref()?;
-    (*ago < LEASE).then_some(report.format)
+    (*ago < LEASE_DURATION).then_some(report.format)
 }
 
 /// Returns why a member prevents the data format from being raised, or `None` if it supports a newer format.
-fn outdated(member: &MemberStatus, present: u32) -> Option<Unfit> {
+fn outdated(member: &MemberStatus, present: u32) -> Option<IneligibleMember> {
     let why = match newest(member) {
         Some(newest) if newest > present => return None,
         Some(newest) => format!("only supports data formats up to {newest}: upgrade it"),
         None => "is not responding: start it".to_owned(),
     };
-    Some(Unfit {
+    Some(IneligibleMember {
         node: member.node,
         address: member.addresses.peer.clone(),
-        why,
+        reason: why,
     })
 }
 

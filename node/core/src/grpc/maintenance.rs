@@ -6,8 +6,8 @@ mod preview;
 
 use pushrail_api::v1::{self, VerificationOutcome, maintenance_server};
 use pushrail_machine::command::{Command, ResumeCluster, VerifyState};
-use pushrail_raft::replica::Proposed;
-use pushrail_raft::state::verification::{Comparison, Outcome};
+use pushrail_raft::replica::AppliedProposal;
+use pushrail_raft::state::verification::{ComparisonOutcome, StateComparison};
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
@@ -36,7 +36,7 @@ impl Maintenance {
     }
 
     /// Proposes a command, and waits until this node has applied it.
-    async fn carry_out(&self, command: Command) -> Result<Proposed, Status> {
+    async fn carry_out(&self, command: Command) -> Result<AppliedProposal, Status> {
         let deadline = Instant::now() + ANSWER_WITHIN;
         let proposed = self
             .operations
@@ -118,25 +118,25 @@ impl maintenance_server::Maintenance for Maintenance {
         &self,
         _: Request<v1::GetVerificationRequest>,
     ) -> RpcResult<v1::GetVerificationResponse> {
-        let latest = self.operations.replica().comparison();
+        let latest = self.operations.replica().last_state_comparison();
         Ok(Response::new(
             latest.as_ref().map(verification).unwrap_or_default(),
         ))
     }
 }
 
-fn verification(comparison: &Comparison) -> v1::GetVerificationResponse {
+fn verification(comparison: &StateComparison) -> v1::GetVerificationResponse {
     let outcome = match comparison.outcome() {
-        Outcome::Running => VerificationOutcome::Running,
-        Outcome::Agreed => VerificationOutcome::Agreed,
-        Outcome::Incomplete => VerificationOutcome::Incomplete,
-        Outcome::Diverged => VerificationOutcome::Diverged,
-        Outcome::NoMajority => VerificationOutcome::NoMajority,
+        ComparisonOutcome::Running => VerificationOutcome::Running,
+        ComparisonOutcome::Agreed => VerificationOutcome::Agreed,
+        ComparisonOutcome::Incomplete => VerificationOutcome::Incomplete,
+        ComparisonOutcome::Diverged => VerificationOutcome::Diverged,
+        ComparisonOutcome::NoMajority => VerificationOutcome::NoMajority,
     };
     let digests = comparison.digests.iter().map(|(node, digest)| v1::MemberDigest {
         node: node.0,
         digest: digest.map(|digest| digest.to_string()),
-        differs: comparison.differs(*node),
+        differs: comparison.differs_from_majority(*node),
     });
     v1::GetVerificationResponse {
         index: comparison.index.0,

@@ -9,8 +9,8 @@ use pushrail_model::change::Actor;
 use pushrail_model::ids::NodeId;
 use pushrail_model::member::{DesiredMember, DesiredStatus, NodeAddresses};
 use pushrail_model::response::{Rejection, Response};
-use pushrail_raft::config::LEASE;
-use pushrail_raft::error::Unfit;
+use pushrail_raft::config::LEASE_DURATION;
+use pushrail_raft::error::IneligibleMember;
 use pushrail_raft::state::view::Freshness;
 use pushrail_raft::status::MemberStatus;
 use tokio::time::Instant;
@@ -94,7 +94,7 @@ async fn check_addresses(
 ) -> Result<(), ApiError> {
     let one = BTreeMap::from([(node, addresses.clone())]);
     let (fits, mut unfit) = tokio::join!(
-        operations.replica().fits(node, &addresses.peer, format),
+        operations.replica().check_can_join(node, &addresses.peer, format),
         address_check::wrong_addresses(&one)
     );
     unfit.extend(fits.err());
@@ -270,18 +270,18 @@ impl Members {
             let silent = member
                 .report
                 .as_ref()
-                .map_or(member.lease_over, |(_, ago)| *ago >= LEASE);
+                .map_or(member.lease_expired, |(_, ago)| *ago >= LEASE_DURATION);
             silent && Some(member.node) != newcomer
         };
-        let silent: Vec<Unfit> = self
+        let silent: Vec<IneligibleMember> = self
             .present
             .iter()
             .filter(|member| staying.contains_key(&member.node))
             .filter(silent)
-            .map(|member| Unfit {
+            .map(|member| IneligibleMember {
                 node: member.node,
                 address: member.addresses.peer.clone(),
-                why: "is not responding".to_owned(),
+                reason: "is not responding".to_owned(),
             })
             .collect();
         if staying.len() - silent.len() > staying.len() / 2 {

@@ -4,10 +4,10 @@
 use pushrail_api::v1::nodes_server;
 use pushrail_api::v1::{DrainNodeRequest, DrainNodeResponse, ResumeNodeRequest, ResumeNodeResponse};
 use pushrail_machine::query::assignment;
-use pushrail_raft::config::LEASE;
-use pushrail_raft::error::Unfit;
+use pushrail_raft::config::LEASE_DURATION;
+use pushrail_raft::error::IneligibleMember;
 use pushrail_raft::state::view::Freshness;
-use pushrail_raft::status::{MemberStatus, Role};
+use pushrail_raft::status::{MemberStatus, RaftRole};
 use tonic::{Request, Response};
 use tracing::info;
 
@@ -61,7 +61,7 @@ impl Nodes {
         if !replica.is_drained() {
             let members = replica.cluster_status().await?.members;
             let others = members.iter().filter(|member| member.node != replica.node());
-            let unfit: Vec<Option<Unfit>> = others.map(unfit).collect();
+            let unfit: Vec<Option<IneligibleMember>> = others.map(unfit).collect();
             if unfit.iter().all(Option::is_some) {
                 return Err(ApiError::LastInService(unfit.into_iter().flatten().collect()));
             }
@@ -87,7 +87,7 @@ impl Nodes {
         let owned = owned.await?.value?;
         let asked = owned.iter().filter(|ownership| ownership.moving_to.is_some());
         let asked = asked.count();
-        let leader = replica.status().role == Role::Leader;
+        let leader = replica.status().role == RaftRole::Leader;
         let mut waits = Vec::new();
         if leader {
             waits.push("another node to catch up and take over as leader".to_owned());
@@ -115,9 +115,9 @@ fn shards(count: usize) -> String {
 }
 
 /// Returns why a member cannot take over this node's work, or `None` if it can.
-fn unfit(member: &MemberStatus) -> Option<Unfit> {
+fn unfit(member: &MemberStatus) -> Option<IneligibleMember> {
     let why = match &member.report {
-        Some((report, ago)) if *ago < LEASE => {
+        Some((report, ago)) if *ago < LEASE_DURATION => {
             if report.drained {
                 "is drained: resume it"
             } else if report.leaving {
@@ -130,9 +130,9 @@ fn unfit(member: &MemberStatus) -> Option<Unfit> {
         }
         Some(_) | None => "is not responding: start it",
     };
-    Some(Unfit {
+    Some(IneligibleMember {
         node: member.node,
         address: member.addresses.peer.clone(),
-        why: why.to_owned(),
+        reason: why.to_owned(),
     })
 }

@@ -14,7 +14,7 @@ use pushrail_model::response::Response;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::token::ConsistencyToken;
-use pushrail_raft::replica::Proposed;
+use pushrail_raft::replica::AppliedProposal;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
@@ -160,7 +160,7 @@ impl Operations {
         &self,
         deadline: Instant,
         tenant: &TenantId,
-        proposed: &Proposed,
+        proposed: &AppliedProposal,
     ) -> Result<(NamedJob, ConsistencyToken), ApiError> {
         let Response::Job { number, .. } = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));

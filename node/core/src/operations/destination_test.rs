@@ -138,9 +138,9 @@ impl Operations {
             object_type: ObjectType::Destination,
             id: id.to_string(),
         })?;
-        // Order: check `awaits_resume` after reading the destination. A node without any state may have received a
+        // Order: check `is_awaiting_resume` after reading the destination. A node without any state may have received a
         // restored cluster's state during that read.
-        if self.replica().awaits_resume() {
+        if self.replica().is_awaiting_resume() {
             return Err(ApiError::Restored);
         }
         let now = self.replica().lease().wall_now();

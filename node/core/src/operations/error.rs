@@ -5,7 +5,7 @@ use std::time::Duration;
 use pushrail_machine::store::StoreError;
 use pushrail_model::ids::{EventId, InvalidId};
 use pushrail_model::response::{Rejection, Response};
-use pushrail_raft::error::{ProposeError, ReadError, Unfit};
+use pushrail_raft::error::{IneligibleMember, ProposeError, ReadError};
 
 /// An invalid field.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -116,15 +116,15 @@ pub(crate) enum ApiError {
     /// The cluster already exists with different members.
     ClusterExists,
     /// These nodes of a new cluster are unreachable or unsuitable.
-    MembersUnfit(Vec<Unfit>),
+    MembersUnfit(Vec<IneligibleMember>),
     /// A node that is being added or moved is unreachable or unsuitable.
-    MemberUnfit(Vec<Unfit>),
+    MemberUnfit(Vec<IneligibleMember>),
     /// The change would leave the cluster without a live majority, because the listed members are not responding.
-    QuorumAtRisk(Vec<Unfit>),
+    QuorumAtRisk(Vec<IneligibleMember>),
     /// These members do not support the next data format, or are not responding.
-    MembersOutdated(Vec<Unfit>),
+    MembersOutdated(Vec<IneligibleMember>),
     /// No other node can take over this node's work.
-    LastInService(Vec<Unfit>),
+    LastInService(Vec<IneligibleMember>),
     /// The change needs a newer data format.
     FormatNeeded { needed: u32, present: u32 },
     /// A destination's field, or its value, needs a newer data format.
@@ -321,8 +321,8 @@ fn with_singulars(counts: &str) -> String {
 impl From<ProposeError> for ApiError {
     fn from(error: ProposeError) -> Self {
         match error {
-            ProposeError::NotAccepted { why } => Self::NotAccepted { why },
-            ProposeError::Unknown { why } => Self::Unknown { why },
+            ProposeError::NotAccepted { reason: why } => Self::NotAccepted { why },
+            ProposeError::Unknown { reason: why } => Self::Unknown { why },
         }
     }
 }
@@ -330,7 +330,7 @@ impl From<ProposeError> for ApiError {
 impl From<ReadError> for ApiError {
     fn from(error: ReadError) -> Self {
         match error {
-            ReadError::NoLeader { why } => Self::NoLeader { why },
+            ReadError::NoLeader { reason: why } => Self::NoLeader { why },
             ReadError::Behind { .. } => Self::Behind {
                 why: error.to_string(),
             },

@@ -8,8 +8,8 @@ use pushrail_machine::store::StoreReader;
 use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::error::{ProposeError, ReadError};
-use pushrail_raft::replica::{Proposed, Replica};
-use pushrail_raft::state::view::{Freshness, View};
+use pushrail_raft::replica::{AppliedProposal, Replica};
+use pushrail_raft::state::view::{Freshness, StateView};
 
 /// The replicated log.
 pub(crate) trait Log: Sync {
@@ -26,7 +26,8 @@ pub(crate) trait Log: Sync {
     fn announce(&self) -> impl Send;
 
     /// Proposes a command to the cluster.
-    fn propose(&self, command: Command) -> impl Future<Output = Result<Proposed, ProposeError>> + Send;
+    fn propose(&self, command: Command)
+    -> impl Future<Output = Result<AppliedProposal, ProposeError>> + Send;
 
     /// Waits until this node has applied `index`.
     fn await_applied(
@@ -40,9 +41,9 @@ pub(crate) trait Log: Sync {
 }
 
 impl Log for Replica {
-    type View = View;
+    type View = StateView;
 
-    fn view(&self) -> View {
+    fn view(&self) -> StateView {
         Self::view(self)
     }
 
@@ -51,10 +52,10 @@ impl Log for Replica {
     }
 
     fn announce(&self) -> impl Send {
-        Self::announce(self)
+        Self::announce_proposal(self)
     }
 
-    async fn propose(&self, command: Command) -> Result<Proposed, ProposeError> {
+    async fn propose(&self, command: Command) -> Result<AppliedProposal, ProposeError> {
         // Box the future, because it is large and would otherwise increase the size of every caller's future.
         Box::pin(Self::propose(self, command)).await
     }

@@ -10,7 +10,7 @@ use pushrail_model::format::FORMAT_V1;
 use pushrail_model::ids::TenantId;
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::error::ReadError;
-use pushrail_raft::state::view::{Answered, Freshness, View};
+use pushrail_raft::state::view::{Freshness, QueryResult, StateView};
 use tokio::time::Instant;
 
 use crate::operations::Operations;
@@ -26,7 +26,7 @@ impl Operations {
         &self,
         freshness: Freshness,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<Answered<T>, ApiError> {
+    ) -> Result<QueryResult<T>, ApiError> {
         self.query_by(freshness, Instant::now() + ANSWER_WITHIN, query)
             .await
     }
@@ -37,7 +37,7 @@ impl Operations {
         freshness: Freshness,
         deadline: Instant,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<Answered<T>, ApiError> {
+    ) -> Result<QueryResult<T>, ApiError> {
         self.query_in_turn(freshness, deadline, None, query).await
     }
 
@@ -49,14 +49,14 @@ impl Operations {
         deadline: Instant,
         tenant: Option<&TenantId>,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<Answered<T>, ApiError> {
+    ) -> Result<QueryResult<T>, ApiError> {
         let known = move |view: &dyn StoreReader| match cluster(view)? {
             Some(_) => query(view).map(Some),
             None => Ok(None),
         };
         let answered = self.read(freshness, deadline, tenant, known).await?;
         let value = answered.value.ok_or_else(|| self.unknown())?;
-        Ok(Answered {
+        Ok(QueryResult {
             value,
             token: answered.token,
             age: answered.age,
@@ -78,7 +78,7 @@ impl Operations {
         freshness: Freshness,
         deadline: Instant,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<Answered<T>, ApiError> {
+    ) -> Result<QueryResult<T>, ApiError> {
         self.read(freshness, deadline, None, query).await
     }
 
@@ -88,7 +88,7 @@ impl Operations {
         deadline: Instant,
         tenant: Option<&TenantId>,
         query: impl FnOnce(&dyn StoreReader) -> Result<T, StoreError> + Send + 'static,
-    ) -> Result<Answered<T>, ApiError> {
+    ) -> Result<QueryResult<T>, ApiError> {
         let prepare = async {
             let turn = match tenant {
                 Some(tenant) => self.inner.turns.take(tenant).await.map(Some),
@@ -96,7 +96,7 @@ impl Operations {
             };
             // Move the tenant's query permit into the closure, so that it is held until the query ends. The query keeps
             // running even if its caller is cancelled.
-            move |view: &View| {
+            move |view: &StateView| {
                 let _turn = turn?;
                 query(view).map_err(ApiError::from)
             }
@@ -114,7 +114,7 @@ impl Operations {
             | ReadError::Removed
             | ReadError::Stopped => error.into(),
         })?;
-        Ok(Answered {
+        Ok(QueryResult {
             value: answered.value?,
             token: answered.token,
             age: answered.age,
@@ -128,7 +128,7 @@ impl Operations {
         freshness: Freshness,
         id: &TenantId,
         query: impl Fn(&dyn StoreReader, &Tenant) -> Result<T, StoreError> + Clone + Send + 'static,
-    ) -> Result<Answered<T>, ApiError> {
+    ) -> Result<QueryResult<T>, ApiError> {
         let deadline = Instant::now() + ANSWER_WITHIN;
         self.query_tenant_by(freshness, deadline, id, query).await
     }
@@ -157,7 +157,7 @@ impl Operations {
         deadline: Instant,
         id: &TenantId,
         query: impl Fn(&dyn StoreReader, &Tenant) -> Result<T, StoreError> + Clone + Send + 'static,
-    ) -> Result<Answered<T>, ApiError> {
+    ) -> Result<QueryResult<T>, ApiError> {
         let find = {
             let id = id.clone();
             move |view: &dyn StoreReader| match config::tenant(view, &id)? {
@@ -179,7 +179,7 @@ impl Operations {
                 id: id.to_string(),
             });
         };
-        Ok(Answered {
+        Ok(QueryResult {
             value,
             token: answered.token,
             age: answered.age,

@@ -23,7 +23,7 @@ use pushrail_machine::command::Command;
 use pushrail_machine::query;
 use pushrail_model::change::Actor;
 use pushrail_model::response::Response;
-use pushrail_raft::replica::Proposed;
+use pushrail_raft::replica::AppliedProposal;
 use tokio::time::Instant;
 
 use crate::operations::Operations;
@@ -53,7 +53,11 @@ pub(crate) struct Removal {
 
 impl Operations {
     /// Proposes a command; returns by `deadline`. Fails if there is no cluster yet.
-    pub(crate) async fn propose(&self, command: Command, deadline: Instant) -> Result<Proposed, ApiError> {
+    pub(crate) async fn propose(
+        &self,
+        command: Command,
+        deadline: Instant,
+    ) -> Result<AppliedProposal, ApiError> {
         self.propose_together(command, Vec::new(), deadline).await
     }
 
@@ -63,7 +67,7 @@ impl Operations {
         command: Command,
         followers: Vec<Command>,
         deadline: Instant,
-    ) -> Result<Proposed, ApiError> {
+    ) -> Result<AppliedProposal, ApiError> {
         let view = self.replica().view();
         if query::cluster(&view)?.is_none() {
             return Err(ApiError::NotFormed);
@@ -76,7 +80,7 @@ impl Operations {
 
     /// Waits until the change to a destination is in effect, so that no node starts an attempt with the previous
     /// settings.
-    async fn fence(&self, proposed: &Proposed, deadline: Instant) -> Result<(), ApiError> {
+    async fn fence(&self, proposed: &AppliedProposal, deadline: Instant) -> Result<(), ApiError> {
         let Response::Destination { shard, .. } = proposed.response else {
             return Err(ApiError::unexpected(&proposed.response));
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use pushrail_api::reasons::{self, Reason};
 use pushrail_api::{Accepted, failure};
-use pushrail_raft::error::Unfit;
+use pushrail_raft::error::IneligibleMember;
 use tonic::Status;
 use tonic::metadata::MetadataValue;
 use tonic_types::{ErrorDetails, PreconditionViolation, StatusExt as _};
@@ -196,7 +196,7 @@ pub(crate) fn clip(text: &str, bytes_max: usize) -> String {
     format!("{start}…{end}")
 }
 
-fn each(unfit: &[Unfit]) -> String {
+fn each(unfit: &[IneligibleMember]) -> String {
     let each: Vec<String> = unfit.iter().map(ToString::to_string).collect();
     each.join("; ")
 }
@@ -412,7 +412,7 @@ fn add_details(error: &ApiError, details: &mut ErrorDetails, metadata: &mut Hash
         | ApiError::LastInService(unfit) => {
             let violations = unfit.iter().map(|one| {
                 let member = format!("node {} at {}", one.node, one.address);
-                PreconditionViolation::new("MEMBER", member, &one.why)
+                PreconditionViolation::new("MEMBER", member, &one.reason)
             });
             details.set_precondition_failure(violations.collect::<Vec<_>>());
         }

@@ -1,6 +1,6 @@
 //! A node's exit codes: 0 (stopped), 1 (failed), 2 (invalid configuration), and four codes from `sysexits.h`.
 
-use pushrail_raft::error::{Cause, RECOVERY};
+use pushrail_raft::error::{FailureCause, RECOVERY_ADVICE};
 
 use crate::telemetry;
 
@@ -21,13 +21,13 @@ pub const FAILED: u8 = 1;
 /// that they refer to.
 pub(crate) const MISCONFIGURED: u8 = 2;
 
-pub(super) fn code(cause: Cause) -> u8 {
+pub(super) fn code(cause: FailureCause) -> u8 {
     match cause {
-        Cause::Disk => DISK,
-        Cause::Damage | Cause::Parted | Cause::Outdated => DAMAGE,
-        Cause::Internal => INTERNAL,
-        Cause::Removed => REMOVED,
-        Cause::Other => FAILED,
+        FailureCause::Disk => DISK,
+        FailureCause::Damage | FailureCause::Diverged | FailureCause::Outdated => DAMAGE,
+        FailureCause::Internal => INTERNAL,
+        FailureCause::Removed => REMOVED,
+        FailureCause::Other => FAILED,
     }
 }
 
@@ -40,23 +40,23 @@ pub fn end(code: u8) -> ! {
 }
 
 /// Returns the message for the process log, including what the operator should do.
-pub(super) fn message(cause: Cause) -> String {
+pub(super) fn message(cause: FailureCause) -> String {
     match cause {
-        Cause::Disk => {
+        FailureCause::Disk => {
             "disk failure, exiting; check the disk before you restart this node"
                 .to_owned()
         }
-        Cause::Damage => format!("this node's data is damaged, exiting; {RECOVERY}"),
-        Cause::Parted => "this node's history differs from the other nodes', exiting; find out which data directory was replaced \
+        FailureCause::Damage => format!("this node's data is damaged, exiting; {RECOVERY_ADVICE}"),
+        FailureCause::Diverged => "this node's history differs from the other nodes', exiting; find out which data directory was replaced \
              with an older copy; back up every data directory before you empty any of them, because each may have \
              events that the others lack"
             .to_owned(),
-        Cause::Outdated => format!("this node's data directory can no longer be used, exiting; {RECOVERY}"),
-        Cause::Internal => {
+        FailureCause::Outdated => format!("this node's data directory can no longer be used, exiting; {RECOVERY_ADVICE}"),
+        FailureCause::Internal => {
             "an essential task stopped, exiting; this is a bug in Pushrail, and it is safe to restart the node"
                 .to_owned()
         }
-        Cause::Removed => "this node was removed from its cluster, exiting".to_owned(),
-        Cause::Other => "node failed, exiting".to_owned(),
+        FailureCause::Removed => "this node was removed from its cluster, exiting".to_owned(),
+        FailureCause::Other => "node failed, exiting".to_owned(),
     }
 }

@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use pushrail_raft::port::Port;
-use pushrail_raft::supervisor::Supervisor;
+use pushrail_raft::port::PortKind;
+use pushrail_raft::supervisor::TaskSupervisor;
 use pushrail_raft::tls::accept::PortTls;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -24,18 +24,18 @@ pub(super) struct Listener {
 impl Listener {
     /// Serves a port for clients.
     pub(super) fn start(
-        port: Port,
+        port: PortKind,
         (listener, address): (TcpListener, SocketAddr),
         tls: Option<PortTls>,
         routes: Routes,
-        supervisor: &Supervisor,
+        supervisor: &TaskSupervisor,
     ) -> Self {
         let name = match port {
-            Port::Http => "the HTTP listener",
-            Port::Grpc | Port::Peer => "the gRPC listener",
+            PortKind::Http => "the HTTP listener",
+            PortKind::Grpc | PortKind::Peer => "the gRPC listener",
         };
         let stop = CancellationToken::new();
-        let task = tokio::spawn(supervisor.task(name, port.serve(listener, tls, routes, stop.clone())));
+        let task = tokio::spawn(supervisor.supervise(name, port.serve(listener, tls, routes, stop.clone())));
         Self { address, stop, task }
     }
 

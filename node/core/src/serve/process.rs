@@ -2,8 +2,8 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use pushrail_raft::error::Cause;
-use pushrail_raft::status::Build;
+use pushrail_raft::error::FailureCause;
+use pushrail_raft::status::BuildInfo;
 use tokio::signal::unix::{SignalKind, signal};
 use tracing::{error, info, warn};
 
@@ -14,7 +14,7 @@ use crate::telemetry::{self, chain};
 use crate::traces;
 
 /// Runs `pushrail serve`. The node runs until SIGTERM, Ctrl-C or a failure, and then the process exits.
-pub fn main(flags: &Flags, build: Build) -> ! {
+pub fn main(flags: &Flags, build: BuildInfo) -> ! {
     let config = match load::load(flags, std::env::vars_os()) {
         Ok(config) => config,
         Err(error) => {
@@ -52,7 +52,7 @@ pub fn main(flags: &Flags, build: Build) -> ! {
     exit::end(code)
 }
 
-async fn run(config: Config, build: Build) -> u8 {
+async fn run(config: Config, build: BuildInfo) -> u8 {
     let signals = (signal(SignalKind::terminate()), signal(SignalKind::interrupt()));
     let (Ok(mut terminate), Ok(mut interrupt)) = signals else {
         error!("failed to install signal handlers");
@@ -94,7 +94,7 @@ async fn run(config: Config, build: Build) -> u8 {
     systemd::notify("READY=1");
     let code = tokio::select! {
         failure = running.failed() => {
-            if failure.cause != Cause::Removed {
+            if failure.cause != FailureCause::Removed {
                 error!(why = %failure, "{}", exit::message(failure.cause));
                 return exit::code(failure.cause);
             }
@@ -111,7 +111,7 @@ async fn run(config: Config, build: Build) -> u8 {
     // still is.
     let broken = async {
         let failure = failed.await;
-        if matches!(failure.cause, Cause::Other | Cause::Removed) {
+        if matches!(failure.cause, FailureCause::Other | FailureCause::Removed) {
             std::future::pending::<()>().await;
         }
         failure

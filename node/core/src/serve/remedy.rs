@@ -18,7 +18,7 @@ pub(super) fn remedy(error: &ServeError) -> String {
             "give the node's user write access to data_dir, or choose a directory that the user owns".to_owned()
         }
         ServeError::Replica(StartError::Directory { source, .. }) if is_of_the_disk(source) => DISK.to_owned(),
-        ServeError::Replica(StartError::Directory { .. } | StartError::Refused { .. }) => {
+        ServeError::Replica(StartError::Directory { .. } | StartError::Rejected { .. }) => {
             "set data_dir to an empty directory if this is a new node, or to the node's previous directory if \
              it is an existing node"
                 .to_owned()

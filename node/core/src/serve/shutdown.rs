@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use pushrail_raft::config::LEASE;
+use pushrail_raft::config::LEASE_DURATION;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::status::MemberStatus;
 use tokio::time::{sleep, timeout};
@@ -29,7 +29,7 @@ impl Running {
         self.readiness.stop();
         self.health_follower.abort();
         self.services.stopping().await;
-        self.replica.leave();
+        self.replica.report_leaving();
         let other_members = if self.replica.status().members.len() > 1 {
             OtherMembers::Some
         } else {
@@ -60,13 +60,13 @@ impl Running {
 /// Keeps this node in the Raft cluster while other stopping nodes record their attempts. Without this node, they might
 /// lack the majority that recording needs.
 async fn await_other_nodes(replica: &Replica, limit: Duration) {
-    replica.recorded();
+    replica.report_attempts_recorded();
     let others_record = async {
         // `cluster_status` fails if there is no leader. The majority is then already lost, so waiting does not help.
         while let Ok(status) = replica.cluster_status().await {
             let records = |member: &MemberStatus| {
-                let report = member.report.as_ref().filter(|(_, ago)| *ago < LEASE);
-                report.is_some_and(|(report, _)| report.leaving && !report.recorded)
+                let report = member.report.as_ref().filter(|(_, ago)| *ago < LEASE_DURATION);
+                report.is_some_and(|(report, _)| report.leaving && !report.attempts_recorded)
             };
             let me = replica.node();
             if !status

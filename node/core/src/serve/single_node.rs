@@ -11,7 +11,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use pushrail_raft::directory::{SECRETS, discard_interrupted, has_identity};
+use pushrail_raft::directory::{SECRETS_DIR, discard_interrupted, has_identity};
 use pushrail_raft::error::{InitError, StartError};
 use pushrail_raft::replica::Replica;
 use pushrail_raft::types::NodeAddresses;
@@ -97,9 +97,11 @@ impl SingleNode {
             };
             match replica.init(members).await {
                 Ok(()) => break,
-                Err(InitError::AlreadyInitialised | InitError::Unfinished(_) | InitError::Unfit(_))
-                    if status.failed.is_none() && Instant::now() < until =>
-                {
+                Err(
+                    InitError::AlreadyInitialised
+                    | InitError::Unfinished(_)
+                    | InitError::IneligibleMembers(_),
+                ) if status.failed.is_none() && Instant::now() < until => {
                     sleep(POLL).await;
                 }
                 Err(error) => return Err(SingleNodeError::Form(error)),
@@ -189,7 +191,7 @@ fn first_content(root: &Path) -> io::Result<Option<String>> {
     for entry in fs::read_dir(root)? {
         let entry = entry?;
         let name = entry.file_name();
-        let is_unused = name == SECRETS && fs::read_dir(entry.path())?.next().is_none();
+        let is_unused = name == SECRETS_DIR && fs::read_dir(entry.path())?.next().is_none();
         if name != "lost+found" && !is_unused {
             return Ok(Some(name.to_string_lossy().into_owned()));
         }

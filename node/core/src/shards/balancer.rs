@@ -13,7 +13,7 @@ use pushrail_model::hint::Hint;
 use pushrail_model::ids::{Epoch, NodeId};
 use pushrail_model::shard::{Ownership, SHARDS, ShardId};
 use pushrail_raft::replica::Replica;
-use pushrail_raft::status::{DeliveryLoad, Leadership, MemberReport, MemberView};
+use pushrail_raft::status::{DeliveryLoad, LeaderView, MemberReport, MemberView};
 use pushrail_raft::time::clock::Clock;
 use tracing::{debug, info};
 
@@ -37,18 +37,18 @@ const FIRST_WAIT: Duration = Duration::from_secs(1);
 /// reason. The node must then stop.
 pub(crate) async fn run(replica: Replica, clock: Arc<dyn Clock>) -> String {
     let (mut stability, mut relief) = (Stability::default(), Relief::default());
-    let mut changes = replica.changes();
+    let mut changes = replica.subscribe_changes();
     let mut assignment: BTreeMap<ShardId, Ownership> = BTreeMap::new();
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let Some(leadership) = replica.leadership().filter(|_| !replica.awaits_resume()) else {
+        let Some(leadership) = replica.leadership().filter(|_| !replica.is_awaiting_resume()) else {
             stability = Stability::default();
             continue;
         };
         let now = clock.monotonic();
         let live = live(&leadership);
         let conditions = Conditions {
-            settled: leadership.settled,
+            settled: leadership.previous_leases_expired,
             all_reported: leadership
                 .members
                 .iter()
@@ -93,7 +93,7 @@ async fn apply_moves(
         .filter_map(|shard_move| assignment.get(&shard_move.shard))
         .map(|ownership| ownership.owner)
         .collect();
-    let Some(giving) = replica.give_away(term, &losing) else {
+    let Some(giving) = replica.begin_reassignment(term, &losing) else {
         debug!("a node came back before its shards were reassigned; recomputing the assignment");
         return;
     };
@@ -129,7 +129,7 @@ async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
     let command = Command::AssignShards(AssignShards {
         moves: moves.to_vec(),
     });
-    match replica.propose_leading(term, command).await {
+    match replica.propose_as_leader(term, command).await {
         Ok(proposed) => {
             info!(given, asked = moves.len() - given, index = %proposed.index, "shards assigned");
             // Wait until this node has applied the moves, because the next round must see them.
@@ -137,16 +137,16 @@ async fn propose(replica: &Replica, term: u64, moves: &[ShardMove]) -> bool {
         }
         Err(error) => {
             debug!(%error, "failed to assign shards; retrying");
-            error.is_certain()
+            error.is_definitely_rejected()
         }
     }
 }
 
-fn live(leadership: &Leadership) -> BTreeSet<NodeId> {
+fn live(leadership: &LeaderView) -> BTreeSet<NodeId> {
     leadership
         .members
         .iter()
-        .filter(|member| member.last_seen.is_some() && !member.lease_over && !is_behind(member))
+        .filter(|member| member.last_seen.is_some() && !member.lease_expired && !is_behind(member))
         .map(|member| member.node)
         .collect()
 }
@@ -198,7 +198,7 @@ fn choose_moves(
 ) -> Vec<ShardMove> {
     let over: BTreeSet<NodeId> = members
         .iter()
-        .filter(|member| member.lease_over)
+        .filter(|member| member.lease_expired)
         .map(|member| member.node)
         .collect();
     let is_member = |node: NodeId| members.iter().any(|member| member.node == node);

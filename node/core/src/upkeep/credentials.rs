@@ -15,7 +15,7 @@ use pushrail_model::hint::{DestinationRef, Hint};
 use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::hints::Changes;
+use pushrail_raft::hints::ChangeSubscription;
 use pushrail_raft::replica::Replica;
 use tracing::{debug, info};
 
@@ -31,7 +31,7 @@ const APPLIED_WITHIN: Duration = Duration::from_secs(2);
 /// Tracks the destinations whose credentials remain to be checked for re-encryption or expiry.
 pub(crate) struct Credentials {
     keyring: Arc<Keyring>,
-    changes: Changes,
+    changes: ChangeSubscription,
     /// The term in which the last round succeeded.
     term: Option<u64>,
     /// The progress of the scan over all destinations. It is `None` if no scan is running, and `Some(None)` at the
@@ -42,7 +42,7 @@ pub(crate) struct Credentials {
 }
 
 impl Credentials {
-    pub(crate) fn new(keyring: Arc<Keyring>, changes: Changes) -> Self {
+    pub(crate) fn new(keyring: Arc<Keyring>, changes: ChangeSubscription) -> Self {
         Self {
             keyring,
             changes,
@@ -108,7 +108,7 @@ impl Credentials {
             let command = Command::RewrapCredentials(RewrapCredentials {
                 credentials: credentials.collect(),
             });
-            match replica.propose_leading(term, command).await {
+            match replica.propose_as_leader(term, command).await {
                 Ok(proposed) => {
                     if let Response::Advanced { rows, .. } = proposed.response
                         && why == Some(Why::Key)

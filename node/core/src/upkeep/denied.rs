@@ -16,6 +16,6 @@ pub(super) async fn drop_all(retention: &RetentionRun) -> Result<(), Interrupted
         minute: api_keys::epoch_minute(retention.now),
         denied: Vec::new(),
     });
-    let proposed = retention.replica.propose_leading(retention.term, command).await;
+    let proposed = retention.replica.propose_as_leader(retention.term, command).await;
     proposed.map(drop).map_err(|_| Interrupted::Refused)
 }

@@ -41,7 +41,7 @@ pub(super) async fn advance(
     let keys: Vec<_> = retiring.filter_map(anew).collect();
     if !keys.is_empty()
         && let Err(error) = replica
-            .propose_leading(term, Command::RewrapKeys(RewrapKeys { keys }))
+            .propose_as_leader(term, Command::RewrapKeys(RewrapKeys { keys }))
             .await
     {
         debug!(%error, "failed to re-encrypt the keys of private events; retrying");

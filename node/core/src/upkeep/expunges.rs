@@ -17,7 +17,7 @@ pub(super) async fn advance(replica: &Replica, term: u64) -> Result<(), String> 
     };
     for _ in 0..STEPS {
         let proposed = replica
-            .propose_leading(term, Command::AdvanceExpunge(step.clone()))
+            .propose_as_leader(term, Command::AdvanceExpunge(step.clone()))
             .await;
         // Stop when the erasure is done or a step fails. After a failure, the next round tries again.
         if !proposed.is_ok_and(|proposed| matches!(proposed.response, Response::Advanced { done: false, .. }))

@@ -54,7 +54,7 @@ pub(crate) async fn run(operations: Operations) -> String {
     let mut backfills = Backfills::default();
     loop {
         tokio::time::sleep(INTERVAL).await;
-        let Some(leadership) = replica.leadership().filter(|_| !replica.awaits_resume()) else {
+        let Some(leadership) = replica.leadership().filter(|_| !replica.is_awaiting_resume()) else {
             memory = Memory::default();
             continue;
         };
@@ -81,7 +81,7 @@ pub(crate) async fn run(operations: Operations) -> String {
             }
         }
         for step in steps {
-            match replica.propose_leading(leadership.term, step).await {
+            match replica.propose_as_leader(leadership.term, step).await {
                 // Wait until the step is applied, so that the next round sees it. A timeout is harmless, because
                 // proposing the same step again changes nothing.
                 Ok(proposed) => {

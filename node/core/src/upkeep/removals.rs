@@ -24,7 +24,7 @@ pub(crate) async fn advance_tenants(replica: &Replica, term: u64) -> Result<(), 
         let Some(step) = read(replica, |view| query::removals::next_tenant_step(view)).await? else {
             break;
         };
-        let proposed = replica.propose_leading(term, Command::AdvanceTenantRemoval(step));
+        let proposed = replica.propose_as_leader(term, Command::AdvanceTenantRemoval(step));
         // After a failure, the next round tries again.
         let Ok(proposed) = proposed.await else {
             break;
@@ -49,7 +49,7 @@ pub(crate) async fn advance(replica: &Replica, term: u64) -> Result<(), String> 
             }
             taken += 1;
             let command = Command::CancelDeliveries(step.clone());
-            let proposed = match replica.propose_leading(term, command).await {
+            let proposed = match replica.propose_as_leader(term, command).await {
                 Ok(proposed) => proposed,
                 Err(error) => {
                     debug!(%error, "failed to cancel the deliveries of a deleted destination; retrying");

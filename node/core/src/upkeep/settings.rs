@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use pushrail_machine::store::StoreError;
 use pushrail_raft::replica::Replica;
-use pushrail_raft::state::view::View;
+use pushrail_raft::state::view::StateView;
 
 use crate::keyring::Keyring;
 use crate::telemetry::chain;
@@ -19,7 +19,7 @@ const INTERVAL: Duration = Duration::from_millis(250);
 /// Completes changes to settings until the future is dropped. Returns only if the node cannot read its state, with the
 /// reason.
 pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
-    let mut credentials = Credentials::new(Arc::clone(&keyring), replica.changes());
+    let mut credentials = Credentials::new(Arc::clone(&keyring), replica.subscribe_changes());
     let mut last_key = None;
     loop {
         tokio::time::sleep(INTERVAL).await;
@@ -43,7 +43,7 @@ pub(super) async fn run(replica: Replica, keyring: Arc<Keyring>) -> String {
 /// Reads this node's current state on a blocking thread.
 pub(super) async fn read<T: Send + 'static>(
     replica: &Replica,
-    query: impl FnOnce(&View) -> Result<T, StoreError> + Send + 'static,
+    query: impl FnOnce(&StateView) -> Result<T, StoreError> + Send + 'static,
 ) -> Result<T, String> {
     let view = replica.view();
     match tokio::task::spawn_blocking(move || query(&view)).await {

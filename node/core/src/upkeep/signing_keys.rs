@@ -30,7 +30,7 @@ pub(super) async fn advance(replica: &Replica, term: u64, keyring: &Keyring) -> 
         return Ok(());
     }
     let command = Command::RewrapIssuerKeys(RewrapIssuerKeys { keys });
-    if let Err(error) = replica.propose_leading(term, command).await {
+    if let Err(error) = replica.propose_as_leader(term, command).await {
         debug!(%error, "failed to re-encrypt or delete the issuer's signing keys; retrying");
     }
     Ok(())

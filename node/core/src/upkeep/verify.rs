@@ -31,7 +31,7 @@ pub(crate) async fn run(replica: Replica, every: Duration) -> String {
             Ok(false) => {}
             Ok(true) => {
                 if let Err(error) = replica
-                    .propose_leading(leadership.term, Command::VerifyState(VerifyState))
+                    .propose_as_leader(leadership.term, Command::VerifyState(VerifyState))
                     .await
                 {
                     debug!(%error, "failed to start the periodic comparison of the nodes' data; retrying");
@@ -44,7 +44,9 @@ pub(crate) async fn run(replica: Replica, every: Duration) -> String {
 
 fn is_due(replica: &Replica, every: Duration) -> Result<bool, StoreError> {
     let view = replica.view();
-    let is_running = replica.comparison().is_some_and(|latest| !latest.finished);
+    let is_running = replica
+        .last_state_comparison()
+        .is_some_and(|latest| !latest.finished);
     if is_running || query::format(&view)? < Command::VerifyState(VerifyState).required_format() {
         return Ok(false);
     }

@@ -5,13 +5,13 @@
 use std::io::Write as _;
 use std::process::ExitCode;
 
-use pushrail_raft::faulty::{self, Bug};
+use pushrail_raft::faulty::{self, InjectedBug};
 use pushrail_server::commands;
 
 fn main() -> ExitCode {
     let wanted = std::env::var("FAULTY").unwrap_or_default();
-    let Some((_, bug)) = Bug::ALL.into_iter().find(|(name, _)| *name == wanted) else {
-        let names = Bug::ALL.map(|(name, _)| name).join(", ");
+    let Some((_, bug)) = InjectedBug::ALL.into_iter().find(|(name, _)| *name == wanted) else {
+        let names = InjectedBug::ALL.map(|(name, _)| name).join(", ");
         // Ignore write errors, because the exit code reports the failure even if stderr is closed.
         drop(writeln!(
             std::io::stderr(),
@@ -19,6 +19,6 @@ fn main() -> ExitCode {
         ));
         return ExitCode::from(2);
     };
-    faulty::give(bug);
+    faulty::enable(bug);
     commands::main()
 }

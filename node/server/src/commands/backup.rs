@@ -13,7 +13,7 @@ use pushrail_cli::session::{Output, Session, Trying as _};
 use pushrail_cli::table::pairs;
 use pushrail_core::serve::open_files;
 use pushrail_core::telemetry::chain;
-use pushrail_raft::supervisor::joined;
+use pushrail_raft::supervisor::propagate_panic;
 use serde_json::json;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -149,7 +149,7 @@ async fn store(
     let (files, fetched_bytes) = fetch(client, started, &dir).await?;
     // Verify the files on a blocking thread, so that this thread keeps responding to the connection's keepalive pings.
     let reading = tokio::task::spawn_blocking(move || (dir.read_through(&files), dir, files));
-    let (state, dir, files) = joined(reading.await).expect("the runtime outlives the command");
+    let (state, dir, files) = propagate_panic(reading.await).expect("the runtime outlives the command");
     let manifest = Manifest {
         version: VERSION,
         cluster: started.cluster.clone(),

@@ -11,7 +11,7 @@ use pushrail_core::telemetry::chain;
 use pushrail_machine::query;
 use pushrail_raft::directory::inspect::StoppedNode;
 use pushrail_raft::disk;
-use pushrail_raft::error::{RECOVERY, StartError};
+use pushrail_raft::error::{RECOVERY_ADVICE, StartError};
 
 use crate::backup::directory::BackupDir;
 use crate::backup::{BackupError, Summary};
@@ -112,7 +112,7 @@ fn unusable(report: &mut Report, error: &StartError) {
              nodes. If those nodes are lost, run `pushrail cluster restore` on a backup. If only the log is \
              damaged, you can instead restore from this directory with --without-log"
         }
-        StartError::Refused { .. } => {
+        StartError::Rejected { .. } => {
             "set --data-dir to a backup or a stopped node's directory; to check a running node, use --server"
         }
         StartError::Removed { .. } => "delete this directory",
@@ -124,5 +124,5 @@ fn unusable(report: &mut Report, error: &StartError) {
         | StartError::Setting(_)
         | StartError::Core(_) => "run this command as the user that runs the node, and check the disk",
     };
-    report.error(chain(error).replace(&format!("; {RECOVERY}"), ""), remedy);
+    report.error(chain(error).replace(&format!("; {RECOVERY_ADVICE}"), ""), remedy);
 }

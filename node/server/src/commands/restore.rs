@@ -20,8 +20,8 @@ use pushrail_machine::query::{self, ClusterRow};
 use pushrail_model::format::NEWEST;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::directory::inspect::open_state;
-use pushrail_raft::directory::restore::Restore;
-use pushrail_raft::error::{RECOVERY, StartError};
+use pushrail_raft::directory::restore::ClusterRestore;
+use pushrail_raft::error::{RECOVERY_ADVICE, StartError};
 use serde_json::json;
 
 use crate::backup::directory::BackupDir;
@@ -87,7 +87,7 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
         return Err(CliError::usage(args.tried(), "--from is not a directory"));
     }
     open_files::raise_limit();
-    let restore = Restore::begin(data_dir, node).map_err(|error| args.failed(error))?;
+    let restore = ClusterRestore::begin(data_dir, node).map_err(|error| args.failed(error))?;
     let (source, state) = match &bucket {
         Some(bucket) => Box::pin(args.download(session, bucket, &restore, &keyring)).await?,
         None => args.load(&restore, &keyring)?,
@@ -215,7 +215,7 @@ impl RestoreArgs {
         &self,
         session: &Session,
         bucket: &Bucket,
-        restore: &Restore,
+        restore: &ClusterRestore,
         keyring: &Keyring,
     ) -> Result<(ClusterRow, Summary), CliError> {
         let failed = |error| {
@@ -247,12 +247,12 @@ impl RestoreArgs {
     }
 
     /// Copies the state into the new directory, and verifies it there.
-    fn load(&self, restore: &Restore, keyring: &Keyring) -> Result<(ClusterRow, Summary), CliError> {
+    fn load(&self, restore: &ClusterRestore, keyring: &Keyring) -> Result<(ClusterRow, Summary), CliError> {
         if !BackupDir::is_at(&self.from) {
             let loaded = if self.without_log {
-                restore.load_survivors_state(&self.from)
+                restore.load_state_without_log(&self.from)
             } else {
-                restore.load_survivor(&self.from)
+                restore.load_from_stopped_node(&self.from)
             };
             loaded.map_err(|error| self.failed(error))?;
             return self.read(restore);
@@ -270,7 +270,7 @@ impl RestoreArgs {
         Ok((source, state))
     }
 
-    fn read(&self, restore: &Restore) -> Result<(ClusterRow, Summary), CliError> {
+    fn read(&self, restore: &ClusterRestore) -> Result<(ClusterRow, Summary), CliError> {
         let read = open_state(&restore.state_path())
             .and_then(|view| Ok((query::cluster(&view)?, Summary::of(&view)?)));
         let wrong = match read.map_err(|error| self.failed(error.into()))? {
@@ -301,10 +301,10 @@ impl RestoreArgs {
         // Replace the error's usual advice, which is to recover from the other nodes. That advice does not apply,
         // because a restore is needed only if the other nodes are lost.
         let wrong = chain(&error).replace(
-            RECOVERY,
+            RECOVERY_ADVICE,
             "restore from another node or a backup, or use --without-log if only the log is damaged",
         );
-        let is_refused = matches!(error, StartError::Refused { .. });
+        let is_refused = matches!(error, StartError::Rejected { .. });
         CliError::failed(self.tried(), wrong).exiting(if is_refused { Exit::Conflict } else { Exit::Failed })
     }
 

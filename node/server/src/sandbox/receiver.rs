@@ -15,7 +15,7 @@ use axum::http::{HeaderMap, HeaderName, StatusCode, Uri};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{get, post};
-use pushrail_raft::supervisor::Supervisor;
+use pushrail_raft::supervisor::TaskSupervisor;
 use serde::Deserialize;
 use tokio::net::TcpListener;
 use tokio::task::JoinHandle;
@@ -53,7 +53,7 @@ pub(super) struct Receiver {
 
 impl Receiver {
     /// Starts the receiver.
-    pub(super) async fn start(address: SocketAddr, supervisor: &Supervisor) -> std::io::Result<Self> {
+    pub(super) async fn start(address: SocketAddr, supervisor: &TaskSupervisor) -> std::io::Result<Self> {
         let listener = TcpListener::bind(address).await?;
         let shared = Arc::new(Shared {
             address: listener.local_addr()?,
@@ -69,7 +69,7 @@ impl Receiver {
                 |()| "it stopped unexpectedly".to_owned(),
             )
         };
-        let task = tokio::spawn(supervisor.fallible_task("the receiver", serving));
+        let task = tokio::spawn(supervisor.supervise_fallible("the receiver", serving));
         Ok(Self { shared, task })
     }
 

@@ -14,16 +14,16 @@ use pushrail_model::ids::LogIndex;
 use pushrail_model::time::Timestamp;
 
 use super::*;
-use crate::types::{LeaderId, LogEntry, LogId, LogPayload, NodeAddresses, Payload, TypeConfig};
+use crate::types::{EntryBytes, LeaderId, LogEntry, LogId, LogPayload, NodeAddresses, TypeConfig};
 
 pub(super) const NODE: NodeId = NodeId(1);
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_state_of_a_later_term_than_the_log_is_made_again_though_the_log_is_longer() {
+async fn state_from_later_term_than_log_is_rebuilt() {
     let root = tempfile::tempdir().unwrap();
-    let mut stores = open(root.path()).unwrap();
+    let mut stores = open_stores(root.path()).unwrap();
     for index in 0..5 {
-        live(&mut stores, index).await;
+        append_and_apply(&mut stores, index).await;
     }
     // These entries were never committed. The next leader's entries replaced them, but this node had not yet flushed
     // the replacements.
@@ -40,7 +40,7 @@ async fn a_state_of_a_later_term_than_the_log_is_made_again_though_the_log_is_lo
     stores.state.flush().unwrap();
     drop(stores);
 
-    let mut found = open(root.path()).unwrap();
+    let mut found = open_stores(root.path()).unwrap();
     assert_eq!(found.state.view().unwrap().applied(), LogIndex(0));
     StorageHelper::new(&mut found.log, &mut found.machine)
         .with_id(NODE.0)
@@ -49,13 +49,13 @@ async fn a_state_of_a_later_term_than_the_log_is_made_again_though_the_log_is_lo
         .unwrap();
 }
 
-pub(super) fn open(root: &Path) -> Result<Stores, StartError> {
-    Stores::open(root, NODE, ScrubPolicy::Never, HintSender::default())
+pub(super) fn open_stores(root: &Path) -> Result<NodeStores, StartError> {
+    NodeStores::open(root, NODE, ScrubPolicy::Never, HintSender::default())
 }
 
-pub(super) fn refusal(root: &Path) -> String {
-    match open(root) {
-        Err(StartError::Refused { why, .. } | StartError::Damaged { why, .. }) => why,
+pub(super) fn open_error_message(root: &Path) -> String {
+    match open_stores(root) {
+        Err(StartError::Rejected { reason, .. } | StartError::Damaged { reason, .. }) => reason,
         Err(other) => panic!("failed otherwise: {other:?}"),
         Ok(_) => panic!("it was opened"),
     }
@@ -73,7 +73,7 @@ pub(super) fn entry(index: u64) -> LogEntry {
         )
     } else {
         let time = Timestamp(1000 * index);
-        EntryPayload::Normal(Payload(encode_entry_payload(time, &[] as &[Bytes])))
+        EntryPayload::Normal(EntryBytes(encode_entry_payload(time, &[] as &[Bytes])))
     };
     LogEntry {
         log_id: LogId {
@@ -84,14 +84,18 @@ pub(super) fn entry(index: u64) -> LogEntry {
     }
 }
 
-pub(super) async fn append(stores: &mut Stores, entry: LogEntry) {
-    let (told, hears) = TypeConfig::oneshot();
-    stores.log.append([entry], IOFlushed::signal(told)).await.unwrap();
-    hears.await.unwrap().unwrap();
+pub(super) async fn append(stores: &mut NodeStores, entry: LogEntry) {
+    let (flushed_tx, flushed_rx) = TypeConfig::oneshot();
+    stores
+        .log
+        .append([entry], IOFlushed::signal(flushed_tx))
+        .await
+        .unwrap();
+    flushed_rx.await.unwrap().unwrap();
 }
 
 /// Appends, commits and applies an entry, as the Raft core does in a single-node cluster.
-pub(super) async fn live(stores: &mut Stores, index: u64) {
+pub(super) async fn append_and_apply(stores: &mut NodeStores, index: u64) {
     append(stores, entry(index)).await;
     stores
         .log
@@ -105,12 +109,12 @@ pub(super) async fn live(stores: &mut Stores, index: u64) {
 
 /// Reads everything under `root`, by relative path. A directory has no contents.
 fn read_tree(root: &Path) -> io::Result<BTreeMap<PathBuf, Option<Vec<u8>>>> {
-    let (mut left, mut found) = (vec![root.to_path_buf()], BTreeMap::new());
-    while let Some(dir) = left.pop() {
+    let (mut pending, mut found) = (vec![root.to_path_buf()], BTreeMap::new());
+    while let Some(dir) = pending.pop() {
         for entry in fs::read_dir(dir)? {
             let path = entry?.path();
             let contents = if path.is_dir() {
-                left.push(path.clone());
+                pending.push(path.clone());
                 None
             } else {
                 Some(fs::read(&path)?)
@@ -123,7 +127,7 @@ fn read_tree(root: &Path) -> io::Result<BTreeMap<PathBuf, Option<Vec<u8>>>> {
 
 /// Copies all files under `from` as they are at one moment, like the files that a killed process leaves on disk.
 /// Background work, such as a compaction, can change or remove files, so this reads them until two reads agree.
-pub(super) fn image(from: &Path) -> tempfile::TempDir {
+pub(super) fn copy_crash_image(from: &Path) -> tempfile::TempDir {
     assert!(from.is_dir(), "{} is not a directory", from.display());
     let read = || match read_tree(from) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => None,
@@ -146,20 +150,20 @@ pub(super) fn image(from: &Path) -> tempfile::TempDir {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_killed_node_comes_back_with_all_that_was_acknowledged_applied() {
+async fn killed_node_recovers_acknowledged_entries() {
     let root = tempfile::tempdir().unwrap();
-    let mut stores = open(root.path()).unwrap();
+    let mut stores = open_stores(root.path()).unwrap();
     for index in 0..40 {
-        live(&mut stores, index).await;
+        append_and_apply(&mut stores, index).await;
         if index % 15 == 14 {
             stores.state.flush().unwrap();
         }
         if index % 7 != 3 {
             continue;
         }
-        let killed = image(root.path());
+        let killed = copy_crash_image(root.path());
 
-        let mut found = open(killed.path()).unwrap();
+        let mut found = open_stores(killed.path()).unwrap();
         StorageHelper::new(&mut found.log, &mut found.machine)
             .with_id(NODE.0)
             .get_initial_state()
@@ -181,109 +185,115 @@ async fn a_killed_node_comes_back_with_all_that_was_acknowledged_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_node_stopped_in_order_has_nothing_to_apply_again() {
+async fn clean_shutdown_needs_no_replay() {
     let root = tempfile::tempdir().unwrap();
-    let mut stores = open(root.path()).unwrap();
+    let mut stores = open_stores(root.path()).unwrap();
     for index in 0..5 {
-        live(&mut stores, index).await;
+        append_and_apply(&mut stores, index).await;
     }
     drop(stores);
 
-    let found = open(root.path()).unwrap();
+    let found = open_stores(root.path()).unwrap();
 
     assert_eq!(found.state.view().unwrap().applied(), LogIndex(4));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_damaged_log_is_refused_with_advice() {
+async fn rejects_corrupt_log_with_recovery_advice() {
     let root = tempfile::tempdir().unwrap();
-    let mut stores = open(root.path()).unwrap();
+    let mut stores = open_stores(root.path()).unwrap();
     for index in 0..5 {
-        live(&mut stores, index).await;
+        append_and_apply(&mut stores, index).await;
     }
     drop(stores);
     fs::remove_dir_all(root.path().join("log")).unwrap();
     fs::create_dir(root.path().join("log")).unwrap();
 
-    let why = refusal(root.path());
+    let reason = open_error_message(root.path());
 
     assert!(
-        why.contains("acknowledged data is lost") && why.contains(".wal"),
-        "{why}"
+        reason.contains("acknowledged data is lost") && reason.contains(".wal"),
+        "{reason}"
     );
-    assert!(why.contains("start the node with an empty one"), "{why}");
+    assert!(reason.contains("start the node with an empty one"), "{reason}");
 }
 
 #[test]
-fn a_watermark_that_cannot_be_used_is_no_damage_and_nobody_is_told_to_begin_anew() {
+fn unusable_watermark_is_not_called_corrupt() {
     let root = tempfile::tempdir().unwrap();
-    drop(open(root.path()).unwrap());
+    drop(open_stores(root.path()).unwrap());
     let path = root.path().join("watermark");
-    let told = || {
-        let error = open(root.path()).err().unwrap();
-        (error.cause(), in_full(&error))
+    let open_error = || {
+        let error = open_stores(root.path()).err().unwrap();
+        (error.cause(), format_error_chain(&error))
     };
 
     // Write a watermark file in the format of its first version.
     let mut earlier = vec![0; 4096];
     earlier.extend(b"PRWM\x01");
     fs::write(&path, earlier).unwrap();
-    let of_another_version = told();
+    let version_error = open_error();
     fs::remove_file(&path).unwrap();
     fs::create_dir(&path).unwrap();
-    let unusable = told();
+    let unusable = open_error();
 
-    assert_eq!((of_another_version.0, unusable.0), (Cause::Other, Cause::Disk));
-    assert!(
-        of_another_version.1.contains("by an earlier version"),
-        "{of_another_version:?}"
+    assert_eq!(
+        (version_error.0, unusable.0),
+        (FailureCause::Other, FailureCause::Disk)
     );
-    for (_, why) in [of_another_version, unusable] {
-        assert!(why.contains("watermark") && !why.contains(RECOVERY), "{why}");
+    assert!(
+        version_error.1.contains("by an earlier version"),
+        "{version_error:?}"
+    );
+    for (_, reason) in [version_error, unusable] {
+        assert!(
+            reason.contains("watermark") && !reason.contains(RECOVERY_ADVICE),
+            "{reason}"
+        );
     }
 }
 
 #[test]
-fn an_older_copy_of_the_directorys_own_record_is_refused_however_often_one_tries() {
+fn always_rejects_outdated_identity_file() {
     let root = tempfile::tempdir().unwrap();
-    drop(open(root.path()).unwrap());
+    drop(open_stores(root.path()).unwrap());
     let identity = root.path().join("identity");
     let older = fs::read(&identity).unwrap();
-    drop(open(root.path()).unwrap());
+    drop(open_stores(root.path()).unwrap());
     fs::write(identity, older).unwrap();
 
     for _ in 0..3 {
-        assert!(refusal(root.path()).contains("an older copy"));
+        assert!(open_error_message(root.path()).contains("an older copy"));
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_lost_state_is_refused() {
+async fn rejects_missing_state() {
     let root = tempfile::tempdir().unwrap();
-    let mut stores = open(root.path()).unwrap();
-    live(&mut stores, 0).await;
+    let mut stores = open_stores(root.path()).unwrap();
+    append_and_apply(&mut stores, 0).await;
     drop(stores);
     fs::remove_dir_all(root.path().join("state/db-1")).unwrap();
 
-    assert!(refusal(root.path()).contains("db-1"));
+    assert!(open_error_message(root.path()).contains("db-1"));
     fs::remove_file(root.path().join("state/CURRENT")).unwrap();
-    assert!(refusal(root.path()).contains("CURRENT"));
+    assert!(open_error_message(root.path()).contains("CURRENT"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_start_that_died_while_making_the_directory_is_refused() {
+async fn rejects_interrupted_directory_creation() {
     let root = tempfile::tempdir().unwrap();
     drop(DataDir::open(root.path(), NODE).unwrap());
 
-    assert!(refusal(root.path()).contains("interrupted"));
+    assert!(open_error_message(root.path()).contains("interrupted"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_state_that_was_flushed_ahead_of_the_log_is_made_again_from_the_log() {
+async fn state_ahead_of_log_is_rebuilt() {
     let root = tempfile::tempdir().unwrap();
-    let mut stores = open(root.path()).unwrap();
+    let mut stores = open_stores(root.path()).unwrap();
     for index in 0..5 {
-        live(&mut stores, index).await;
+        append_and_apply(&mut stores, index).await;
     }
     // Other nodes had synced these entries, so they were committed and applied here before the local log was flushed.
     let ahead: Vec<_> = (5..8).map(|index| Ok((entry(index), None))).collect();
@@ -291,7 +301,7 @@ async fn a_state_that_was_flushed_ahead_of_the_log_is_made_again_from_the_log() 
     stores.state.flush().unwrap();
     drop(stores);
 
-    let mut found = open(root.path()).unwrap();
+    let mut found = open_stores(root.path()).unwrap();
     assert_eq!(found.state.view().unwrap().applied(), LogIndex(0));
     StorageHelper::new(&mut found.log, &mut found.machine)
         .with_id(NODE.0)

@@ -4,14 +4,14 @@ use super::*;
 use crate::types::NodeAddresses;
 
 #[test]
-fn the_leaders_view_comes_back_as_it_went() {
+fn cluster_status_round_trips() {
     let report = MemberReport {
         boot: BootId(3),
         applied: LogIndex(9),
         fence: LogIndex(8),
         clock: Timestamp(77),
         format: 1,
-        work: Work {
+        work: PendingWork {
             depth: 4,
             oldest_due_age: Duration::from_secs(2),
             shards: 341,
@@ -22,10 +22,10 @@ fn the_leaders_view_comes_back_as_it_went() {
             }),
         },
         leaving: true,
-        recorded: true,
+        attempts_recorded: true,
         behind: true,
         drained: true,
-        build: Some(Build {
+        build: Some(BuildInfo {
             version: "0.2.0".to_owned(),
             commit: "1234abc".to_owned(),
         }),
@@ -49,10 +49,10 @@ fn the_leaders_view_comes_back_as_it_went() {
         },
         voter: true,
         report,
-        lease_over: false,
+        lease_expired: false,
         matched: Some(LogIndex(9)),
         clock_ahead: Some(-5),
-        copying: Some(Copying { sent: 7, bytes: 9 }),
+        snapshot_progress: Some(SnapshotProgress { sent: 7, bytes: 9 }),
     };
     let status = ClusterStatus {
         leader: NodeId(1),
@@ -65,14 +65,14 @@ fn the_leaders_view_comes_back_as_it_went() {
             member(2, None),
         ],
         time_ahead: Some(-7),
-        clocks_apart: Some("node 2".to_owned()),
+        clock_skew: Some("node 2".to_owned()),
     };
 
-    assert_eq!(status_from(status_to(status.clone())), status);
+    assert_eq!(status_from_proto(status_to_proto(status.clone())), status);
 }
 
 #[test]
-fn a_question_comes_back_as_it_went() {
+fn lease_request_round_trips() {
     let report = MemberReport {
         boot: BootId(3),
         applied: LogIndex(9),
@@ -82,7 +82,7 @@ fn a_question_comes_back_as_it_went() {
         leaving: true,
         behind: true,
         drained: true,
-        build: Some(Build {
+        build: Some(BuildInfo {
             version: "0.2.0".to_owned(),
             commit: "1234abc".to_owned(),
         }),
@@ -95,5 +95,5 @@ fn a_question_comes_back_as_it_went() {
         ..MemberReport::default()
     };
 
-    assert_eq!(question_from(&question_to(NodeId(1), &report)), report);
+    assert_eq!(report_from_proto(&report_to_proto(NodeId(1), &report)), report);
 }

@@ -15,136 +15,200 @@ fn report(boot: u64, fence: u64) -> MemberReport {
 }
 
 #[test]
-fn a_new_leader_knows_nobodys_lease_to_be_over_until_all_earlier_ones_must_be() {
+fn new_leader_waits_for_old_leases_to_expire() {
     let lease_table = LeaseTable::new();
     let start = Instant::now();
-    lease_table.lead(3, start);
+    lease_table.become_leader(3, start);
 
-    assert!(!lease_table.is_over(NodeId(2), start + LEASE));
-    assert!(!lease_table.is_settled(start + LEASE));
-    assert!(lease_table.is_over(NodeId(2), start + LEASE + LEASE_MARGIN));
-    assert!(lease_table.is_settled(start + LEASE + LEASE_MARGIN));
+    assert!(!lease_table.is_expired(NodeId(2), start + LEASE_DURATION));
+    assert!(!lease_table.previous_leases_expired(start + LEASE_DURATION));
+    assert!(lease_table.is_expired(NodeId(2), start + LEASE_DURATION + LEASE_MARGIN));
+    assert!(lease_table.previous_leases_expired(start + LEASE_DURATION + LEASE_MARGIN));
 }
 
 #[test]
-fn a_lease_is_over_a_margin_after_it_was_granted_for_the_last_time() {
+fn lease_expiry_includes_safety_margin() {
     let lease_table = LeaseTable::new();
     let start = Instant::now();
-    lease_table.lead(3, start);
+    lease_table.become_leader(3, start);
     let later = start + Duration::from_secs(60);
 
-    assert!(lease_table.grant(3, NodeId(2), report(1, 7), lease_table.take_up(), later));
+    assert!(lease_table.grant(
+        3,
+        NodeId(2),
+        report(1, 7),
+        lease_table.reassignment_count(),
+        later
+    ));
 
-    assert!(!lease_table.is_over(NodeId(2), later + LEASE));
-    assert!(lease_table.is_over(NodeId(2), later + LEASE + LEASE_MARGIN));
+    assert!(!lease_table.is_expired(NodeId(2), later + LEASE_DURATION));
+    assert!(lease_table.is_expired(NodeId(2), later + LEASE_DURATION + LEASE_MARGIN));
     assert_eq!(lease_table.fence(NodeId(2)), Some(LogIndex(7)));
 }
 
 #[test]
-fn nothing_is_granted_in_a_term_that_has_passed_or_to_a_start_that_has() {
+fn no_grant_for_stale_term_or_boot() {
     let lease_table = LeaseTable::new();
     let start = Instant::now();
-    lease_table.lead(3, start);
-    lease_table.grant(3, NodeId(2), report(5, 0), lease_table.take_up(), start);
+    lease_table.become_leader(3, start);
+    lease_table.grant(
+        3,
+        NodeId(2),
+        report(5, 0),
+        lease_table.reassignment_count(),
+        start,
+    );
 
     assert!(
-        !lease_table.grant(3, NodeId(2), report(4, 0), lease_table.take_up(), start),
+        !lease_table.grant(
+            3,
+            NodeId(2),
+            report(4, 0),
+            lease_table.reassignment_count(),
+            start
+        ),
         "an earlier start"
     );
     assert!(
-        !lease_table.grant(2, NodeId(2), report(5, 0), lease_table.take_up(), start),
+        !lease_table.grant(
+            2,
+            NodeId(2),
+            report(5, 0),
+            lease_table.reassignment_count(),
+            start
+        ),
         "an earlier term"
     );
     lease_table.resign();
     assert!(
-        !lease_table.grant(3, NodeId(2), report(5, 0), lease_table.take_up(), start),
+        !lease_table.grant(
+            3,
+            NodeId(2),
+            report(5, 0),
+            lease_table.reassignment_count(),
+            start
+        ),
         "no leader"
     );
-    assert!(!lease_table.is_over(NodeId(2), start + Duration::from_secs(60)));
+    assert!(!lease_table.is_expired(NodeId(2), start + Duration::from_secs(60)));
 }
 
 #[test]
-fn a_report_without_a_lease_is_known_and_makes_no_lease_longer() {
+fn report_without_grant_does_not_extend_lease() {
     let lease_table = LeaseTable::new();
     let start = Instant::now();
-    lease_table.lead(3, start);
-    lease_table.grant(3, NodeId(2), report(5, 7), lease_table.take_up(), start);
-    let later = start + LEASE;
+    lease_table.become_leader(3, start);
+    lease_table.grant(
+        3,
+        NodeId(2),
+        report(5, 7),
+        lease_table.reassignment_count(),
+        start,
+    );
+    let later = start + LEASE_DURATION;
 
-    lease_table.note(3, NodeId(2), report(5, 8), later);
-    lease_table.note(3, NodeId(3), report(1, 0), later);
+    lease_table.record_report(3, NodeId(2), report(5, 8), later);
+    lease_table.record_report(3, NodeId(3), report(1, 0), later);
 
     assert_eq!(lease_table.fence(NodeId(2)), Some(LogIndex(8)));
     for node in [2, 3] {
-        assert!(!lease_table.is_over(NodeId(node), start + LEASE));
-        assert!(lease_table.is_over(NodeId(node), start + LEASE + LEASE_MARGIN));
+        assert!(!lease_table.is_expired(NodeId(node), start + LEASE_DURATION));
+        assert!(lease_table.is_expired(NodeId(node), start + LEASE_DURATION + LEASE_MARGIN));
     }
 }
 
 #[test]
-fn another_term_begins_with_an_empty_table() {
+fn new_term_clears_lease_table() {
     let lease_table = LeaseTable::new();
     let start = Instant::now();
-    lease_table.lead(3, start);
-    lease_table.grant(3, NodeId(2), report(5, 9), lease_table.take_up(), start);
+    lease_table.become_leader(3, start);
+    lease_table.grant(
+        3,
+        NodeId(2),
+        report(5, 9),
+        lease_table.reassignment_count(),
+        start,
+    );
 
-    lease_table.lead(4, start);
+    lease_table.become_leader(4, start);
 
     assert_eq!(lease_table.fence(NodeId(2)), None);
 }
 
 #[test]
-fn a_lease_that_is_asked_for_while_shards_are_given_away_is_refused() {
+fn rejects_lease_during_shard_reassignment() {
     let lease_table = Arc::new(LeaseTable::new());
     let start = Instant::now();
-    lease_table.lead(3, start);
-    let later = start + LEASE + LEASE_MARGIN;
+    lease_table.become_leader(3, start);
+    let later = start + LEASE_DURATION + LEASE_MARGIN;
     let (lost, other) = (NodeId(2), NodeId(3));
-    assert!(lease_table.grant(3, other, report(1, 0), lease_table.take_up(), start));
-    let grant = |node, taken| lease_table.grant(3, node, report(1, 0), taken, later);
+    assert!(lease_table.grant(3, other, report(1, 0), lease_table.reassignment_count(), start));
+    let grant = |node, count| lease_table.grant(3, node, report(1, 0), count, later);
     // This request confirms leadership before the shards are reassigned, but gets its response afterwards.
-    let before = lease_table.take_up();
+    let before = lease_table.reassignment_count();
 
-    let giving = lease_table.give_away(3, &BTreeSet::from([lost]), later).unwrap();
+    let guard = lease_table
+        .begin_reassignment(3, &BTreeSet::from([lost]), later)
+        .unwrap();
     assert!(!grant(lost, before));
-    assert!(!grant(lost, lease_table.take_up()), "they are being given away");
-    let meanwhile = lease_table.take_up();
-    drop(giving);
+    assert!(
+        !grant(lost, lease_table.reassignment_count()),
+        "they are being given away"
+    );
+    let meanwhile = lease_table.reassignment_count();
+    drop(guard);
 
     assert!(!grant(lost, before), "its commit index may lie before the move");
     assert!(!grant(lost, meanwhile));
-    assert!(grant(lost, lease_table.take_up()), "the next one holds the move");
-    assert!(lease_table.is_over(lost, later + LEASE + LEASE_MARGIN));
+    assert!(
+        grant(lost, lease_table.reassignment_count()),
+        "the next one holds the move"
+    );
+    assert!(lease_table.is_expired(lost, later + LEASE_DURATION + LEASE_MARGIN));
 }
 
 #[test]
-fn nothing_is_given_away_of_a_node_whose_lease_was_renewed_in_between() {
+fn lease_renewal_prevents_reassignment() {
     let lease_table = Arc::new(LeaseTable::new());
     let start = Instant::now();
-    lease_table.lead(3, start);
-    let later = start + LEASE + LEASE_MARGIN;
-    lease_table.grant(3, NodeId(2), report(1, 0), lease_table.take_up(), later);
+    lease_table.become_leader(3, start);
+    let later = start + LEASE_DURATION + LEASE_MARGIN;
+    lease_table.grant(
+        3,
+        NodeId(2),
+        report(1, 0),
+        lease_table.reassignment_count(),
+        later,
+    );
 
     let owners = BTreeSet::from([NodeId(2)]);
-    assert!(lease_table.give_away(3, &owners, later).is_none());
+    assert!(lease_table.begin_reassignment(3, &owners, later).is_none());
     assert!(
-        lease_table.give_away(2, &BTreeSet::new(), later).is_none(),
+        lease_table
+            .begin_reassignment(2, &BTreeSet::new(), later)
+            .is_none(),
         "an earlier term"
     );
 }
 
 #[test]
-fn a_running_lease_is_renewed_while_others_lose_their_shards() {
+fn reassignment_allows_other_nodes_to_renew() {
     let lease_table = Arc::new(LeaseTable::new());
     let start = Instant::now();
-    lease_table.lead(3, start);
-    let later = start + LEASE + LEASE_MARGIN;
-    lease_table.grant(3, NodeId(2), report(1, 0), lease_table.take_up(), later);
-    let taken = lease_table.take_up();
+    lease_table.become_leader(3, start);
+    let later = start + LEASE_DURATION + LEASE_MARGIN;
+    lease_table.grant(
+        3,
+        NodeId(2),
+        report(1, 0),
+        lease_table.reassignment_count(),
+        later,
+    );
+    let count = lease_table.reassignment_count();
 
     let _giving = lease_table
-        .give_away(3, &BTreeSet::from([NodeId(3)]), later)
+        .begin_reassignment(3, &BTreeSet::from([NodeId(3)]), later)
         .unwrap();
 
-    assert!(lease_table.grant(3, NodeId(2), report(1, 0), taken, later));
+    assert!(lease_table.grant(3, NodeId(2), report(1, 0), count, later));
 }

@@ -7,22 +7,22 @@ use std::time::Duration;
 use raft_log::{RaftLog, chunked_wal};
 
 use crate::log::check::{self, LogDamage, LogError};
-use crate::log::flush::{FlushHook, Group};
-use crate::log::origin::Origin;
-use crate::log::seal::{Sealer, Seals};
-use crate::log::store::{LogStore, Owner, Shared};
+use crate::log::flush::{FlushHook, GroupCommit};
+use crate::log::origin::LogOrigin;
+use crate::log::seal::{ChecksumFile, LogChecksummer};
+use crate::log::store::{FlushThreadGuard, LogStore, SharedLog};
 use crate::log::watermark::Watermark;
 use crate::supervisor::catch_panic;
 
 pub(super) const MIB: usize = 1024 * 1024;
 const CHUNK_RECORDS: usize = 16 * 1024;
 /// The maximum time between syncs of the watermark.
-const MARK_SYNC_INTERVAL: Duration = Duration::from_secs(1);
+const WATERMARK_SYNC_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The log's paths, file sizes and memory limit.
 #[derive(Clone)]
 pub(crate) struct LogOptions {
-    pub(crate) origin: Origin,
+    pub(crate) origin: LogOrigin,
     pub(crate) dir: PathBuf,
     pub(crate) watermark: PathBuf,
     pub(crate) seals: PathBuf,
@@ -34,12 +34,12 @@ pub(crate) struct LogOptions {
     /// The size of the entry cache. The entries of the newest file always stay in the cache, even if it then
     /// exceeds this size.
     pub(crate) cache_bytes: usize,
-    pub(crate) mark_sync_every: Duration,
+    pub(crate) watermark_sync_interval: Duration,
     pub(crate) after_flush: Option<FlushHook>,
 }
 
 impl LogOptions {
-    pub(crate) fn new(origin: Origin, dir: PathBuf, watermark: PathBuf, seals: PathBuf) -> Self {
+    pub(crate) fn new(origin: LogOrigin, dir: PathBuf, watermark: PathBuf, seals: PathBuf) -> Self {
         Self {
             origin,
             dir,
@@ -48,7 +48,7 @@ impl LogOptions {
             chunk_bytes: 8 * MIB,
             chunk_records: CHUNK_RECORDS,
             cache_bytes: 8 * MIB,
-            mark_sync_every: MARK_SYNC_INTERVAL,
+            watermark_sync_interval: WATERMARK_SYNC_INTERVAL,
             after_flush: None,
         }
     }
@@ -79,24 +79,24 @@ impl LogStore {
             log_cache_capacity: Some(options.cache_bytes),
         };
         let config = Arc::new(config);
-        let sealed = watermark.mark().sealed;
-        let seals = Seals::open(&options.seals, &options.origin, sealed.chunk)?;
+        let sealed = watermark.position().sealed;
+        let seals = ChecksumFile::open(&options.seals, &options.origin, sealed.chunk)?;
         // Order: check before opening the log, because opening truncates unreadable data at its end.
-        let missing = check::check(&config, seals.seals(), &sealed)?;
-        let before = check::files_in(&options.dir).map_err(failed)?;
+        let missing = check::verify_log_files(&config, seals.checksums(), &sealed)?;
+        let before = check::list_log_files(&options.dir).map_err(failed)?;
         let log = RaftLog::open(Arc::clone(&config)).map_err(|source| {
             // `raft-log` reports an offset in the whole log, but an operator needs a file and an offset in it.
-            check::locate(&config).map_or_else(|| failed(source), LogError::Damage)
+            check::locate_damage(&config).map_or_else(|| failed(source), LogError::Damage)
         })?;
-        let cut = check::cut_since(&before, &options.dir).map_err(failed)?;
-        if cut > 0 {
+        let truncated = check::truncated_bytes(&before, &options.dir).map_err(failed)?;
+        if truncated > 0 {
             tracing::warn!(
                 dir = %options.dir.display(),
-                bytes = cut,
+                bytes = truncated,
                 "truncated an incomplete write at the end of the log; it was never acknowledged"
             );
         }
-        if let Some(lost) = check::lost(&log, &watermark.mark()).map_err(failed)? {
+        if let Some(lost) = check::describe_lost_data(&log, &watermark.position()).map_err(failed)? {
             return Err(match missing {
                 Some(path) => LogError::Damage(LogDamage::Missing { path }),
                 None => LogError::Lost {
@@ -106,35 +106,35 @@ impl LogStore {
             });
         }
         // A killed process may leave unsynced entries. The node will now report them as stored, so sync them first.
-        check::sync_from(&config.wal, &options.dir, sealed.chunk).map_err(failed)?;
+        check::sync_files_from(&config.wal, &options.dir, sealed.chunk).map_err(failed)?;
         // Order: update the watermark after the checks, so that it stays unchanged if the log is rejected.
-        watermark.begin()?;
+        watermark.record_boot()?;
         let (tasks, received) = std::sync::mpsc::channel();
-        let end = check::end_in(&options.dir).map_err(failed)?;
-        let group = Group::new(
+        let end = check::log_end_offset(&options.dir).map_err(failed)?;
+        let group = GroupCommit::new(
             watermark,
-            Sealer::new(config.wal.clone(), seals, sealed),
+            LogChecksummer::new(config.wal.clone(), seals, sealed),
             end,
             tasks.clone(),
             options.chunk_bytes as u64,
             options.after_flush,
         );
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(SharedLog {
             log: RwLock::new(log),
             group: Arc::new(group),
         });
-        let beside = Arc::clone(&shared);
+        let for_thread = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
             .name("log-flush".to_owned())
             .spawn(move || {
-                let work = || beside.serve(&received, options.mark_sync_every);
+                let work = || for_thread.run_flush_thread(&received, options.watermark_sync_interval);
                 if let Err(failure) = catch_panic("flushing the log", work) {
-                    beside.group.tell_failure(failure);
+                    for_thread.group.report_failure(failure);
                 }
             })
             .map_err(failed)?;
         Ok(Self {
-            owner: Arc::new(Owner {
+            owner: Arc::new(FlushThreadGuard {
                 shared,
                 tasks,
                 thread: Mutex::new(Some(thread)),

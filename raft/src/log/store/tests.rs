@@ -1,7 +1,7 @@
 //! Tests the log behavior that openraft's conformance suite does not cover: when writes are acknowledged, what survives
 //! a killed process, and how corruption is reported.
 
-mod damage;
+mod corruption;
 mod purge;
 
 use std::fs;
@@ -18,34 +18,34 @@ use openraft::type_config::TypeConfigExt;
 use super::*;
 use crate::log::check;
 use crate::log::flush::FlushHook;
-use crate::log::origin::Origin;
-use crate::log::seal::Seals;
+use crate::log::origin::LogOrigin;
+use crate::log::seal::ChecksumFile;
 use crate::log::store::open::MIB;
 use crate::log::watermark::Watermark;
-use crate::types::{LeaderId, Payload};
+use crate::types::{EntryBytes, LeaderId};
 
 /// The receiver for a flush's result.
-type Told = openraft::alias::OneshotReceiverOf<TypeConfig, io::Result<()>>;
+type FlushReceiver = openraft::alias::OneshotReceiverOf<TypeConfig, io::Result<()>>;
 
-const ORIGIN: Origin = Origin {
+const ORIGIN: LogOrigin = LogOrigin {
     directory: 1,
-    completed: 1,
-    begun: 1,
+    completed_boot: 1,
+    previous_boot: 1,
     now: 1,
 };
 
-struct Disk {
+struct TestLogDir {
     root: tempfile::TempDir,
 }
 
-impl Disk {
+impl TestLogDir {
     fn new() -> Self {
         let disk = Self {
             root: tempfile::tempdir().unwrap(),
         };
         fs::create_dir(disk.root.path().join("log")).unwrap();
         Watermark::create(&disk.root.path().join("watermark"), &ORIGIN).unwrap();
-        Seals::create(&disk.root.path().join("seals"), &ORIGIN).unwrap();
+        ChecksumFile::create(&disk.root.path().join("seals"), &ORIGIN).unwrap();
         disk
     }
 
@@ -67,7 +67,7 @@ impl Disk {
         LogStore::open(self.options()).unwrap()
     }
 
-    fn hooked(&self, hook: FlushHook) -> LogStore {
+    fn open_with_hook(&self, hook: FlushHook) -> LogStore {
         LogStore::open(LogOptions {
             after_flush: Some(hook),
             ..self.options()
@@ -75,7 +75,7 @@ impl Disk {
         .unwrap()
     }
 
-    fn refusal(&self) -> String {
+    fn open_error_message(&self) -> String {
         match LogStore::open(self.options()) {
             Ok(_) => panic!("the log was opened"),
             Err(error) => format!("{error}: {:?}", std::error::Error::source(&error)),
@@ -97,7 +97,7 @@ impl Disk {
     ///
     /// Order: copy the watermark first and the oldest log file last. Even if the log is being written, the copy then
     /// reflects a single moment, with only some of the newest data missing.
-    fn image(&self) -> Self {
+    fn crash_image(&self) -> Self {
         let image = Self {
             root: tempfile::tempdir().unwrap(),
         };
@@ -120,7 +120,7 @@ impl Disk {
     }
 }
 
-fn id(term: u64, index: u64) -> LogId {
+fn log_id_at(term: u64, index: u64) -> LogId {
     LogId {
         leader_id: LeaderId { term, node_id: 1 },
         index,
@@ -130,41 +130,41 @@ fn id(term: u64, index: u64) -> LogId {
 fn entry(term: u64, index: u64, bytes: usize) -> LogEntry {
     let fill = u8::try_from(index % 251).unwrap();
     LogEntry {
-        log_id: id(term, index),
-        payload: EntryPayload::Normal(Payload(Bytes::from(vec![fill; bytes]))),
+        log_id: log_id_at(term, index),
+        payload: EntryPayload::Normal(EntryBytes(Bytes::from(vec![fill; bytes]))),
     }
 }
 
-async fn begin(log: &mut LogStore, entries: Vec<LogEntry>) -> Told {
-    let (told, hears) = TypeConfig::oneshot();
-    log.append(entries, IOFlushed::signal(told)).await.unwrap();
-    hears
+async fn start_append(log: &mut LogStore, entries: Vec<LogEntry>) -> FlushReceiver {
+    let (flushed_tx, flushed_rx) = TypeConfig::oneshot();
+    log.append(entries, IOFlushed::signal(flushed_tx)).await.unwrap();
+    flushed_rx
 }
 
 async fn append(log: &mut LogStore, entries: Vec<LogEntry>) {
-    begin(log, entries).await.await.unwrap().unwrap();
+    start_append(log, entries).await.await.unwrap().unwrap();
 }
 
-async fn all(log: &mut LogStore) -> Vec<LogEntry> {
+async fn read_all_entries(log: &mut LogStore) -> Vec<LogEntry> {
     log.try_get_log_entries(0..).await.unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nobody_is_told_before_their_flush_and_those_who_gather_share_the_next() {
-    let disk = Disk::new();
+async fn appends_wait_for_flush_and_share_next_one() {
+    let disk = TestLogDir::new();
     let (permit, permitted) = sync_channel::<()>(0);
     let permitted = Mutex::new(permitted);
-    let mut log = disk.hooked(Arc::new(move || {
+    let mut log = disk.open_with_hook(Arc::new(move || {
         permitted.lock().unwrap().recv().ok();
         Ok(())
     }));
 
-    let mut first = begin(&mut log, vec![entry(1, 0, 10)]).await;
-    let mut second = begin(&mut log, vec![entry(1, 1, 10)]).await;
-    let mut third = begin(&mut log, vec![entry(1, 2, 10), entry(1, 3, 10)]).await;
+    let mut first = start_append(&mut log, vec![entry(1, 0, 10)]).await;
+    let mut second = start_append(&mut log, vec![entry(1, 1, 10)]).await;
+    let mut third = start_append(&mut log, vec![entry(1, 2, 10), entry(1, 3, 10)]).await;
 
     // The entries are readable immediately, but not yet acknowledged.
-    assert_eq!(all(&mut log).await.len(), 4);
+    assert_eq!(read_all_entries(&mut log).await.len(), 4);
     assert!(first.try_recv().is_err());
     permit.send(()).unwrap();
     first.await.unwrap().unwrap();
@@ -178,29 +178,29 @@ async fn nobody_is_told_before_their_flush_and_those_who_gather_share_the_next()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn many_appends_share_few_flushes() {
-    let disk = Disk::new();
+    let disk = TestLogDir::new();
     let flushes = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&flushes);
-    let mut log = disk.hooked(Arc::new(move || {
+    let mut log = disk.open_with_hook(Arc::new(move || {
         counted.fetch_add(1, Ordering::Relaxed);
         std::thread::sleep(Duration::from_millis(5));
         Ok(())
     }));
 
-    let mut told = Vec::new();
+    let mut flushed = Vec::new();
     for index in 0..200 {
-        told.push(begin(&mut log, vec![entry(1, index, 10)]).await);
+        flushed.push(start_append(&mut log, vec![entry(1, index, 10)]).await);
     }
-    for hears in told {
-        hears.await.unwrap().unwrap();
+    for flushed_rx in flushed {
+        flushed_rx.await.unwrap().unwrap();
     }
 
     assert!(flushes.load(Ordering::Relaxed) < 100, "{flushes:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_watermark_is_brought_to_disk_while_flush_follows_flush() {
-    let disk = Disk::new();
+async fn watermark_syncs_under_continuous_flushes() {
+    let disk = TestLogDir::new();
     let slow: FlushHook = Arc::new(|| {
         std::thread::sleep(Duration::from_millis(5));
         Ok(())
@@ -208,36 +208,36 @@ async fn the_watermark_is_brought_to_disk_while_flush_follows_flush() {
     let mut log = LogStore::open(LogOptions {
         // Use large files, because filling one would also trigger a sync.
         chunk_bytes: 16 * MIB,
-        mark_sync_every: Duration::from_millis(200),
+        watermark_sync_interval: Duration::from_millis(200),
         after_flush: Some(slow),
         ..disk.options()
     })
     .unwrap();
-    let synced = log.group().watermark().synced();
+    let synced = log.group_commit().watermark().synced_sequence();
 
     // Keep one append waiting during each flush, so that the background thread is never idle for long.
-    let mut under_way = begin(&mut log, vec![entry(1, 0, 10)]).await;
+    let mut in_flight = start_append(&mut log, vec![entry(1, 0, 10)]).await;
     for index in 1..200 {
-        let next = begin(&mut log, vec![entry(1, index, 10)]).await;
-        under_way.await.unwrap().unwrap();
-        under_way = next;
+        let next = start_append(&mut log, vec![entry(1, index, 10)]).await;
+        in_flight.await.unwrap().unwrap();
+        in_flight = next;
     }
 
-    assert!(log.group().watermark().synced() > synced);
-    under_way.await.unwrap().unwrap();
+    assert!(log.group_commit().watermark().synced_sequence() > synced);
+    in_flight.await.unwrap().unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn after_a_failed_flush_nothing_is_accepted_any_more() {
-    let disk = Disk::new();
-    let mut log = disk.hooked(Arc::new(|| Err(io::Error::other("the disk is gone"))));
+async fn rejects_writes_after_failed_flush() {
+    let disk = TestLogDir::new();
+    let mut log = disk.open_with_hook(Arc::new(|| Err(io::Error::other("the disk is gone"))));
 
-    let told = begin(&mut log, vec![entry(1, 0, 10)]).await.await.unwrap();
+    let flushed = start_append(&mut log, vec![entry(1, 0, 10)]).await.await.unwrap();
 
-    assert!(told.unwrap_err().to_string().contains("the disk is gone"));
-    let (refused, _) = TypeConfig::oneshot();
+    assert!(flushed.unwrap_err().to_string().contains("the disk is gone"));
+    let (rejected, _) = TypeConfig::oneshot();
     assert!(
-        log.append([entry(1, 1, 10)], IOFlushed::signal(refused))
+        log.append([entry(1, 1, 10)], IOFlushed::signal(rejected))
             .await
             .is_err()
     );
@@ -245,21 +245,21 @@ async fn after_a_failed_flush_nothing_is_accepted_any_more() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_disk_that_refuses_a_new_file_is_the_failure_of_the_log() {
-    let disk = Disk::new();
+async fn file_creation_error_is_fatal() {
+    let disk = TestLogDir::new();
     let mut log = disk.open();
     append(&mut log, vec![entry(1, 0, 10)]).await;
     fs::rename(disk.root.path().join("log"), disk.root.path().join("gone")).unwrap();
 
-    let (told, _hears) = TypeConfig::oneshot();
+    let (flushed_tx, _flushed_rx) = TypeConfig::oneshot();
     let full = (1..9).map(|index| entry(1, index, 10_000));
-    let refused = log
-        .append(full.collect::<Vec<_>>(), IOFlushed::signal(told))
+    let rejected = log
+        .append(full.collect::<Vec<_>>(), IOFlushed::signal(flushed_tx))
         .await;
 
-    assert!(refused.is_err());
-    let failure = log.failure().borrow().clone().unwrap();
-    assert_eq!(failure.cause, Cause::Disk, "{failure}");
+    assert!(rejected.is_err());
+    let failure = log.watch_failure().borrow().clone().unwrap();
+    assert_eq!(failure.cause, FailureCause::Disk, "{failure}");
     assert!(
         log.save_vote(&Vote::new(2, 1)).await.is_err(),
         "nothing is tried again"
@@ -267,8 +267,8 @@ async fn a_disk_that_refuses_a_new_file_is_the_failure_of_the_log() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_killed_process_leaves_all_that_was_acknowledged() {
-    let disk = Disk::new();
+async fn acknowledged_entries_survive_crash() {
+    let disk = TestLogDir::new();
     let mut log = disk.open();
     let acknowledged = Arc::new(AtomicU64::new(0));
     let done = Arc::clone(&acknowledged);
@@ -287,8 +287,8 @@ async fn a_killed_process_leaves_all_that_was_acknowledged() {
     let mut images = 0;
     while !writer.is_finished() {
         let kept = acknowledged.load(Ordering::SeqCst);
-        let mut found = disk.image().open();
-        let entries = all(&mut found).await;
+        let mut found = disk.crash_image().open();
+        let entries = read_all_entries(&mut found).await;
         assert!(entries.len() as u64 >= kept, "{} of {kept}", entries.len());
         for (index, found) in entries.into_iter().enumerate() {
             let index = index as u64;
@@ -301,83 +301,90 @@ async fn a_killed_process_leaves_all_that_was_acknowledged() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_vote_is_on_disk_when_it_was_saved() {
-    let disk = Disk::new();
+async fn saved_vote_is_durable() {
+    let disk = TestLogDir::new();
     let mut log = disk.open();
     append(&mut log, vec![entry(1, 0, 10)]).await;
 
     log.save_vote(&Vote::new(7, 2)).await.unwrap();
 
-    let image = disk.image();
+    let image = disk.crash_image();
     assert_eq!(image.open().read_vote().await.unwrap(), Some(Vote::new(7, 2)));
     let newest = image.files().pop().unwrap();
     let bytes = fs::read(&newest).unwrap();
     fs::write(&newest, &bytes[..bytes.len() - 5]).unwrap();
-    assert!(image.refusal().contains("ends at byte"), "{}", image.refusal());
+    assert!(
+        image.open_error_message().contains("ends at byte"),
+        "{}",
+        image.open_error_message()
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_that_raft_cut_is_whole() {
-    let disk = Disk::new();
+async fn truncated_log_reopens_cleanly() {
+    let disk = TestLogDir::new();
     let mut log = disk.open();
     append(&mut log, (0..10).map(|index| entry(1, index, 100)).collect()).await;
 
-    log.truncate_after(Some(id(1, 4))).await.unwrap();
+    log.truncate_after(Some(log_id_at(1, 4))).await.unwrap();
 
-    let at_once = disk.image();
-    assert!(all(&mut at_once.open()).await.len() >= 5);
+    let at_once = disk.crash_image();
+    assert!(read_all_entries(&mut at_once.open()).await.len() >= 5);
     append(&mut log, vec![entry(2, 5, 20)]).await;
-    let later = all(&mut disk.image().open()).await;
+    let later = read_all_entries(&mut disk.crash_image().open()).await;
     assert_eq!(later.len(), 6);
     assert_eq!(later[5], entry(2, 5, 20));
     log.truncate_after(None).await.unwrap();
     append(&mut log, vec![entry(3, 0, 20)]).await;
-    assert_eq!(all(&mut disk.image().open()).await, [entry(3, 0, 20)]);
+    assert_eq!(
+        read_all_entries(&mut disk.crash_image().open()).await,
+        [entry(3, 0, 20)]
+    );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flush_that_ends_after_a_cut_does_not_raise_the_watermark() {
-    let disk = Disk::new();
+async fn flush_after_truncate_keeps_watermark_low() {
+    let disk = TestLogDir::new();
     let (permit, permitted) = sync_channel::<()>(0);
     let permitted = Mutex::new(permitted);
-    let mut log = disk.hooked(Arc::new(move || {
+    let mut log = disk.open_with_hook(Arc::new(move || {
         permitted.lock().unwrap().recv().ok();
         Ok(())
     }));
-    let told = begin(&mut log, (0..4).map(|index| entry(1, index, 10)).collect()).await;
+    let flushed = start_append(&mut log, (0..4).map(|index| entry(1, index, 10)).collect()).await;
 
-    log.truncate_after(Some(id(1, 1))).await.unwrap();
+    log.truncate_after(Some(log_id_at(1, 1))).await.unwrap();
     drop(permit);
-    told.await.unwrap().unwrap();
+    flushed.await.unwrap().unwrap();
     append(&mut log, vec![entry(2, 2, 10)]).await;
     drop(log);
 
-    let found = all(&mut disk.open()).await;
+    let found = read_all_entries(&mut disk.open()).await;
     assert_eq!(found, [entry(1, 0, 10), entry(1, 1, 10), entry(2, 2, 10)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_is_committed_survives_a_kill_and_never_passes_the_log() {
-    let disk = Disk::new();
+async fn commit_index_survives_crash_within_log() {
+    let disk = TestLogDir::new();
     let mut log = disk.open();
     append(&mut log, (0..4).map(|index| entry(1, index, 10)).collect()).await;
 
-    log.save_committed(Some(id(1, 2))).await.unwrap();
-    log.save_committed(Some(id(1, 9))).await.unwrap();
+    log.save_committed(Some(log_id_at(1, 2))).await.unwrap();
+    log.save_committed(Some(log_id_at(1, 9))).await.unwrap();
 
-    assert_eq!(log.read_committed().await.unwrap(), Some(id(1, 2)));
+    assert_eq!(log.read_committed().await.unwrap(), Some(log_id_at(1, 2)));
     // The commit index is written to the file system and synced with the next entry.
     append(&mut log, vec![entry(1, 4, 10)]).await;
     assert_eq!(
-        disk.image().open().read_committed().await.unwrap(),
-        Some(id(1, 2))
+        disk.crash_image().open().read_committed().await.unwrap(),
+        Some(log_id_at(1, 2))
     );
-    assert!(log.truncate_after(Some(id(1, 1))).await.is_err());
+    assert!(log.truncate_after(Some(log_id_at(1, 1))).await.is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_backlog_is_read_in_pieces_and_one_large_entry_whole() {
-    let disk = Disk::new();
+async fn reads_are_bounded_except_one_large_entry() {
+    let disk = TestLogDir::new();
     let mut log = disk.open();
     append(
         &mut log,
@@ -400,24 +407,24 @@ async fn a_backlog_is_read_in_pieces_and_one_large_entry_whole() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_purged_stays_away_and_its_files_go() {
-    let disk = Disk::new();
+async fn purge_persists_and_deletes_files() {
+    let disk = TestLogDir::new();
     let mut log = disk.open();
     for index in 0..40 {
         append(&mut log, vec![entry(1, index, 10_000)]).await;
     }
-    let (files, bytes) = (disk.files().len(), log.bytes());
+    let (files, bytes) = (disk.files().len(), log.size_bytes());
 
-    log.purge(id(1, 29)).await.unwrap();
+    log.purge(log_id_at(1, 29)).await.unwrap();
     append(&mut log, vec![entry(1, 40, 10)]).await;
     drop(log);
 
     assert!(disk.files().len() < files);
     let mut found = disk.open();
-    assert!(found.bytes() < bytes);
-    assert_eq!(all(&mut found).await.len(), 11);
+    assert!(found.size_bytes() < bytes);
+    assert_eq!(read_all_entries(&mut found).await.len(), 11);
     assert_eq!(
         found.get_log_state().await.unwrap().last_purged_log_id,
-        Some(id(1, 29))
+        Some(log_id_at(1, 29))
     );
 }

@@ -25,7 +25,7 @@ pub(crate) enum MemberError {
         "already belongs to cluster {}, which consists of {}; use a node that is not in a cluster, or restart this \
          one with an empty directory if you no longer need that cluster",
         .cluster.as_deref().unwrap_or("(no id yet)"),
-        names(.members)
+        format_node_list(.members)
     )]
     AlreadyInCluster {
         cluster: Option<String>,
@@ -33,7 +33,7 @@ pub(crate) enum MemberError {
     },
     #[error(
         "is currently joining a new cluster that consists of {}; try again in {} s",
-        names(.members),
+        format_node_list(.members),
         .retry_after.as_secs()
     )]
     JoiningAnotherCluster {
@@ -55,7 +55,7 @@ pub(crate) enum MemberError {
     Directory(#[from] StartError),
 }
 
-fn names(nodes: &[NodeId]) -> String {
+fn format_node_list(nodes: &[NodeId]) -> String {
     let names: Vec<String> = nodes.iter().map(|node| format!("node {node}")).collect();
     names.join(", ")
 }

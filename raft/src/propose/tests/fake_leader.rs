@@ -3,19 +3,19 @@
 use super::*;
 
 /// A copy of a batch, as a leader receives it.
-pub(super) struct Copy {
+pub(super) struct ReceivedBatch {
     pub(super) number: BatchNumber,
     pub(super) batch: Batch,
-    pub(super) pinned: Option<u64>,
+    pub(super) required_term: Option<u64>,
     pub(super) can_wait: bool,
 }
 
 /// A leader to which the batcher has opened a link.
 pub(super) struct FakeLeader {
-    pub(super) seen: LeaderSeen,
-    pub(super) copies: mpsc::UnboundedReceiver<Copy>,
-    pub(super) reply: ReplyTo,
-    pub(super) lost: LostTo,
+    pub(super) seen: KnownLeader,
+    pub(super) copies: mpsc::UnboundedReceiver<ReceivedBatch>,
+    pub(super) reply: ReplySender,
+    pub(super) lost: LinkClosedSender,
 }
 
 pub(super) struct FakeTransport {
@@ -24,11 +24,11 @@ pub(super) struct FakeTransport {
 }
 
 pub(super) struct FakeLink {
-    pub(super) copies: mpsc::UnboundedSender<Copy>,
+    pub(super) copies: mpsc::UnboundedSender<ReceivedBatch>,
 }
 
-impl Transport for FakeTransport {
-    fn open(&self, leader: &LeaderSeen, reply: ReplyTo, lost: LostTo) -> Box<dyn Link> {
+impl BatchTransport for FakeTransport {
+    fn open(&self, leader: &KnownLeader, reply: ReplySender, lost: LinkClosedSender) -> Box<dyn LeaderLink> {
         let (sender, copies) = mpsc::unbounded_channel();
         let seen = leader.clone();
         self.opened
@@ -42,20 +42,20 @@ impl Transport for FakeTransport {
         Box::new(FakeLink { copies: sender })
     }
 
-    fn superseded(&self) {
+    fn mark_superseded(&self) {
         self.superseded.store(true, Ordering::Release);
     }
 }
 
-impl Link for FakeLink {
-    fn send(&mut self, copy: BatchCopy) -> bool {
+impl LeaderLink for FakeLink {
+    fn send(&mut self, copy: OutgoingBatch) -> bool {
         let batch = codec::decode_batch(copy.batch).unwrap();
         assert_eq!(batch.weight(), copy.weight);
         self.copies
-            .send(Copy {
+            .send(ReceivedBatch {
                 number: copy.number,
                 batch,
-                pinned: copy.pinned,
+                required_term: copy.required_term,
                 can_wait: copy.can_wait,
             })
             .is_ok()
@@ -63,12 +63,12 @@ impl Link for FakeLink {
 }
 
 impl FakeLeader {
-    pub(super) async fn copy(&mut self) -> Copy {
+    pub(super) async fn recv_batch(&mut self) -> ReceivedBatch {
         self.copies.recv().await.unwrap()
     }
 
-    pub(super) fn reply(&self, number: BatchNumber, outcome: Outcome) {
-        let reply = Reply {
+    pub(super) fn reply(&self, number: BatchNumber, outcome: BatchOutcome) {
+        let reply = BatchReply {
             session: self.reply.session,
             number,
             outcome,
@@ -76,26 +76,26 @@ impl FakeLeader {
         self.reply.sender.send(reply).unwrap();
     }
 
-    pub(super) fn answer(&self, copy: &Copy, index: u64) {
-        let answers = BatchResponses {
+    pub(super) fn reply_applied(&self, copy: &ReceivedBatch, index: u64) {
+        let responses = BatchResponses {
             index: LogIndex(index),
             responses: copy.batch.commands.iter().map(|_| Response::Done).collect(),
         };
-        self.reply(copy.number, Outcome::Answered { answers, term: 1 });
+        self.reply(copy.number, BatchOutcome::Applied { responses, term: 1 });
     }
 
-    pub(super) fn refuse(&self, copy: &Copy) {
-        let why = "not the leader".to_owned();
-        self.reply(copy.number, Outcome::Refused { leader: None, why });
+    pub(super) fn reject(&self, copy: &ReceivedBatch) {
+        let reason = "not the leader".to_owned();
+        self.reply(copy.number, BatchOutcome::Rejected { leader: None, reason });
     }
 
-    pub(super) fn break_off(&self, left: Vec<BatchNumber>) {
+    pub(super) fn disconnect(&self, in_flight: Vec<BatchNumber>) {
         self.lost
             .sender
-            .send(Lost {
+            .send(LinkClosed {
                 session: self.lost.session,
-                left,
-                why: "the line is dead".to_owned(),
+                in_flight,
+                reason: "the line is dead".to_owned(),
             })
             .unwrap();
     }

@@ -3,15 +3,15 @@
 use super::*;
 
 #[tokio::test]
-async fn after_a_change_of_leader_the_same_number_goes_to_the_new_one() {
-    let mut world = World::new();
-    let mut old = world.elect(2, 1).await;
-    let proposed = world.propose(LONG);
-    let first = old.copy().await;
+async fn new_leader_receives_same_batch_number() {
+    let mut fixture = TestBatcher::new();
+    let mut old = fixture.elect_leader(2, 1).await;
+    let proposed = fixture.propose(LONG);
+    let first = old.recv_batch().await;
 
-    let mut new = world.elect(3, 2).await;
-    let second = new.copy().await;
-    new.answer(&second, 5);
+    let mut new = fixture.elect_leader(3, 2).await;
+    let second = new.recv_batch().await;
+    new.reply_applied(&second, 5);
 
     assert_eq!(second.number, first.number);
     assert_eq!(second.batch, first.batch);
@@ -19,143 +19,143 @@ async fn after_a_change_of_leader_the_same_number_goes_to_the_new_one() {
 }
 
 #[tokio::test]
-async fn an_unknown_outcome_is_asked_for_again_under_the_same_number() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let proposed = world.propose(LONG);
-    let first = leader.copy().await;
+async fn unknown_outcome_resends_same_batch_number() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let proposed = fixture.propose(LONG);
+    let first = leader.recv_batch().await;
 
-    let why = "discarded".to_owned();
-    leader.reply(first.number, Outcome::Unknown { why });
-    let second = leader.copy().await;
-    leader.answer(&second, 5);
+    let reason = "discarded".to_owned();
+    leader.reply(first.number, BatchOutcome::Unknown { reason });
+    let second = leader.recv_batch().await;
+    leader.reply_applied(&second, 5);
 
     assert_eq!(second.number, first.number);
     assert!(proposed.await.unwrap().is_ok());
 }
 
 #[tokio::test]
-async fn a_command_is_not_accepted_where_every_copy_was_refused() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let proposed = world.propose(SHORT);
+async fn not_accepted_if_every_send_was_rejected() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let proposed = fixture.propose(SHORT);
 
-    let refusing = tokio::spawn(async move {
+    let rejecting = tokio::spawn(async move {
         while let Some(copy) = leader.copies.recv().await {
-            leader.refuse(&copy);
+            leader.reject(&copy);
         }
     });
 
     let error = proposed.await.unwrap().unwrap_err();
-    assert!(error.is_certain(), "{error}");
-    refusing.abort();
+    assert!(error.is_definitely_rejected(), "{error}");
+    rejecting.abort();
 }
 
 #[tokio::test]
-async fn what_is_refused_again_and_again_is_sent_ever_more_seldom_until_another_leads() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let proposed = world.propose(MEDIUM);
+async fn rejections_back_off_until_leader_changes() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let proposed = fixture.propose(MEDIUM);
 
-    let refusing = tokio::spawn(async move {
-        let mut refused = 0;
+    let rejecting = tokio::spawn(async move {
+        let mut rejected = 0;
         while let Some(copy) = leader.copies.recv().await {
-            leader.refuse(&copy);
-            refused += 1;
+            leader.reject(&copy);
+            rejected += 1;
         }
-        refused
+        rejected
     });
 
-    assert!(proposed.await.unwrap().unwrap_err().is_certain());
-    let another = world.propose(LONG);
-    let mut next = world.elect(3, 2).await;
-    let copy = next.copy().await;
-    next.answer(&copy, 9);
+    assert!(proposed.await.unwrap().unwrap_err().is_definitely_rejected());
+    let another = fixture.propose(LONG);
+    let mut next = fixture.elect_leader(3, 2).await;
+    let copy = next.recv_batch().await;
+    next.reply_applied(&copy, 9);
     assert!(another.await.unwrap().is_ok());
-    let refused = refusing.await.unwrap();
-    assert!((4..=12).contains(&refused), "{refused} copies in two seconds");
+    let rejected = rejecting.await.unwrap();
+    assert!((4..=12).contains(&rejected), "{rejected} copies in two seconds");
 }
 
 #[tokio::test]
-async fn a_command_is_unknown_while_one_copy_has_no_outcome() {
-    let mut world = World::new();
-    let mut old = world.elect(2, 1).await;
-    let proposed = world.propose(SHORT);
-    old.copy().await;
+async fn outcome_unknown_if_any_send_lacks_reply() {
+    let mut fixture = TestBatcher::new();
+    let mut old = fixture.elect_leader(2, 1).await;
+    let proposed = fixture.propose(SHORT);
+    old.recv_batch().await;
 
-    let mut new = world.elect(3, 2).await;
-    let refusing = tokio::spawn(async move {
+    let mut new = fixture.elect_leader(3, 2).await;
+    let rejecting = tokio::spawn(async move {
         while let Some(copy) = new.copies.recv().await {
-            new.refuse(&copy);
+            new.reject(&copy);
         }
     });
 
     let error = proposed.await.unwrap().unwrap_err();
-    assert!(!error.is_certain(), "{error}");
-    refusing.abort();
+    assert!(!error.is_definitely_rejected(), "{error}");
+    rejecting.abort();
 }
 
 #[tokio::test]
-async fn a_copy_that_never_left_the_node_is_no_doubt() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let proposed = world.propose(SHORT);
-    leader.copy().await;
-    world.leader.send_replace(None);
+async fn unsent_batch_is_definitely_not_accepted() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let proposed = fixture.propose(SHORT);
+    leader.recv_batch().await;
+    fixture.leader.send_replace(None);
 
-    leader.break_off(Vec::new());
+    leader.disconnect(Vec::new());
 
-    assert!(proposed.await.unwrap().unwrap_err().is_certain());
+    assert!(proposed.await.unwrap().unwrap_err().is_definitely_rejected());
 }
 
 #[tokio::test]
-async fn a_copy_that_left_on_a_broken_line_is_unknown() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let proposed = world.propose(SHORT);
-    let copy = leader.copy().await;
-    world.leader.send_replace(None);
+async fn outcome_unknown_if_link_breaks_after_send() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let proposed = fixture.propose(SHORT);
+    let copy = leader.recv_batch().await;
+    fixture.leader.send_replace(None);
 
-    leader.break_off(vec![copy.number]);
+    leader.disconnect(vec![copy.number]);
 
-    assert!(!proposed.await.unwrap().unwrap_err().is_certain());
+    assert!(!proposed.await.unwrap().unwrap_err().is_definitely_rejected());
 }
 
 #[tokio::test]
-async fn without_a_leader_a_command_is_certainly_not_accepted() {
-    let world = World::new();
+async fn command_is_not_accepted_without_leader() {
+    let fixture = TestBatcher::new();
 
-    let error = world.propose(SHORT).await.unwrap().unwrap_err();
+    let error = fixture.propose(SHORT).await.unwrap().unwrap_err();
 
-    assert!(error.is_certain(), "{error}");
+    assert!(error.is_definitely_rejected(), "{error}");
 }
 
 #[tokio::test]
-async fn a_retired_batch_is_given_up_at_once_and_the_node_learns_that_it_is_superseded() {
-    let mut world = World::new();
-    let mut leader = world.elect(2, 1).await;
-    let proposed = world.propose(LONG);
-    let copy = leader.copy().await;
+async fn retired_batch_marks_node_superseded() {
+    let mut fixture = TestBatcher::new();
+    let mut leader = fixture.elect_leader(2, 1).await;
+    let proposed = fixture.propose(LONG);
+    let copy = leader.recv_batch().await;
 
-    leader.reply(copy.number, Outcome::Retired);
+    leader.reply(copy.number, BatchOutcome::Retired);
 
-    assert!(proposed.await.unwrap().unwrap_err().is_certain());
-    assert!(world.superseded.load(Ordering::Acquire));
+    assert!(proposed.await.unwrap().unwrap_err().is_definitely_rejected());
+    assert!(fixture.superseded.load(Ordering::Acquire));
 }
 
 #[tokio::test]
-async fn a_leaders_own_decision_is_never_sent_to_another_leader_nor_twice() {
-    let mut world = World::new();
-    let mut own = world.elect(1, 4).await;
-    let proposed = world.propose_pinned(LONG, Some(4));
-    let copy = own.copy().await;
-    assert_eq!(copy.pinned, Some(4));
+async fn term_bound_command_is_never_resent() {
+    let mut fixture = TestBatcher::new();
+    let mut own = fixture.elect_leader(1, 4).await;
+    let proposed = fixture.propose_in_term(LONG, Some(4));
+    let copy = own.recv_batch().await;
+    assert_eq!(copy.required_term, Some(4));
 
-    own.refuse(&copy);
+    own.reject(&copy);
 
-    assert!(proposed.await.unwrap().unwrap_err().is_certain());
-    let mut other = world.elect(3, 5).await;
-    let elsewhere = world.propose_pinned(LONG, Some(4));
-    assert!(elsewhere.await.unwrap().unwrap_err().is_certain());
+    assert!(proposed.await.unwrap().unwrap_err().is_definitely_rejected());
+    let mut other = fixture.elect_leader(3, 5).await;
+    let elsewhere = fixture.propose_in_term(LONG, Some(4));
+    assert!(elsewhere.await.unwrap().unwrap_err().is_definitely_rejected());
     assert!(other.copies.try_recv().is_err());
 }

@@ -13,43 +13,43 @@ use tokio::sync::mpsc;
 use tonic::Status;
 
 use crate::disk;
-use crate::error::{in_full, io_error};
+use crate::error::{format_error_chain, io_error};
 use crate::log::seal;
-use crate::snapshot::transfer::{PIECE_BYTES, WINDOW};
-use crate::snapshot::{is_immutable, on_a_blocking_thread};
+use crate::snapshot::transfer::{CHUNK_BYTES, CHUNKS_IN_FLIGHT};
+use crate::snapshot::{is_immutable, run_blocking_io};
 use crate::wire::proto;
 use crate::wire::proto::snapshot_part::Part;
 use crate::wire::proto::snapshot_wish::Wish;
 
 /// The number of corrupt chunks per file to tolerate before the transfer is aborted. The sender then starts a new one.
-const DAMAGED_MAX: u32 = 5;
+const CORRUPT_CHUNKS_MAX: u32 = 5;
 
 /// Space that must remain after a transfer, so that the node can open the new state and append to its log.
 const HEADROOM_BYTES: u64 = 16 * 1024 * 1024;
 
 /// The channel for requests to the sender.
-pub(crate) type Wishes = mpsc::Sender<Result<proto::SnapshotWish, Status>>;
+pub(crate) type ChunkRequestSender = mpsc::Sender<Result<proto::SnapshotWish, Status>>;
 
 /// A download in progress.
-pub(super) struct Fetching<'a, S> {
+pub(super) struct SnapshotDownload<'a, S> {
     pub(super) dir: PathBuf,
     pub(super) parts: S,
-    pub(super) wishes: &'a Wishes,
+    pub(super) requests: &'a ChunkRequestSender,
 }
 
-impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetching<'_, S> {
+impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> SnapshotDownload<'_, S> {
     /// Downloads these files into the directory and removes all others.
     pub(super) async fn fetch(&mut self, files: &[proto::SnapshotFile]) -> Result<(), Status> {
         let names: BTreeSet<String> = files.iter().map(|file| file.name.clone()).collect();
-        if let Some(name) = names.iter().find(|name| !is_plain(name)) {
+        if let Some(name) = names.iter().find(|name| !is_safe_file_name(name)) {
             return Err(Status::invalid_argument(format!(
                 "`{name}` is not a valid snapshot file name"
             )));
         }
         let dir = self.dir.clone();
         let offered = files.to_vec();
-        let missing = blocking(move || {
-            tidy(&dir, &names).map_err(|error| failed(&dir, error))?;
+        let missing = run_blocking(move || {
+            prepare_download_dir(&dir, &names).map_err(|error| download_error(&dir, error))?;
             Ok(offered
                 .iter()
                 .map(|file| missing_bytes(&dir, file))
@@ -73,10 +73,10 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
     /// its space.
     async fn check_space(&self, needed_bytes: u64) -> Result<(), Status> {
         let dir = self.dir.clone();
-        let too_little = blocking(move || {
+        let too_little = run_blocking(move || {
             let too_little = disk::free_bytes(&dir).filter(|free| *free < needed_bytes);
             if too_little.is_some() {
-                fs::remove_dir_all(&dir).map_err(|error| failed(&dir, error))?;
+                fs::remove_dir_all(&dir).map_err(|error| download_error(&dir, error))?;
             }
             Ok(too_little)
         });
@@ -94,115 +94,127 @@ impl<S: Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send> Fetch
         let bytes = file.bytes;
         let opened = {
             let path = path.clone();
-            blocking(move || open(&path, bytes).map_err(|error| failed(&path, error))).await?
+            run_blocking(move || {
+                open_partial_file(&path, bytes).map_err(|error| download_error(&path, error))
+            })
+            .await?
         };
-        let (target, held) = (Arc::new(opened.file), opened.held);
-        let mut asked = 0;
-        if held > 0 {
-            let length = held;
-            self.wish(Wish::Sum(proto::SnapshotBeginning { file: number, length }))
+        let (target, existing_bytes) = (Arc::new(opened.file), opened.existing_bytes);
+        let mut requested = 0;
+        if existing_bytes > 0 {
+            let length = existing_bytes;
+            self.send_request(Wish::Sum(proto::SnapshotBeginning { file: number, length }))
                 .await?;
-            let Part::Sum(theirs) = next(&mut self.parts).await? else {
+            let Part::Sum(remote_checksum) = next_part(&mut self.parts).await? else {
                 return Err(Status::invalid_argument("expected a checksum"));
             };
-            if theirs == opened.sum {
-                asked = held;
-                self.wish(Wish::Kept(held)).await?;
+            if remote_checksum == opened.sum {
+                requested = existing_bytes;
+                self.send_request(Wish::Kept(existing_bytes)).await?;
             }
         }
-        let mut under_way = VecDeque::new();
+        let mut in_flight = VecDeque::new();
         let mut damaged = 0;
-        while asked < bytes || !under_way.is_empty() {
-            while asked < bytes && under_way.len() < WINDOW {
-                let length = u32::try_from(bytes - asked).unwrap_or(u32::MAX).min(PIECE_BYTES);
+        while requested < bytes || !in_flight.is_empty() {
+            while requested < bytes && in_flight.len() < CHUNKS_IN_FLIGHT {
+                let length = u32::try_from(bytes - requested)
+                    .unwrap_or(u32::MAX)
+                    .min(CHUNK_BYTES);
                 let range = proto::SnapshotRange {
                     file: number,
-                    offset: asked,
+                    offset: requested,
                     length,
                 };
-                self.wish(Wish::Piece(range)).await?;
-                under_way.push_back(range);
-                asked += u64::from(length);
+                self.send_request(Wish::Piece(range)).await?;
+                in_flight.push_back(range);
+                requested += u64::from(length);
             }
-            let Some(range) = under_way.pop_front() else { break };
-            let Part::Piece(piece) = next(&mut self.parts).await? else {
+            let Some(range) = in_flight.pop_front() else { break };
+            let Part::Piece(chunk) = next_part(&mut self.parts).await? else {
                 return Err(Status::invalid_argument("expected a chunk"));
             };
             let (target, path) = (Arc::clone(&target), path.clone());
-            let whole = blocking(move || {
-                let whole =
-                    piece.data.len() == range.length as usize && crc32c::crc32c(&piece.data) == piece.sum;
-                if whole {
+            let intact = run_blocking(move || {
+                let intact =
+                    chunk.data.len() == range.length as usize && crc32c::crc32c(&chunk.data) == chunk.sum;
+                if intact {
                     target
-                        .write_all_at(&piece.data, range.offset)
-                        .map_err(|error| failed(&path, error))?;
+                        .write_all_at(&chunk.data, range.offset)
+                        .map_err(|error| download_error(&path, error))?;
                 }
-                Ok(whole)
+                Ok(intact)
             });
-            if !whole.await? {
+            if !intact.await? {
                 damaged += 1;
                 tracing::warn!(
                     file = file.name,
                     offset = range.offset,
                     "received a corrupt snapshot chunk"
                 );
-                if damaged > DAMAGED_MAX {
+                if damaged > CORRUPT_CHUNKS_MAX {
                     return Err(Status::data_loss(
                         "received too many corrupt chunks of the snapshot",
                     ));
                 }
-                self.wish(Wish::Piece(range)).await?;
-                under_way.push_back(range);
+                self.send_request(Wish::Piece(range)).await?;
+                in_flight.push_back(range);
             }
         }
-        blocking(move || {
-            let kept = target.set_len(bytes).and_then(|()| target.sync_all());
-            kept.map_err(|error| failed(&path, error))
+        run_blocking(move || {
+            let synced = target.set_len(bytes).and_then(|()| target.sync_all());
+            synced.map_err(|error| download_error(&path, error))
         })
         .await
     }
 
-    async fn wish(&self, what: Wish) -> Result<(), Status> {
-        let gone = |_| Status::unavailable("the node that sends the snapshot disconnected");
-        self.wishes.send(Ok(wish(what))).await.map_err(gone)
+    async fn send_request(&self, request: Wish) -> Result<(), Status> {
+        let disconnected = |_| Status::unavailable("the node that sends the snapshot disconnected");
+        self.requests
+            .send(Ok(request_message(request)))
+            .await
+            .map_err(disconnected)
     }
 }
 
-pub(super) fn wish(wish: Wish) -> proto::SnapshotWish {
-    proto::SnapshotWish { wish: Some(wish) }
+pub(super) fn request_message(request: Wish) -> proto::SnapshotWish {
+    proto::SnapshotWish { wish: Some(request) }
 }
 
-pub(super) async fn next(
+pub(super) async fn next_part(
     parts: &mut (impl Stream<Item = Result<proto::SnapshotPart, Status>> + Unpin + Send),
 ) -> Result<Part, Status> {
-    let gone = || Status::unavailable("the node that sends the snapshot disconnected");
-    let part = parts.next().await.ok_or_else(gone)??;
+    let disconnected = || Status::unavailable("the node that sends the snapshot disconnected");
+    let part = parts.next().await.ok_or_else(disconnected)??;
     part.part
         .ok_or_else(|| Status::invalid_argument("received an empty message during the snapshot transfer"))
 }
 
 /// An open file, with the length and checksum of the data that an earlier transfer left in it.
-struct Opened {
+struct PartialFile {
     file: File,
-    held: u64,
+    existing_bytes: u64,
     sum: u32,
 }
 
-fn open(path: &Path, bytes: u64) -> io::Result<Opened> {
+fn open_partial_file(path: &Path, bytes: u64) -> io::Result<PartialFile> {
     let file = OpenOptions::new()
         .read(true)
         .write(true)
         .create(true)
         .truncate(false)
         .open(path)?;
-    let held = file.metadata()?.len().min(bytes);
+    let existing_bytes = file.metadata()?.len().min(bytes);
     // If the file was truncated after its length was read, the checksum does not match and it is fetched again.
-    let sum = seal::sum_up(&file, held)?.unwrap_or(0);
-    Ok(Opened { file, held, sum })
+    let sum = seal::checksum_prefix(&file, existing_bytes)?.unwrap_or(0);
+    Ok(PartialFile {
+        file,
+        existing_bytes,
+        sum,
+    })
 }
 
 /// Creates the directory if necessary, and removes all files that are not in `names`.
-fn tidy(dir: &Path, names: &BTreeSet<String>) -> io::Result<()> {
+fn prepare_download_dir(dir: &Path, names: &BTreeSet<String>) -> io::Result<()> {
     fs::create_dir_all(dir)?;
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
@@ -216,25 +228,25 @@ fn tidy(dir: &Path, names: &BTreeSet<String>) -> io::Result<()> {
 /// Returns how many bytes of `file` are still missing from `dir`. An earlier transfer may have left part of the file
 /// there.
 fn missing_bytes(dir: &Path, file: &proto::SnapshotFile) -> u64 {
-    let held = fs::metadata(dir.join(&file.name)).map_or(0, |held| held.len());
-    file.bytes.saturating_sub(held)
+    let existing_bytes = fs::metadata(dir.join(&file.name)).map_or(0, |existing_bytes| existing_bytes.len());
+    file.bytes.saturating_sub(existing_bytes)
 }
 
 /// Whether `name` is a plain file name that cannot escape the directory.
-fn is_plain(name: &str) -> bool {
+fn is_safe_file_name(name: &str) -> bool {
     let plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.');
     name.bytes().all(plain) && name.bytes().any(|byte| byte != b'.')
 }
 
-fn failed(path: &Path, error: io::Error) -> StoreError {
+fn download_error(path: &Path, error: io::Error) -> StoreError {
     io_error(format!("fetch a snapshot to {}", path.display()), error)
 }
 
-pub(super) async fn blocking<T: Send + 'static>(
+pub(super) async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> Result<T, Status> {
-    let done = on_a_blocking_thread(work).await;
-    done.map_err(|error| Status::internal(in_full(&error)))
+    let done = run_blocking_io(work).await;
+    done.map_err(|error| Status::internal(format_error_chain(&error)))
 }
 
 #[cfg(test)]

@@ -17,44 +17,44 @@ use pushrail_rocks::RocksProperties;
 
 use super::*;
 use crate::config::ScrubPolicy;
-use crate::error::Cause;
+use crate::error::FailureCause;
 use crate::hints::HintSender;
 use crate::log::flush::FlushHook;
-use crate::log::origin::Origin;
-use crate::log::seal::Seals;
+use crate::log::origin::LogOrigin;
+use crate::log::seal::ChecksumFile;
 use crate::log::store::{LogOptions, LogStore};
 use crate::log::watermark::Watermark;
-use crate::types::{LeaderId, LogEntry, Payload};
+use crate::types::{EntryBytes, LeaderId, LogEntry};
 
 /// Builds the real stores in a temporary directory, with an optional hook to slow down flushes.
-struct Real {
+struct DiskStoreBuilder {
     after_flush: Option<FlushHook>,
 }
 
-impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for Real {
+impl StoreBuilder<TypeConfig, LogStore, StateMachine, tempfile::TempDir> for DiskStoreBuilder {
     async fn build(&self) -> Result<(tempfile::TempDir, LogStore, StateMachine), StorageError<TypeConfig>> {
         let root = tempfile::tempdir().unwrap();
         let watermark = root.path().join("watermark");
         let log = root.path().join("log");
         fs::create_dir(&log).unwrap();
-        let (origin, seals) = (Origin::fixed(1), root.path().join("seals"));
+        let (origin, seals) = (LogOrigin::never_restarted(1), root.path().join("seals"));
         Watermark::create(&watermark, &origin).unwrap();
-        Seals::create(&seals, &origin).unwrap();
+        ChecksumFile::create(&seals, &origin).unwrap();
         let mut options = LogOptions::new(origin, log, watermark, seals);
         options.after_flush = self.after_flush.clone();
         let log = LogStore::open(options).unwrap();
-        let (machine, _) = machine(root.path());
+        let (machine, _) = open_machine(root.path());
         Ok((root, log, machine))
     }
 }
 
-fn machine(root: &Path) -> (StateMachine, State) {
+fn open_machine(root: &Path) -> (StateMachine, StateHandle) {
     let options = StateOptions {
         dir: root.join("state"),
-        standing: if root.join("state").exists() {
-            Standing::Made
+        mode: if root.join("state").exists() {
+            OpenMode::Existing
         } else {
-            Standing::Fresh
+            OpenMode::Create
         },
         snapshots: root.join("snapshots"),
         rocks: RocksOptions::default(),
@@ -66,7 +66,7 @@ fn machine(root: &Path) -> (StateMachine, State) {
     StateMachine::open(options, HintSender::default()).unwrap()
 }
 
-fn entry(index: u64, payload: Payload) -> LogEntry {
+fn entry(index: u64, payload: EntryBytes) -> LogEntry {
     LogEntry {
         log_id: LogId {
             leader_id: LeaderId { term: 1, node_id: 1 },
@@ -77,7 +77,7 @@ fn entry(index: u64, payload: Payload) -> LogEntry {
 }
 
 /// Returns an entry that sets the cluster ID.
-fn naming(index: u64, cluster: u128) -> LogEntry {
+fn cluster_id_entry(index: u64, cluster: u128) -> LogEntry {
     let batch = Batch {
         node: NodeId(1),
         boot: BootId(1),
@@ -90,7 +90,7 @@ fn naming(index: u64, cluster: u128) -> LogEntry {
         })],
     };
     let payload = encode_entry_payload(Timestamp(1_000_000 * index), &[encode_batch(&batch)]);
-    entry(index, Payload(payload))
+    entry(index, EntryBytes(payload))
 }
 
 async fn apply(machine: &mut StateMachine, entries: impl IntoIterator<Item = LogEntry>) -> io::Result<()> {
@@ -98,23 +98,25 @@ async fn apply(machine: &mut StateMachine, entries: impl IntoIterator<Item = Log
     machine.apply(stream::iter(entries)).await
 }
 
-fn clock(state: &State) -> Timestamp {
+fn read_state_time(state: &StateHandle) -> Timestamp {
     pushrail_machine::query::clock(&state.view().unwrap()).unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_stores_pass_the_conformance_suite() {
-    Suite::test_all(Real { after_flush: None }).await.unwrap();
+async fn stores_pass_conformance_suite() {
+    Suite::test_all(DiskStoreBuilder { after_flush: None })
+        .await
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn the_stores_pass_the_conformance_suite_while_flushes_are_slow() {
+async fn conformance_suite_passes_with_slow_flushes() {
     let slow: FlushHook = std::sync::Arc::new(|| {
         std::thread::sleep(Duration::from_millis(3));
         Ok(())
     });
 
-    Suite::test_all(Real {
+    Suite::test_all(DiskStoreBuilder {
         after_flush: Some(slow),
     })
     .await
@@ -122,45 +124,48 @@ async fn the_stores_pass_the_conformance_suite_while_flushes_are_slow() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn what_was_applied_is_seen_by_views_with_its_index() {
+async fn views_show_applied_entries_and_index() {
     let root = tempfile::tempdir().unwrap();
-    let (mut machine, state) = machine(root.path());
+    let (mut machine, state) = open_machine(root.path());
     let before = state.view().unwrap();
-    let mut progress = state.progress();
+    let mut progress = state.watch_progress();
 
-    apply(&mut machine, (1..=3).map(|index| naming(index, 9)))
+    apply(&mut machine, (1..=3).map(|index| cluster_id_entry(index, 9)))
         .await
         .unwrap();
 
     let after = state.view().unwrap();
     assert_eq!((before.applied(), after.applied()), (LogIndex(0), LogIndex(3)));
-    assert_eq!((clock(&state), after.token().term), (Timestamp(3_000_000), 1));
+    assert_eq!(
+        (read_state_time(&state), after.token().term),
+        (Timestamp(3_000_000), 1)
+    );
     assert!(progress.has_changed().unwrap());
     assert_eq!(progress.borrow_and_update().applied.map(|id| id.index), Some(3));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_unknown_entry_stops_the_node_and_leaves_nothing_behind() {
+async fn unknown_entry_is_fatal_and_writes_nothing() {
     let root = tempfile::tempdir().unwrap();
-    let (mut machine, state) = machine(root.path());
-    apply(&mut machine, [naming(1, 9)]).await.unwrap();
+    let (mut machine, state) = open_machine(root.path());
+    apply(&mut machine, [cluster_id_entry(1, 9)]).await.unwrap();
 
-    let unknown = entry(3, Payload(Bytes::from_static(b"not an entry at all")));
-    let refused = apply(&mut machine, [naming(2, 9), unknown]).await;
+    let unknown = entry(3, EntryBytes(Bytes::from_static(b"not an entry at all")));
+    let rejected = apply(&mut machine, [cluster_id_entry(2, 9), unknown]).await;
 
-    assert!(refused.is_err());
+    assert!(rejected.is_err());
     assert_eq!(state.view().unwrap().applied(), LogIndex(1));
-    assert_eq!(clock(&state), Timestamp(1_000_000));
-    assert!(state.failure().borrow().is_some());
+    assert_eq!(read_state_time(&state), Timestamp(1_000_000));
+    assert!(state.watch_failure().borrow().is_some());
     // Later entries are rejected too.
-    assert!(apply(&mut machine, [naming(4, 9)]).await.is_err());
+    assert!(apply(&mut machine, [cluster_id_entry(4, 9)]).await.is_err());
 }
 
 /// Returns an entry that consists of empty batches. Each batch changes exactly one row, the one that stores its
 /// responses.
-fn touching(index: u64, rows: u64) -> LogEntry {
+fn entry_touching_rows(index: u64, rows: u64) -> LogEntry {
     let batches: Vec<Bytes> = (0..rows)
-        .map(|place| BatchNumber(index * rows + place))
+        .map(|offset| BatchNumber(index * rows + offset))
         .map(|number| {
             encode_batch(&Batch {
                 node: NodeId(1),
@@ -173,43 +178,45 @@ fn touching(index: u64, rows: u64) -> LogEntry {
         .collect();
     entry(
         index,
-        Payload(encode_entry_payload(Timestamp(1_000_000 * index), &batches)),
+        EntryBytes(encode_entry_payload(Timestamp(1_000_000 * index), &batches)),
     )
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn entries_that_change_many_rows_are_not_one_write_however_small_they_are() {
+async fn row_limit_splits_entries_across_writes() {
     let root = tempfile::tempdir().unwrap();
-    let (mut machine, state) = machine(root.path());
-    let entries: Vec<_> = (1..=10).map(|index| touching(index, 4096)).collect();
+    let (mut machine, state) = open_machine(root.path());
+    let entries: Vec<_> = (1..=10).map(|index| entry_touching_rows(index, 4096)).collect();
     assert!(entries.iter().map(payload_bytes).sum::<usize>() < GROUP_BYTES);
 
     // The invalid entry stops the node, so the applied index shows where the earlier writes ended.
-    let unknown = entry(11, Payload(Bytes::from_static(b"not an entry at all")));
-    let refused = apply(&mut machine, entries.into_iter().chain([unknown])).await;
+    let unknown = entry(11, EntryBytes(Bytes::from_static(b"not an entry at all")));
+    let rejected = apply(&mut machine, entries.into_iter().chain([unknown])).await;
 
-    assert!(refused.is_err());
+    assert!(rejected.is_err());
     let applied = state.view().unwrap().applied();
     assert!(LogIndex(6) <= applied && applied <= LogIndex(8), "{applied:?}");
-    assert_eq!(clock(&state), Timestamp(1_000_000 * applied.0));
+    assert_eq!(read_state_time(&state), Timestamp(1_000_000 * applied.0));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_entry_is_applied_twice() {
     let root = tempfile::tempdir().unwrap();
-    let (mut machine, state) = machine(root.path());
-    apply(&mut machine, [naming(1, 9), naming(2, 9)]).await.unwrap();
+    let (mut machine, state) = open_machine(root.path());
+    apply(&mut machine, [cluster_id_entry(1, 9), cluster_id_entry(2, 9)])
+        .await
+        .unwrap();
 
-    assert!(apply(&mut machine, [naming(2, 9)]).await.is_err());
+    assert!(apply(&mut machine, [cluster_id_entry(2, 9)]).await.is_err());
     assert_eq!(state.view().unwrap().applied(), LogIndex(2));
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_state_is_brought_to_disk_once_enough_was_applied() {
+async fn state_flushes_after_apply_threshold() {
     let root = tempfile::tempdir().unwrap();
     let options = StateOptions {
         dir: root.path().join("state"),
-        standing: Standing::Fresh,
+        mode: OpenMode::Create,
         snapshots: root.path().join("snapshots"),
         rocks: RocksOptions::default(),
         flush: FlushPolicy {
@@ -223,7 +230,7 @@ async fn the_state_is_brought_to_disk_once_enough_was_applied() {
     let (mut machine, state) = StateMachine::open(options, HintSender::default()).unwrap();
     assert_eq!(state.properties().unwrap().table_bytes, 0);
 
-    apply(&mut machine, [naming(1, 9)]).await.unwrap();
+    apply(&mut machine, [cluster_id_entry(1, 9)]).await.unwrap();
     // The flush runs in the background, and dropping the state machine waits for it.
     drop(machine);
 
@@ -231,46 +238,46 @@ async fn the_state_is_brought_to_disk_once_enough_was_applied() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_write_that_failed_in_the_background_stops_the_node_when_the_figures_are_sampled() {
+async fn background_write_error_stops_node() {
     let root = tempfile::tempdir().unwrap();
-    let (_machine, state) = machine(root.path());
-    let sound = state.properties().unwrap();
-    assert_eq!(*state.failure().borrow(), None);
+    let (_machine, state) = open_machine(root.path());
+    let healthy = state.properties().unwrap();
+    assert_eq!(*state.watch_failure().borrow(), None);
 
-    state.look_at(&RocksProperties {
+    state.check_background_errors(&RocksProperties {
         background_errors: 1,
-        ..sound
+        ..healthy
     });
 
-    let failure = state.failure().borrow().clone().unwrap();
-    assert_eq!(failure.cause, Cause::Disk);
-    assert!(failure.why.contains("in the background"), "{}", failure.why);
+    let failure = state.watch_failure().borrow().clone().unwrap();
+    assert_eq!(failure.cause, FailureCause::Disk);
+    assert!(failure.reason.contains("in the background"), "{}", failure.reason);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_that_had_arrived_whole_is_the_state_after_a_restart() {
+async fn restart_installs_downloaded_snapshot() {
     let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (mut source, _) = machine(from.path());
-    apply(&mut source, (1..=5).map(|index| naming(index, 9)))
+    let (mut source, _) = open_machine(from.path());
+    apply(&mut source, (1..=5).map(|index| cluster_id_entry(index, 9)))
         .await
         .unwrap();
-    let (mut target, _) = machine(to.path());
-    apply(&mut target, [naming(1, 9)]).await.unwrap();
+    let (mut target, _) = open_machine(to.path());
+    apply(&mut target, [cluster_id_entry(1, 9)]).await.unwrap();
     let (sent, arriving) = (
-        source.snapshots().checkpoint().unwrap(),
-        target.snapshots().arriving(),
+        source.snapshots().create_checkpoint().unwrap(),
+        target.snapshots().downloading_dir(),
     );
     fs::rename(sent.path(), &arriving).unwrap();
-    target.snapshots().arrive().unwrap();
+    target.snapshots().finish_download().unwrap();
     // Simulate a crash that also left a partial download and an outgoing checkpoint.
     fs::create_dir(&arriving).unwrap();
     fs::create_dir(to.path().join("snapshots/sending-0")).unwrap();
     drop(target);
 
-    let (mut again, state) = machine(to.path());
+    let (mut reopened, state) = open_machine(to.path());
 
     assert_eq!(state.view().unwrap().applied(), LogIndex(5));
-    let shown = again.get_current_snapshot().await.unwrap().unwrap().meta;
+    let shown = reopened.get_current_snapshot().await.unwrap().unwrap().meta;
     assert_eq!(shown.last_log_id.map(|id| id.index), Some(5));
     let left = fs::read_dir(to.path().join("snapshots")).unwrap();
     let left: Vec<_> = left.map(|entry| entry.unwrap().file_name()).collect();
@@ -278,10 +285,10 @@ async fn a_snapshot_that_had_arrived_whole_is_the_state_after_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_installed_snapshot_is_a_new_generation_and_old_views_stay() {
+async fn snapshot_install_keeps_old_views_valid() {
     let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (mut source, _) = machine(from.path());
-    apply(&mut source, (1..=5).map(|index| naming(index, 9)))
+    let (mut source, _) = open_machine(from.path());
+    apply(&mut source, (1..=5).map(|index| cluster_id_entry(index, 9)))
         .await
         .unwrap();
     let snapshot = source
@@ -290,17 +297,17 @@ async fn an_installed_snapshot_is_a_new_generation_and_old_views_stay() {
         .build_snapshot()
         .await
         .unwrap();
-    let (mut target, state) = machine(to.path());
-    apply(&mut target, [naming(1, 9)]).await.unwrap();
+    let (mut target, state) = open_machine(to.path());
+    apply(&mut target, [cluster_id_entry(1, 9)]).await.unwrap();
     let old = state.view().unwrap();
-    let generation = state.progress().borrow().generation;
+    let generation = state.watch_progress().borrow().generation;
 
     target
         .install_snapshot(&snapshot.meta, snapshot.snapshot.clone())
         .await
         .unwrap();
 
-    let progress = *state.progress().borrow();
+    let progress = *state.watch_progress().borrow();
     assert!(progress.generation > generation);
     assert_eq!(progress.applied, snapshot.meta.last_log_id);
     assert_eq!(
@@ -313,33 +320,33 @@ async fn an_installed_snapshot_is_a_new_generation_and_old_views_stay() {
     );
     assert!(to.path().join("state/db-1").exists());
     drop(old);
-    state.sweep();
+    state.remove_unused_generations();
     assert!(!to.path().join("state/db-1").exists());
     // Applying continues from the snapshot, also after a restart.
-    apply(&mut target, [naming(6, 9)]).await.unwrap();
+    apply(&mut target, [cluster_id_entry(6, 9)]).await.unwrap();
     drop((target, state));
-    let (_, again) = machine(to.path());
-    assert_eq!(again.view().unwrap().applied(), LogIndex(6));
-    assert_eq!(again.progress().borrow().generation, progress.generation);
+    let (_, reopened) = open_machine(to.path());
+    assert_eq!(reopened.view().unwrap().applied(), LogIndex(6));
+    assert_eq!(reopened.watch_progress().borrow().generation, progress.generation);
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_that_shows_something_else_is_not_installed() {
+async fn rejects_snapshot_with_mismatched_metadata() {
     let (from, to) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let (mut source, _) = machine(from.path());
-    apply(&mut source, [naming(1, 9)]).await.unwrap();
+    let (mut source, _) = open_machine(from.path());
+    apply(&mut source, [cluster_id_entry(1, 9)]).await.unwrap();
     let snapshot = source
         .get_snapshot_builder()
         .await
         .build_snapshot()
         .await
         .unwrap();
-    let (mut target, state) = machine(to.path());
+    let (mut target, state) = open_machine(to.path());
     let mut other = snapshot.meta.clone();
-    other.last_log_id = Some(naming(7, 9).log_id);
+    other.last_log_id = Some(cluster_id_entry(7, 9).log_id);
 
-    let refused = target.install_snapshot(&other, snapshot.snapshot).await;
+    let rejected = target.install_snapshot(&other, snapshot.snapshot).await;
 
-    assert!(refused.is_err());
+    assert!(rejected.is_err());
     assert_eq!(state.view().unwrap().applied(), LogIndex(0));
 }

@@ -13,15 +13,15 @@ const MAGIC: [u8; 8] = *b"PRERASE1";
 
 /// This node's progress with one kind of erasure.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Record {
+pub(super) struct ErasureProgress {
     /// All erasures up to this position have been removed from disk.
-    pub(super) clean: Position,
-    pub(super) pass: Option<Pass>,
+    pub(super) clean: ErasurePosition,
+    pub(super) pass: Option<ErasurePass>,
 }
 
 /// A point in the sequence of erasures.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Position {
+pub(super) struct ErasurePosition {
     /// The log index of the last erasure; zero before the first.
     pub(super) index: u64,
     /// No erasure after `index` happened before this time. The deadline for removing those erasures from disk is
@@ -31,15 +31,15 @@ pub(super) struct Position {
 
 /// A pass that has begun to remove the erasures up to `upto` from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Pass {
-    pub(super) upto: Position,
+pub(super) struct ErasurePass {
+    pub(super) upto: ErasurePosition,
     /// The log files before this offset must be purged.
     pub(super) log_offset: u64,
     /// The wall clock time at which the pass began.
-    pub(super) began_micros: u64,
+    pub(super) started_at_micros: u64,
 }
 
-impl Record {
+impl ErasureProgress {
     pub(super) fn load(path: &Path) -> Self {
         let bytes = fs::read(path).unwrap_or_default();
         let mut words = bytes
@@ -49,14 +49,14 @@ impl Record {
             .skip(1)
             .map(|word| u64::from_le_bytes(*word));
         let mut next = || words.next().unwrap_or(0);
-        let [clean, upto] = std::array::from_fn(|_| Position {
+        let [clean, up_to] = std::array::from_fn(|_| ErasurePosition {
             index: next(),
             time_micros: next(),
         });
-        let pass = (upto.index > 0).then(|| Pass {
-            upto,
+        let pass = (up_to.index > 0).then(|| ErasurePass {
+            upto: up_to,
             log_offset: next(),
-            began_micros: next(),
+            started_at_micros: next(),
         });
         let record = Self { clean, pass };
         if record.encode() == bytes {
@@ -78,7 +78,7 @@ impl Record {
                 pass.upto.index,
                 pass.upto.time_micros,
                 pass.log_offset,
-                pass.began_micros,
+                pass.started_at_micros,
             ]);
         }
         let mut bytes = MAGIC.to_vec();
@@ -99,29 +99,29 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_saved_record_keeps_its_deadline_and_a_damaged_one_is_due_at_once() {
+    fn deadline_persists_and_corrupt_record_is_due() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("record");
-        let clean = Position {
+        let clean = ErasurePosition {
             index: 7,
             time_micros: 1000,
         };
-        let is_due = |now| Record::load(&path).is_due(Timestamp(now), Duration::from_micros(200));
+        let is_due = |now| ErasureProgress::load(&path).is_due(Timestamp(now), Duration::from_micros(200));
 
-        Record { clean, pass: None }.save(&path).unwrap();
+        ErasureProgress { clean, pass: None }.save(&path).unwrap();
 
         assert!(!is_due(1099) && is_due(1100));
-        let pass = Some(Pass {
+        let pass = Some(ErasurePass {
             upto: clean,
             log_offset: 3,
-            began_micros: 4,
+            started_at_micros: 4,
         });
-        Record { clean, pass }.save(&path).unwrap();
-        assert_eq!(Record::load(&path), Record { clean, pass });
+        ErasureProgress { clean, pass }.save(&path).unwrap();
+        assert_eq!(ErasureProgress::load(&path), ErasureProgress { clean, pass });
         let mut bytes = fs::read(&path).unwrap();
         bytes[8] ^= 8;
         fs::write(&path, bytes).unwrap();
-        assert_eq!(Record::load(&path), Record::default());
+        assert_eq!(ErasureProgress::load(&path), ErasureProgress::default());
         assert!(is_due(1000));
     }
 }

@@ -53,7 +53,7 @@ fn attempts(indexes: std::ops::Range<u64>) -> Vec<CompletedAttempt> {
 }
 
 /// Returns the events and the urgency of the next proposal.
-fn next(pending: &mut Pending, now: Instant) -> Option<(Vec<u64>, Urgency)> {
+fn next(pending: &mut Pending, now: Instant) -> Option<(Vec<u64>, ProposalUrgency)> {
     let (attempts, urgency) = pending.next_proposal(now)?;
     Some((
         attempts
@@ -68,13 +68,13 @@ fn next(pending: &mut Pending, now: Instant) -> Option<(Vec<u64>, Urgency)> {
 fn attempts_are_collected_from_the_first_one_on() {
     let (mut pending, now) = (Pending::default(), Instant::now());
 
-    pending.add(attempts(0..1), Urgency::CanWait, now);
-    pending.add(attempts(1..3), Urgency::CanWait, now + COLLECT / 2);
+    pending.add(attempts(0..1), ProposalUrgency::CanWait, now);
+    pending.add(attempts(1..3), ProposalUrgency::CanWait, now + COLLECT / 2);
 
     assert_eq!(next(&mut pending, now + COLLECT / 2), None);
     assert_eq!(
         next(&mut pending, now + COLLECT),
-        Some((vec![0, 1, 2], Urgency::CanWait))
+        Some((vec![0, 1, 2], ProposalUrgency::CanWait))
     );
     assert_eq!(pending.next_due(), None);
 }
@@ -82,36 +82,36 @@ fn attempts_are_collected_from_the_first_one_on() {
 #[test]
 fn urgent_attempts_are_proposed_immediately_and_in_order() {
     let (mut pending, now) = (Pending::default(), Instant::now());
-    pending.add(attempts(0..1), Urgency::CanWait, now);
+    pending.add(attempts(0..1), ProposalUrgency::CanWait, now);
 
-    pending.add(attempts(1..2), Urgency::Now, now);
-    assert_eq!(next(&mut pending, now), Some((vec![1], Urgency::Now)));
-    pending.add(attempts(2..4), Urgency::Now, now);
+    pending.add(attempts(1..2), ProposalUrgency::Now, now);
+    assert_eq!(next(&mut pending, now), Some((vec![1], ProposalUrgency::Now)));
+    pending.add(attempts(2..4), ProposalUrgency::Now, now);
     assert_eq!(next(&mut pending, now), None);
-    pending.proposed(Urgency::Now);
+    pending.proposed(ProposalUrgency::Now);
 
-    assert_eq!(next(&mut pending, now), Some((vec![2, 3], Urgency::Now)));
+    assert_eq!(next(&mut pending, now), Some((vec![2, 3], ProposalUrgency::Now)));
 }
 
 #[test]
 fn a_hurry_ends_the_wait_here_and_at_the_leader() {
     let (mut pending, now) = (Pending::default(), Instant::now());
-    pending.add(attempts(0..1), Urgency::CanWait, now);
+    pending.add(attempts(0..1), ProposalUrgency::CanWait, now);
     assert!(next(&mut pending, now + COLLECT).is_some());
 
     pending.hurry(true);
-    assert_eq!(next(&mut pending, now), Some((vec![], Urgency::Now)));
-    pending.proposed(Urgency::Now);
-    pending.add(attempts(1..2), Urgency::CanWait, now);
+    assert_eq!(next(&mut pending, now), Some((vec![], ProposalUrgency::Now)));
+    pending.proposed(ProposalUrgency::Now);
+    pending.add(attempts(1..2), ProposalUrgency::CanWait, now);
 
-    assert_eq!(next(&mut pending, now), Some((vec![1], Urgency::Now)));
+    assert_eq!(next(&mut pending, now), Some((vec![1], ProposalUrgency::Now)));
 }
 
 #[test]
 fn full_proposals_do_not_wait_and_are_limited_in_number() {
     let (mut pending, now) = (Pending::default(), Instant::now());
 
-    pending.add(attempts(0..10_000), Urgency::CanWait, now);
+    pending.add(attempts(0..10_000), ProposalUrgency::CanWait, now);
 
     let sizes = std::iter::from_fn(|| next(&mut pending, now)).map(|(events, _)| events.len());
     assert_eq!(sizes.collect::<Vec<_>>(), [PROPOSAL_ATTEMPTS_MAX; PROPOSALS_MAX]);

@@ -13,7 +13,7 @@ use pushrail_model::limits::{FAILING_FOR, FAILURES_MAX};
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::state::view::Answered;
+use pushrail_raft::state::view::QueryResult;
 
 use crate::convert;
 use crate::grpc::destinations::Destinations;
@@ -99,7 +99,7 @@ impl Destinations {
         request: &ListDestinationsRequest,
         filter: &ListDestinationsRequest,
         page_request: &PageRequest,
-    ) -> Result<Answered<Found>, ApiError> {
+    ) -> Result<QueryResult<Found>, ApiError> {
         let tenant: TenantId = parse::id("tenant", &request.tenant)?;
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let after: Option<DestinationId> = match page_request.after_text()? {
@@ -132,7 +132,7 @@ impl Destinations {
         request: &ListDestinationsRequest,
         filter: &ListDestinationsRequest,
         page_request: &PageRequest,
-    ) -> Result<Answered<Found>, ApiError> {
+    ) -> Result<QueryResult<Found>, ApiError> {
         let freshness = parse::freshness(request.consistency.as_ref())?;
         let (rows, filter, after) = (page_request.rows, filter.clone(), page_request.after.clone());
         let now = self.operations.replica().lease().state_now();

@@ -11,7 +11,7 @@ use pushrail_api::v1;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::directory::backup::BackupSource;
 use pushrail_raft::state::view::Freshness;
-use pushrail_raft::supervisor::joined;
+use pushrail_raft::supervisor::propagate_panic;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
@@ -126,7 +126,7 @@ impl Backups {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Err(gone),
             Err(error) => Err(ApiError::Unreadable { why: chain(&error) }),
         };
-        joined(spawn_blocking(read).await).ok_or(ApiError::Stopping)?
+        propagate_panic(spawn_blocking(read).await).ok_or(ApiError::Stopping)?
     }
 
     /// Ends a backup. If the caller reports that it has stored the backup, this also updates the backup metric. The

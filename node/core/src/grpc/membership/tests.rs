@@ -23,10 +23,10 @@ fn three(silent: &[u64], wishes: &[(u64, DesiredStatus)]) -> Members {
         addresses: at(node),
         voter: true,
         report: (!silent.contains(&node)).then(|| (MemberReport::default(), Duration::ZERO)),
-        lease_over: silent.contains(&node),
+        lease_expired: silent.contains(&node),
         matched: None,
         clock_ahead: None,
-        copying: None,
+        snapshot_progress: None,
     });
     let wishes = wishes.iter().map(|(node, standing)| {
         let wish = DesiredMember {

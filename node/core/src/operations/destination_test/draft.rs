@@ -61,7 +61,7 @@ impl Operations {
             .query_tenant(Freshness::Linearizable, &tenant, number)
             .await?;
         let (number, token) = (found.value, found.token);
-        if self.replica().awaits_resume() {
+        if self.replica().is_awaiting_resume() {
             return Err(ApiError::Restored);
         }
         let named = Some(&event_type).filter(|_| !request.event_type.is_empty());

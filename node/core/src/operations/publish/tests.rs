@@ -14,7 +14,7 @@ use pushrail_model::ids::{BatchNumber, BootId};
 use pushrail_model::retry::RetryPolicy;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::error::{ProposeError, ReadError};
-use pushrail_raft::replica::Proposed;
+use pushrail_raft::replica::AppliedProposal;
 
 use bytes::Bytes;
 
@@ -132,7 +132,7 @@ impl Log for Cluster {
 
     fn announce(&self) -> impl Send {}
 
-    async fn propose(&self, command: Command) -> Result<Proposed, ProposeError> {
+    async fn propose(&self, command: Command) -> Result<AppliedProposal, ProposeError> {
         let mut inner = self.lock();
         inner.proposals += 1;
         if let Some(error) = &inner.broken {
@@ -145,7 +145,7 @@ impl Log for Cluster {
         if !inner.lags {
             inner.seen = inner.state.clone();
         }
-        Ok(Proposed {
+        Ok(AppliedProposal {
             response,
             index,
             token: ConsistencyToken {
@@ -166,7 +166,7 @@ impl Log for Cluster {
         let mut inner = self.lock();
         if inner.broken.is_some() {
             return Err(ReadError::NoLeader {
-                why: "the quorum is gone".to_owned(),
+                reason: "the quorum is gone".to_owned(),
             });
         }
         inner.seen = inner.state.clone();
@@ -317,7 +317,7 @@ async fn a_tenant_that_is_news_to_this_node_is_asked_for_once() {
 async fn without_a_quorum_nobody_says_that_there_is_no_such_tenant() {
     let cluster = Cluster::formed();
     cluster.lock().broken = Some(ProposeError::Unknown {
-        why: "cut off".to_owned(),
+        reason: "cut off".to_owned(),
     });
 
     let results = cluster.publish(vec![event("acme"), event("nobody")]).await;

@@ -121,7 +121,7 @@ impl Operations {
                             .report
                             .as_ref()
                             .is_some_and(|(report, _)| report.fence >= index);
-                        !member.lease_over && !knows
+                        !member.lease_expired && !knows
                     })
                     .map(|member| format!("node {} has not confirmed the change yet", member.node)),
                 Err(error) => Some(error.to_string()),

@@ -10,7 +10,7 @@ use pushrail_model::format::FORMAT_V3;
 use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
-use pushrail_raft::replica::Proposed;
+use pushrail_raft::replica::AppliedProposal;
 use tokio::time::Instant;
 
 use crate::convert;
@@ -113,7 +113,7 @@ impl Operations {
     /// reuse, because it stores no hash of credentials.
     pub(super) fn visible_credential(
         &self,
-        proposed: &Proposed,
+        proposed: &AppliedProposal,
         tenant: &TenantId,
         destination: &Destination,
         given: &GivenCredential<'_>,

@@ -18,7 +18,7 @@ use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::tenant::Tenant;
 use pushrail_model::token::ConsistencyToken;
-use pushrail_raft::replica::Proposed;
+use pushrail_raft::replica::AppliedProposal;
 use pushrail_raft::state::view::Freshness;
 use pushrail_scripts::ScriptKind;
 use tokio::time::Instant;
@@ -297,7 +297,7 @@ impl Operations {
         &self,
         command: Command,
         deadline: Instant,
-    ) -> Result<Proposed, ApiError> {
+    ) -> Result<AppliedProposal, ApiError> {
         let proposed = self.propose(command, deadline).await?;
         if let Response::Destination { .. } = proposed.response {
             return Ok(proposed);
@@ -319,7 +319,7 @@ impl Operations {
     /// Reads a destination after a change.
     pub(super) async fn destination_at(
         &self,
-        proposed: &Proposed,
+        proposed: &AppliedProposal,
         deadline: Instant,
         tenant: &TenantId,
         id: DestinationId,

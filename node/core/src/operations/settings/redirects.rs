@@ -15,7 +15,7 @@ use pushrail_model::ids::TenantId;
 use pushrail_model::limits;
 use pushrail_model::response::Response;
 use pushrail_model::time::{Span, Timestamp};
-use pushrail_raft::replica::Proposed;
+use pushrail_raft::replica::AppliedProposal;
 use tokio::time::Instant;
 
 use crate::operations::Operations;
@@ -105,7 +105,7 @@ impl Operations {
         update: UpdateDestination,
         replacement: Replacement,
         deadline: Instant,
-    ) -> Result<Proposed, ApiError> {
+    ) -> Result<AppliedProposal, ApiError> {
         let version = update.version + 1;
         let rotation = Command::RotateCredential(RotateCredential {
             tenant: update.tenant.clone(),

@@ -12,7 +12,7 @@ use pushrail_model::retention::Retention;
 use pushrail_model::shard::Partition;
 use pushrail_model::tenant::{Profile, Tenant};
 use pushrail_model::token::ConsistencyToken;
-use pushrail_raft::replica::Proposed;
+use pushrail_raft::replica::AppliedProposal;
 use pushrail_raft::state::view::Freshness;
 use tokio::time::Instant;
 
@@ -241,7 +241,7 @@ impl Operations {
     /// Reads the existing tenant that caused the creation in `proposed` to be rejected.
     async fn existing_tenant(
         &self,
-        proposed: &Proposed,
+        proposed: &AppliedProposal,
         id: &TenantId,
         deadline: Instant,
     ) -> Result<Tenant, ApiError> {
@@ -256,7 +256,7 @@ impl Operations {
     /// Reads the tenant that `proposed` created or changed.
     async fn tenant_after(
         &self,
-        proposed: &Proposed,
+        proposed: &AppliedProposal,
         id: &TenantId,
         deadline: Instant,
     ) -> Result<Tenant, ApiError> {

@@ -2,7 +2,7 @@
 
 use tokio::task::AbortHandle;
 
-use pushrail_raft::error::Cause;
+use pushrail_raft::error::FailureCause;
 
 use super::*;
 
@@ -32,8 +32,8 @@ async fn a_node_has_failed_when_one_of_its_background_tasks_has_ended() {
         task.abort();
 
         let failure = timeout(SOON, failed).await.expect("the node has failed");
-        assert_eq!(failure.cause, Cause::Internal, "{failure}");
-        seen.push(failure.why);
+        assert_eq!(failure.cause, FailureCause::Internal, "{failure}");
+        seen.push(failure.reason);
         running.stop().await;
     }
     assert_eq!(seen.len(), 11, "{seen:?}");

@@ -15,16 +15,16 @@ fn member(node: u64, last_seen: bool, lease_over: bool) -> MemberView {
         node: NodeId(node),
         voter: true,
         last_seen: last_seen.then(Instant::now),
-        lease_over,
+        lease_expired: lease_over,
         report: None,
     }
 }
 
-fn leadership(members: Vec<MemberView>) -> Leadership {
-    Leadership {
+fn leadership(members: Vec<MemberView>) -> LeaderView {
+    LeaderView {
         term: 1,
         since: Instant::now(),
-        settled: true,
+        previous_leases_expired: true,
         members,
     }
 }

@@ -54,7 +54,7 @@ impl Backfills {
             let (replica, job) = (operations.replica(), JobId(place.2));
             match Box::pin(plan(&operations, place, events_max)).await {
                 Ok(Some(step)) => match replica
-                    .propose_leading(term, Command::AdvanceBackfill(step))
+                    .propose_as_leader(term, Command::AdvanceBackfill(step))
                     .await
                 {
                     Ok(proposed) => {

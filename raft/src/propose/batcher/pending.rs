@@ -14,20 +14,20 @@ use pushrail_model::token::ConsistencyToken;
 use tokio::time::Instant;
 
 use crate::error::ProposeError;
-use crate::propose::load::Load;
-use crate::propose::{ProposedAll, Urgency, Waiter};
+use crate::propose::cost::BatchCost;
+use crate::propose::{AppliedProposals, ProposalUrgency, QueuedCommand};
 
 /// The maximum number of commands in one batch.
 const BATCH_COMMANDS_MAX: usize = 512;
 
 /// A pending batch.
-pub(super) struct Open {
+pub(super) struct PendingBatch {
     /// The encoded batch, as stored in the log.
     pub(super) bytes: Bytes,
     /// An estimate of the work needed to apply the batch.
     pub(super) weight: usize,
     /// If set, the batch may only be proposed in this term.
-    pub(super) pinned: Option<u64>,
+    pub(super) required_term: Option<u64>,
     /// Whether the leader may delay the batch, because none of its commands is urgent.
     pub(super) can_wait: bool,
     /// The IDs of the sessions (connections to a leader) on which a copy of this batch is in flight.
@@ -37,24 +37,24 @@ pub(super) struct Open {
     /// Whether this batch was ever sent to a leader.
     pub(super) sent_before: bool,
     /// A description of the batch's latest status, for error messages.
-    pub(super) last_why: String,
+    pub(super) last_reason: String,
     // The callers that wait for this batch, in order. An element is `None` if its caller has timed out.
-    waiters: Vec<Option<Waiter>>,
+    waiters: Vec<Option<QueuedCommand>>,
     // The number of commands that each caller in `waiters` submitted.
     commands: Vec<usize>,
 }
 
-impl Open {
+impl PendingBatch {
     /// Takes as many commands from the front of the queue as fit in one batch. Returns `None` if the queue is empty.
-    pub(super) fn gather(waiting: &mut VecDeque<Waiter>) -> Option<Self> {
+    pub(super) fn from_queue(waiting: &mut VecDeque<QueuedCommand>) -> Option<Self> {
         let first = waiting.front()?;
-        let pinned = first.pinned;
-        let mut load = Load::default();
+        let required_term = first.required_term;
+        let mut load = BatchCost::default();
         let (mut waiters, mut commands, mut count) = (Vec::new(), Vec::new(), 0);
         while let Some(next) = waiting.front() {
-            let with_next = load.and(next.load());
-            let full = !with_next.is_wanted() || count >= BATCH_COMMANDS_MAX;
-            if next.pinned != pinned || (full && !waiters.is_empty()) {
+            let with_next = load.plus(next.cost());
+            let full = !with_next.fits_in_entry() || count >= BATCH_COMMANDS_MAX;
+            if next.required_term != required_term || (full && !waiters.is_empty()) {
                 break;
             }
             load = with_next;
@@ -65,16 +65,16 @@ impl Open {
         Some(Self {
             bytes: Bytes::new(),
             weight: load.weight,
-            pinned,
+            required_term,
             can_wait: waiters
                 .iter()
                 .flatten()
-                .all(|waiter| waiter.urgency == Urgency::CanWait),
+                .all(|waiter| waiter.urgency == ProposalUrgency::CanWait),
             commands,
             copies: Vec::new(),
             unknown: false,
             sent_before: false,
-            last_why: "the command has not been sent to the leader yet".to_owned(),
+            last_reason: "the command has not been sent to the leader yet".to_owned(),
             waiters,
         })
     }
@@ -89,7 +89,7 @@ impl Open {
     }
 
     /// Encodes the batch as `head` followed by the callers' commands, and stores the result in `bytes`.
-    pub(super) fn under(mut self, head: &Batch) -> Self {
+    pub(super) fn encode_with_header(mut self, head: &Batch) -> Self {
         let mut bytes = BytesMut::from(codec::encode_batch(head).as_ref());
         for waiter in self.waiters.iter().flatten() {
             bytes.extend_from_slice(&waiter.command);
@@ -99,33 +99,33 @@ impl Open {
     }
 
     /// Whether any caller's deadline has passed.
-    pub(super) fn is_late(&self, now: Instant) -> bool {
+    pub(super) fn has_expired_waiter(&self, now: Instant) -> bool {
         self.waiters.iter().flatten().any(|waiter| waiter.deadline <= now)
     }
 
     /// Whether any caller is still waiting.
-    pub(super) fn is_awaited(&self) -> bool {
+    pub(super) fn has_waiters(&self) -> bool {
         self.waiters.iter().any(Option::is_some)
     }
 
     /// Whether the batch is definitely not in any log. This is true if no copy of it is in flight and no copy had an
     /// unknown outcome.
-    pub(super) fn is_certain(&self) -> bool {
+    pub(super) fn is_definitely_not_appended(&self) -> bool {
         !self.unknown && self.copies.is_empty()
     }
 
     /// Returns the error that callers receive if the batch is abandoned now.
-    pub(super) fn error(&self, why: String) -> ProposeError {
-        if self.is_certain() {
-            ProposeError::NotAccepted { why }
+    pub(super) fn to_propose_error(&self, reason: String) -> ProposeError {
+        if self.is_definitely_not_appended() {
+            ProposeError::NotAccepted { reason }
         } else {
-            ProposeError::Unknown { why }
+            ProposeError::Unknown { reason }
         }
     }
 
     /// Sends an error to the callers whose deadline has passed.
-    pub(super) fn end_waits(&mut self, now: Instant) {
-        let error = self.error(self.last_why.clone());
+    pub(super) fn fail_expired_waiters(&mut self, now: Instant) {
+        let error = self.to_propose_error(self.last_reason.clone());
         for waiter in &mut self.waiters {
             if let Some(late) = waiter.take_if(|waiter| waiter.deadline <= now) {
                 // The caller may have stopped waiting.
@@ -136,25 +136,30 @@ impl Open {
 
     /// Returns the waiting commands, to be sent in another batch. Call this only if the batch is definitely not in any
     /// log, or the commands could be applied twice.
-    pub(super) fn dissolve(self) -> Vec<Waiter> {
+    pub(super) fn into_waiters(self) -> Vec<QueuedCommand> {
         self.waiters.into_iter().flatten().collect()
     }
 
     /// Sends each caller its response.
-    pub(super) fn settle(self, number: BatchNumber, answers: BatchResponses, token: ConsistencyToken) {
+    pub(super) fn send_responses(
+        self,
+        number: BatchNumber,
+        responses: BatchResponses,
+        token: ConsistencyToken,
+    ) {
         let commands: usize = self.commands.iter().sum();
-        if answers.responses.len() != commands {
-            let why = format!(
+        if responses.responses.len() != commands {
+            let reason = format!(
                 "{commands} commands received {} responses",
-                answers.responses.len()
+                responses.responses.len()
             );
-            tracing::error!(batch = %number, why, "the number of responses does not match the number of commands in the batch");
-            self.refuse(&ProposeError::Unknown { why });
+            tracing::error!(batch = %number, why = reason, "the number of responses does not match the number of commands in the batch");
+            self.reject_all(&ProposeError::Unknown { reason });
             return;
         }
-        let mut responses = answers.responses.into_iter();
+        let mut responses = responses.responses.into_iter();
         for (waiter, commands) in self.waiters.into_iter().zip(self.commands) {
-            let proposed = ProposedAll {
+            let proposed = AppliedProposals {
                 responses: responses.by_ref().take(commands).collect(),
                 token,
             };
@@ -166,7 +171,7 @@ impl Open {
     }
 
     /// Sends `error` to all callers.
-    pub(super) fn refuse(self, error: &ProposeError) {
+    pub(super) fn reject_all(self, error: &ProposeError) {
         for waiter in self.waiters.into_iter().flatten() {
             // The caller may have stopped waiting.
             waiter.reply.send(Err(error.clone())).ok();

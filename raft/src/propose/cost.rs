@@ -6,16 +6,16 @@ use pushrail_model::limits;
 
 /// The size and weight of a set of commands.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Load {
+pub(crate) struct BatchCost {
     /// The size of the encoded commands.
     pub(crate) bytes: usize,
     /// The sum of `Command::weight`.
     pub(crate) weight: usize,
 }
 
-impl Load {
+impl BatchCost {
     /// Returns the sum of both loads.
-    pub(crate) fn and(self, other: Self) -> Self {
+    pub(crate) fn plus(self, other: Self) -> Self {
         Self {
             bytes: self.bytes.saturating_add(other.bytes),
             weight: self.weight.saturating_add(other.weight),
@@ -23,7 +23,7 @@ impl Load {
     }
 
     /// Whether the load is within the target limits for an entry. A single command may exceed them on its own.
-    pub(crate) fn is_wanted(self) -> bool {
+    pub(crate) fn fits_in_entry(self) -> bool {
         self.bytes <= limits::ENTRY_BYTES_TARGET && self.weight <= limits::ENTRY_WEIGHT_TARGET
     }
 }
@@ -33,23 +33,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_is_full_by_its_bytes_or_by_the_work_that_it_is() {
-        let small = Load {
+    fn entry_is_limited_by_bytes_and_weight() {
+        let small = BatchCost {
             bytes: 80,
             weight: 256,
         };
-        let all = |count: usize| (0..count).fold(Load::default(), |load, _| load.and(small));
+        let all = |count: usize| (0..count).fold(BatchCost::default(), |load, _| load.plus(small));
 
         let fit = limits::ENTRY_WEIGHT_TARGET / 256;
-        assert!(all(fit).is_wanted());
-        assert!(!all(fit + 1).is_wanted());
+        assert!(all(fit).fits_in_entry());
+        assert!(!all(fit + 1).fits_in_entry());
         assert!(
             !all(1)
-                .and(Load {
+                .plus(BatchCost {
                     bytes: limits::ENTRY_BYTES_TARGET,
                     weight: 1,
                 })
-                .is_wanted()
+                .fits_in_entry()
         );
     }
 }

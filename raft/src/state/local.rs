@@ -10,20 +10,20 @@ use pushrail_rocks::RocksProperties;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use crate::error::{Failure, ReadError};
+use crate::error::{FatalError, ReadError};
 use crate::state::machine::Raft;
-use crate::state::view::View;
-use crate::state::{Progress, State};
+use crate::state::view::StateView;
+use crate::state::{ApplyProgress, StateHandle};
 
 /// The state, together with the Raft core that applies entries to it.
 #[derive(Clone)]
-pub(crate) struct OwnState {
+pub(crate) struct LocalState {
     raft: Raft,
-    state: State,
+    state: StateHandle,
 }
 
-impl OwnState {
-    pub(crate) fn new(raft: Raft, state: State) -> Self {
+impl LocalState {
+    pub(crate) fn new(raft: Raft, state: StateHandle) -> Self {
         Self { raft, state }
     }
 
@@ -33,34 +33,34 @@ impl OwnState {
 
     /// Returns a view at the current index. If that fails, the node stops and every read from the view returns an
     /// error.
-    pub(crate) fn view(&self) -> View {
+    pub(crate) fn view(&self) -> StateView {
         self.state.view().unwrap_or_else(|error| {
-            let failure = Failure::of_store(&error);
-            let why = failure.why.clone();
-            self.state.fail(failure);
-            View::new(Arc::new(Unreadable { why }), 0, LogIndex(0))
+            let failure = FatalError::from_store_error(&error);
+            let reason = failure.reason.clone();
+            self.state.report_failure(failure);
+            StateView::new(Arc::new(FailedView { reason }), 0, LogIndex(0))
         })
     }
 
     /// Returns the applied index.
-    pub(crate) fn applied(&self) -> LogIndex {
-        let progress = *self.state.progress().borrow();
+    pub(crate) fn applied_index(&self) -> LogIndex {
+        let progress = *self.state.watch_progress().borrow();
         LogIndex(progress.applied.map_or(0, |id| id.index))
     }
 
     /// Returns the number of the current database, which increases whenever the database is replaced.
     pub(crate) fn generation(&self) -> u64 {
-        self.state.progress().borrow().generation
+        self.state.watch_progress().borrow().generation
     }
 
     /// Returns a receiver for the state's fatal error.
-    pub(crate) fn failure(&self) -> watch::Receiver<Option<Failure>> {
-        self.state.failure()
+    pub(crate) fn watch_failure(&self) -> watch::Receiver<Option<FatalError>> {
+        self.state.watch_failure()
     }
 
     /// Returns a receiver that tracks the applied index and the generation.
-    pub(crate) fn progress(&self) -> watch::Receiver<Progress> {
-        self.state.progress()
+    pub(crate) fn watch_progress(&self) -> watch::Receiver<ApplyProgress> {
+        self.state.watch_progress()
     }
 
     /// Flushes all applied changes to disk.
@@ -81,34 +81,34 @@ impl OwnState {
     /// Waits until `index` is applied.
     pub(crate) async fn await_applied(&self, index: LogIndex, within: Duration) -> Result<(), ReadError> {
         let deadline = Instant::now() + within;
-        let mut progress = self.state.progress();
+        let mut progress = self.state.watch_progress();
         let reached = progress.wait_for(|progress| progress.applied.map_or(0, |id| id.index) >= index.0);
         match timeout_at(deadline, reached).await {
             Ok(Ok(_)) => Ok(()),
             Ok(Err(_)) => Err(ReadError::Stopped),
             Err(_) => Err(ReadError::Behind {
-                applied: self.applied(),
-                wanted: index,
+                applied: self.applied_index(),
+                requested: index,
             }),
         }
     }
 }
 
 /// A placeholder for a view that could not be created. Every read fails.
-struct Unreadable {
-    why: String,
+struct FailedView {
+    reason: String,
 }
 
-impl Unreadable {
+impl FailedView {
     fn error(&self) -> StoreError {
         StoreError::Io {
             operation: "read the state".to_owned(),
-            source: std::io::Error::other(self.why.clone()),
+            source: std::io::Error::other(self.reason.clone()),
         }
     }
 }
 
-impl StoreReader for Unreadable {
+impl StoreReader for FailedView {
     fn get(&self, _table: Table, _key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         Err(self.error())
     }

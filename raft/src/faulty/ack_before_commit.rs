@@ -9,37 +9,37 @@ use futures::stream::{self, BoxStream, Stream, StreamExt as _};
 use openraft::OptionalSend;
 use openraft::raft::AppendEntriesRequest;
 
-use crate::types::{Appended, TypeConfig};
+use crate::types::{AppendResult, TypeConfig};
 
 /// Tracks whether a real and a fake response have been produced for one stream of append requests.
 #[derive(Default)]
-struct Answered {
+struct AckState {
     /// Whether the node has sent a successful response, which shows that its log matches the leader's log up to that
     /// point.
-    agreed: bool,
+    log_matched: bool,
     /// Whether a fake response has been produced. A fake response also acknowledges all earlier requests.
-    boasted: bool,
+    faked: bool,
 }
 
 /// Passes the append requests in `input` through, and fakes a successful response as each request is sent. The returned
-/// function merges the fake responses with the node's real responses (`honest`).
-pub(crate) fn boast<S>(
+/// function merges the fake responses with the node's real responses (`real`).
+pub(crate) fn fake_early_acks<S>(
     input: S,
 ) -> (
     impl Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
-    impl for<'s> FnOnce(BoxStream<'s, Appended>) -> BoxStream<'s, Appended>,
+    impl for<'s> FnOnce(BoxStream<'s, AppendResult>) -> BoxStream<'s, AppendResult>,
 )
 where
     S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
 {
-    let (early, answers) = unbounded();
-    let answered = Arc::new(Mutex::new(Answered::default()));
+    let (early, responses) = unbounded();
+    let ack_state = Arc::new(Mutex::new(AckState::default()));
     let sent = {
-        let answered = Arc::clone(&answered);
+        let ack_state = Arc::clone(&ack_state);
         input.map(move |request| {
-            let mut answered = lock(&answered);
-            if answered.agreed {
-                answered.boasted = true;
+            let mut ack_state = lock(&ack_state);
+            if ack_state.log_matched {
+                ack_state.faked = true;
                 let last = request
                     .entries
                     .last()
@@ -52,23 +52,23 @@ where
             request
         })
     };
-    (sent, move |honest| merge(answered, answers, honest))
+    (sent, move |real| merge_responses(ack_state, responses, real))
 }
 
-fn merge<'s>(
-    answered: Arc<Mutex<Answered>>,
-    early: UnboundedReceiver<Appended>,
-    honest: BoxStream<'s, Appended>,
-) -> BoxStream<'s, Appended> {
-    let late = honest.filter(move |appended| {
-        let mut answered = lock(&answered);
-        let well = matches!(appended, Ok(Ok(_)));
-        answered.agreed |= well;
-        ready(!(answered.boasted && well))
+fn merge_responses<'s>(
+    ack_state: Arc<Mutex<AckState>>,
+    early: UnboundedReceiver<AppendResult>,
+    real: BoxStream<'s, AppendResult>,
+) -> BoxStream<'s, AppendResult> {
+    let late = real.filter(move |appended| {
+        let mut ack_state = lock(&ack_state);
+        let succeeded = matches!(appended, Ok(Ok(_)));
+        ack_state.log_matched |= succeeded;
+        ready(!(ack_state.faked && succeeded))
     });
     Box::pin(stream::select(early, late))
 }
 
-fn lock(answered: &Mutex<Answered>) -> MutexGuard<'_, Answered> {
-    answered.lock().unwrap_or_else(PoisonError::into_inner)
+fn lock(ack_state: &Mutex<AckState>) -> MutexGuard<'_, AckState> {
+    ack_state.lock().unwrap_or_else(PoisonError::into_inner)
 }

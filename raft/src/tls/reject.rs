@@ -12,7 +12,7 @@ use hyper_util::server::conn::auto::Builder;
 use tokio::net::TcpStream;
 
 /// A function that builds the error response to a plaintext request.
-pub type Refusal = dyn Fn(&Parts) -> Response<String> + Send + Sync;
+pub type RejectionHandler = dyn Fn(&Parts) -> Response<String> + Send + Sync;
 
 /// Whether a request is a gRPC call, which needs its error as a gRPC status.
 pub fn is_grpc(request: &Parts) -> bool {
@@ -21,15 +21,15 @@ pub fn is_grpc(request: &Parts) -> bool {
 }
 
 /// Rejects every request on an HTTP/1.1 or HTTP/2 connection until it closes.
-pub(super) async fn answer(stream: TcpStream, refusal: &Refusal) {
+pub(super) async fn serve_rejections(stream: TcpStream, rejection: &RejectionHandler) {
     let service = service_fn(move |request: Request<Incoming>| {
-        let answer = refusal(&request.into_parts().0);
-        async move { Ok::<_, Infallible>(answer) }
+        let response = rejection(&request.into_parts().0);
+        async move { Ok::<_, Infallible>(response) }
     });
-    let answered = Builder::new(TokioExecutor::new())
+    let served = Builder::new(TokioExecutor::new())
         .serve_connection(TokioIo::new(stream), service)
         .await;
-    if let Err(error) = answered {
+    if let Err(error) = served {
         tracing::debug!(error, "failed to respond to a plaintext request");
     }
 }

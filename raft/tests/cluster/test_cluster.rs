@@ -14,32 +14,32 @@ use pushrail_model::ids::{NodeId, TenantId};
 use pushrail_model::response::Response;
 use pushrail_model::time::Timestamp;
 use pushrail_raft::config::{PeerFilter, ReplicaConfig};
-use pushrail_raft::replica::{Proposed, Replica};
-use pushrail_raft::status::Role;
+use pushrail_raft::replica::{AppliedProposal, Replica};
+use pushrail_raft::status::RaftRole;
 use pushrail_raft::time::clock::{Clock, TestClock};
 use pushrail_raft::types::NodeAddresses;
 use tempfile::TempDir;
 
-use crate::partition::CutFilter;
+use crate::partition::PartitionFilter;
 
 /// The timeout for any wait in these tests.
-const PATIENCE: Duration = Duration::from_secs(30);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Polls until `condition` holds.
-pub(crate) async fn eventually(what: &str, mut condition: impl FnMut() -> bool) {
-    let deadline = Instant::now() + PATIENCE;
+pub(crate) async fn eventually(description: &str, mut condition: impl FnMut() -> bool) {
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     while !condition() {
-        assert!(Instant::now() < deadline, "never came: {what}");
+        assert!(Instant::now() < deadline, "never came: {description}");
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
 }
 
 /// The nodes of a test cluster.
-pub(crate) struct World {
+pub(crate) struct TestCluster {
     dir: TempDir,
     members: BTreeMap<NodeId, NodeAddresses>,
     running: BTreeMap<NodeId, Replica>,
-    pub(crate) filter: Arc<CutFilter>,
+    pub(crate) filter: Arc<PartitionFilter>,
     pub(crate) clock: Arc<TestClock>,
     clocks: BTreeMap<NodeId, Arc<NodeClock>>,
 }
@@ -49,13 +49,13 @@ struct NodeClock {
     world: Arc<TestClock>,
     // How far the wall clock is ahead of the true time, in microseconds. A negative value means that the clock is
     // behind.
-    wrong: AtomicI64,
+    skew: AtomicI64,
 }
 
 impl Clock for NodeClock {
     fn wall(&self) -> Timestamp {
-        let right = self.world.wall().0;
-        Timestamp(right.saturating_add_signed(self.wrong.load(Ordering::Relaxed)))
+        let true_time = self.world.wall().0;
+        Timestamp(true_time.saturating_add_signed(self.skew.load(Ordering::Relaxed)))
     }
 
     fn monotonic(&self) -> Instant {
@@ -63,24 +63,24 @@ impl Clock for NodeClock {
     }
 }
 
-impl World {
+impl TestCluster {
     /// Starts three nodes and forms a cluster.
-    pub(crate) async fn three() -> Self {
-        let mut world = Self::unformed(3).await;
+    pub(crate) async fn start_three_nodes() -> Self {
+        let mut world = Self::start_uninitialized(3).await;
         let first = world.replica(1);
         first.init(world.members.clone()).await.unwrap();
-        world.all_follow().await;
+        world.wait_until_all_joined().await;
         world
     }
 
     /// Starts nodes that do not belong to a cluster yet.
-    pub(crate) async fn unformed(nodes: u64) -> Self {
-        let members = (1..=nodes).map(|node| (NodeId(node), addresses())).collect();
+    pub(crate) async fn start_uninitialized(nodes: u64) -> Self {
+        let members = (1..=nodes).map(|node| (NodeId(node), free_addresses())).collect();
         let clock = Arc::new(TestClock::new());
         let own = |node| {
             let clock = NodeClock {
                 world: Arc::clone(&clock),
-                wrong: AtomicI64::new(0),
+                skew: AtomicI64::new(0),
             };
             (NodeId(node), Arc::new(clock))
         };
@@ -107,7 +107,7 @@ impl World {
         let listen: SocketAddr = self.members[&NodeId(node)].peer.parse().unwrap();
         let path = self.dir.path().join(format!("node-{node}"));
         let mut config = ReplicaConfig::new(NodeId(node), path, listen);
-        config.filter = Arc::<CutFilter>::clone(&self.filter) as Arc<dyn PeerFilter>;
+        config.filter = Arc::<PartitionFilter>::clone(&self.filter) as Arc<dyn PeerFilter>;
         config
     }
 
@@ -118,8 +118,8 @@ impl World {
     }
 
     /// Sets how far a node's wall clock is ahead of the true time, in microseconds. Zero makes it correct.
-    pub(crate) fn set_wall(&self, node: u64, wrong: i64) {
-        self.clocks[&NodeId(node)].wrong.store(wrong, Ordering::Relaxed);
+    pub(crate) fn set_clock_skew(&self, node: u64, skew: i64) {
+        self.clocks[&NodeId(node)].skew.store(skew, Ordering::Relaxed);
     }
 
     pub(crate) async fn stop(&mut self, node: u64) {
@@ -130,25 +130,25 @@ impl World {
         self.running[&NodeId(node)].clone()
     }
 
-    pub(crate) fn running(&self) -> Vec<u64> {
+    pub(crate) fn running_nodes(&self) -> Vec<u64> {
         self.running.keys().map(|node| node.0).collect()
     }
 
-    /// Waits until all running nodes except `cut` agree on a leader, and returns it.
-    pub(crate) async fn leader_without(&self, cut: Option<u64>) -> u64 {
+    /// Waits until all running nodes except `excluded` agree on a leader, and returns it.
+    pub(crate) async fn wait_for_leader_except(&self, excluded: Option<u64>) -> u64 {
         let mut found = None;
         eventually("one leader", || {
             let seen: Vec<_> = self
                 .running
                 .iter()
-                .filter(|(node, _)| Some(node.0) != cut)
+                .filter(|(node, _)| Some(node.0) != excluded)
                 .map(|(_, replica)| replica.status())
                 .collect();
             let leader = seen.first().and_then(|status| status.leader);
             let agreed = seen.iter().all(|status| status.leader == leader);
             let leads = seen
                 .iter()
-                .any(|status| status.role == Role::Leader && Some(status.node) == leader);
+                .any(|status| status.role == RaftRole::Leader && Some(status.node) == leader);
             found = leader.filter(|_| agreed && leads);
             found.is_some()
         })
@@ -157,16 +157,19 @@ impl World {
     }
 
     pub(crate) async fn leader(&self) -> u64 {
-        self.leader_without(None).await
+        self.wait_for_leader_except(None).await
     }
 
     pub(crate) async fn follower(&self) -> u64 {
         let leader = self.leader().await;
-        self.running().into_iter().find(|node| *node != leader).unwrap()
+        self.running_nodes()
+            .into_iter()
+            .find(|node| *node != leader)
+            .unwrap()
     }
 
     /// Waits until every node knows the leader and the cluster ID.
-    pub(crate) async fn all_follow(&mut self) {
+    pub(crate) async fn wait_until_all_joined(&mut self) {
         self.leader().await;
         eventually("all know the cluster", || {
             self.running
@@ -178,7 +181,7 @@ impl World {
 }
 
 /// Stops the remaining nodes gracefully, because the databases must not close while the process is exiting.
-impl Drop for World {
+impl Drop for TestCluster {
     fn drop(&mut self) {
         let running = std::mem::take(&mut self.running);
         let stopping = std::thread::spawn(move || {
@@ -195,7 +198,7 @@ impl Drop for World {
 }
 
 /// Returns a command that creates a tenant.
-pub(crate) fn tenant(id: &str) -> Command {
+pub(crate) fn put_tenant_command(id: &str) -> Command {
     Command::PutTenant(PutTenant {
         quota: Default::default(),
         id: id.parse().unwrap(),
@@ -209,8 +212,8 @@ pub(crate) fn tenant(id: &str) -> Command {
 }
 
 /// Creates a tenant through `replica`.
-pub(crate) async fn make_tenant(replica: &Replica, id: &str) -> Proposed {
-    let proposed = replica.propose(tenant(id)).await.unwrap();
+pub(crate) async fn create_tenant(replica: &Replica, id: &str) -> AppliedProposal {
+    let proposed = replica.propose(put_tenant_command(id)).await.unwrap();
     assert!(
         matches!(proposed.response, Response::Tenant { .. }),
         "{proposed:?}"
@@ -219,14 +222,14 @@ pub(crate) async fn make_tenant(replica: &Replica, id: &str) -> Proposed {
 }
 
 /// Whether the tenant exists in `view`.
-pub(crate) fn knows(view: &pushrail_raft::state::view::View, id: &str) -> bool {
+pub(crate) fn has_tenant(view: &pushrail_raft::state::view::StateView, id: &str) -> bool {
     let id: TenantId = id.parse().unwrap();
     pushrail_machine::query::config::tenant(view, &id)
         .unwrap()
         .is_some()
 }
 
-pub(crate) fn addresses() -> NodeAddresses {
+pub(crate) fn free_addresses() -> NodeAddresses {
     let address = || format!("127.0.0.1:{}", free_port());
     NodeAddresses {
         peer: address(),

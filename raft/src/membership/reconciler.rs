@@ -20,38 +20,40 @@ use tokio_util::sync::CancellationToken;
 use crate::leadership::candidates;
 use crate::lease::table::LeaseTable;
 use crate::membership;
-use crate::membership::steward::step::{Members, Step, heard_since, ready};
-use crate::state::own::OwnState;
+use crate::membership::reconciler::step::{
+    MembershipState, MembershipStep, count_reported_since, ready_nodes,
+};
+use crate::state::local::LocalState;
 use crate::time::clock::Clock;
-use crate::time::timekeeper::Timekeeper;
+use crate::time::leader_clock::LeaderClock;
 use crate::types::TypeConfig;
 
 mod step;
 
-pub(crate) use step::retiring;
+pub(crate) use step::retiring_nodes;
 
 /// The interval between checks of the membership.
-const LOOK: Duration = Duration::from_millis(250);
+const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// The timeout for one step, after which the membership is evaluated again.
-const STEP: Duration = Duration::from_secs(10);
+const STEP_TIMEOUT: Duration = Duration::from_secs(10);
 /// If the successor has not taken over after this long, the leadership transfer is requested again.
-const HANDED: Duration = Duration::from_secs(2);
+const TRANSFER_RETRY_AFTER: Duration = Duration::from_secs(2);
 
 /// The task that changes the membership while this node is the leader.
-pub(crate) struct Steward {
-    pub(crate) state: OwnState,
+pub(crate) struct MembershipReconciler {
+    pub(crate) state: LocalState,
     pub(crate) lease_table: Arc<LeaseTable>,
-    pub(crate) time: Arc<Timekeeper>,
+    pub(crate) time: Arc<LeaderClock>,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) stop: CancellationToken,
 }
 
-impl Steward {
+impl MembershipReconciler {
     /// Checks the membership periodically until the node stops.
     pub(crate) async fn run(self) {
-        let mut tick = tokio::time::interval(LOOK);
+        let mut tick = tokio::time::interval(CHECK_INTERVAL);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let mut handed: Option<Instant> = None;
+        let mut transferred_at: Option<Instant> = None;
         let mut considered: Option<(BTreeSet<NodeId>, Instant)> = None;
         loop {
             tokio::select! {
@@ -59,11 +61,11 @@ impl Steward {
                 () = self.stop.cancelled() => return,
             }
             // Until the entries of earlier terms are applied, the state may lack the latest requested membership.
-            let led = self.lease_table.leading();
-            if !led.is_some_and(|(term, _)| self.time.has_begun(term)) {
+            let leadership = self.lease_table.current_leadership();
+            if !leadership.is_some_and(|(term, _)| self.time.is_started(term)) {
                 continue;
             }
-            let members = match self.members() {
+            let members = match self.read_membership() {
                 Ok(members) => members,
                 // Try again at the next tick. If the error is permanent, another reader of the state stops the node.
                 Err(error) => {
@@ -71,87 +73,89 @@ impl Steward {
                     continue;
                 }
             };
-            let Some(step) = members.next() else { continue };
+            let Some(step) = members.next_step() else { continue };
             let me = NodeId(*self.state.raft().node_id());
             match &step {
-                Step::Vote(voters) if !voters.contains(&me) => {
-                    if handed.is_none_or(|at| at.elapsed() >= HANDED) {
-                        handed = Some(Instant::now());
-                        self.hand_over(voters).await;
+                MembershipStep::SetVoters(voters) if !voters.contains(&me) => {
+                    if transferred_at.is_none_or(|at| at.elapsed() >= TRANSFER_RETRY_AFTER) {
+                        transferred_at = Some(Instant::now());
+                        self.transfer_leadership(voters).await;
                     }
                 }
-                Step::Vote(voters) => {
+                MembershipStep::SetVoters(voters) => {
                     let now = self.clock.monotonic();
                     let same = considered.take().filter(|(before, _)| before == voters);
                     let (_, since) = considered.insert(same.unwrap_or_else(|| (voters.clone(), now)));
                     // Change the voters only after a majority of the new voters has sent a fresh report, because a node
                     // that has just died still counts as ready. If the new voters had no live majority, the change
                     // could not be undone.
-                    if heard_since(&self.lease_table.members(), voters, *since) > voters.len() / 2 {
+                    if count_reported_since(&self.lease_table.members(), voters, *since) > voters.len() / 2 {
                         considered = None;
-                        self.take(step).await;
+                        self.execute_step(step).await;
                     }
                 }
-                Step::Finish | Step::Place(_) | Step::Forget(_) => self.take(step).await,
+                MembershipStep::FinishJoint
+                | MembershipStep::UpsertNodes(_)
+                | MembershipStep::RemoveNodes(_) => self.execute_step(step).await,
             }
         }
     }
 
-    fn members(&self) -> Result<Members, StoreError> {
-        let present = membership::present(self.state.raft());
+    fn read_membership(&self) -> Result<MembershipState, StoreError> {
+        let current = membership::effective_membership(self.state.raft());
         let view = self.state.view();
         let now = self.clock.monotonic();
         let nodes: BTreeMap<_, _> = membership::members(self.state.raft()).into_iter().collect();
-        let wishes = query::members::desired_members(&view)?;
+        let desired = query::members::desired_members(&view)?;
         // Shard ownership only matters for members that are leaving.
-        let leaving = wishes
+        let leaving = desired
             .iter()
-            .any(|(node, wish)| wish.is_retired() && nodes.contains_key(node));
+            .any(|(node, member)| member.is_retired() && nodes.contains_key(node));
         let assignment = if leaving {
             query::assignment::list_all(&view)?
         } else {
             Vec::new()
         };
-        Ok(Members {
+        Ok(MembershipState {
             nodes,
-            voters: present.voter_ids().map(NodeId).collect(),
-            joint: present.membership().get_joint_config().len() > 1,
-            ready: ready(&self.lease_table.members(), now),
+            voters: current.voter_ids().map(NodeId).collect(),
+            joint: current.membership().get_joint_config().len() > 1,
+            ready: ready_nodes(&self.lease_table.members(), now),
             owners: assignment.into_iter().map(|(_, owned)| owned.owner).collect(),
-            wishes,
+            desired,
         })
     }
 
     /// Transfers leadership to one of `voters` before this leader leaves the cluster.
-    async fn hand_over(&self, voters: &BTreeSet<NodeId>) {
+    async fn transfer_leadership(&self, voters: &BTreeSet<NodeId>) {
         let raft = self.state.raft();
-        let mut others = candidates::others(raft, &self.lease_table, self.clock.monotonic());
-        others.retain(|candidate| voters.contains(&candidate.node) && candidate.is_level());
-        if let Some(candidate) = candidates::best(&others) {
+        let mut others = candidates::list_candidates(raft, &self.lease_table, self.clock.monotonic());
+        others.retain(|candidate| voters.contains(&candidate.node) && candidate.is_up_to_date());
+        if let Some(candidate) = candidates::best_candidate(&others) {
             tracing::info!(candidate = %candidate.node, "this leader is leaving the cluster; handing over leadership");
             // This fails only if the Raft core has stopped, which other tasks detect.
             raft.trigger().transfer_leader(candidate.node.0).await.ok();
         }
     }
 
-    async fn take(&self, step: Step) {
-        let seen = *membership::present(self.state.raft()).log_id();
+    async fn execute_step(&self, step: MembershipStep) {
+        let seen = *membership::effective_membership(self.state.raft()).log_id();
         let nodes = |nodes: &BTreeSet<NodeId>| -> BTreeSet<u64> { nodes.iter().map(|node| node.0).collect() };
         let change: ChangeMembers<u64, NodeAddresses> = match &step {
-            Step::Finish => ChangeMembers::AddVoterIds(BTreeSet::new()),
-            Step::Place(places) => {
-                let places = places.iter();
-                ChangeMembers::SetNodes(places.map(|(node, at)| (node.0, at.clone())).collect())
+            MembershipStep::FinishJoint => ChangeMembers::AddVoterIds(BTreeSet::new()),
+            MembershipStep::UpsertNodes(updates) => {
+                let updates = updates.iter();
+                ChangeMembers::SetNodes(updates.map(|(node, at)| (node.0, at.clone())).collect())
             }
-            Step::Vote(voters) => ChangeMembers::ReplaceAllVoters(nodes(voters)),
-            Step::Forget(gone) => ChangeMembers::RemoveNodes(nodes(gone)),
+            MembershipStep::SetVoters(voters) => ChangeMembers::ReplaceAllVoters(nodes(voters)),
+            MembershipStep::RemoveNodes(removed) => ChangeMembers::RemoveNodes(nodes(removed)),
         };
         let unchanged = Precondition::<TypeConfig>::LastMembershipLogId {
             last_membership_log_id: seen,
         };
         tracing::info!(%step, "changing the membership");
         let changing = self.state.raft().change_membership_if(change, false, [unchanged]);
-        match timeout(STEP, changing).await {
+        match timeout(STEP_TIMEOUT, changing).await {
             Ok(Ok(_)) => {}
             Ok(Err(error)) => tracing::warn!(%error, %step, "failed to change the membership; retrying"),
             Err(_) => tracing::warn!(%step, "the membership change is taking a long time; retrying"),
