@@ -12,16 +12,16 @@ use pushrail_model::limits;
 use pushrail_model::outcome::Observed;
 use pushrail_model::time::{Span, Timestamp};
 
-use crate::http::shown::{Head, ShownRequest};
-use crate::net::Net;
-use crate::settings::values::{Given, Values};
-use crate::settings::{Credential, Invalid};
-use crate::spec::{Batch, KeylessFields, Spec};
-use crate::webhooks::overrides::Overrides;
+use crate::http::preview::{RequestPreview, ResponseHead};
+use crate::net::OutboundNetwork;
+use crate::settings::values::{FieldValues, ValidatedConfig};
+use crate::settings::{Credential, InvalidField};
+use crate::spec::{AdapterSpec, BatchLimits, KeylessFields};
+use crate::webhooks::overrides::RequestOverrides;
 
 /// The attempt log's message when the destination already had an event with this id. The attempt counts as delivered,
 /// and the existing copy is not changed.
-pub const EXISTED: &str = "existed, content not compared";
+pub const ALREADY_EXISTED_DETAIL: &str = "existed, content not compared";
 
 /// The prefix of a test event's id, whose rest is random. No real event's id has this prefix.
 pub const TEST_ID_PREFIX: &str = "test_";
@@ -29,11 +29,15 @@ pub const TEST_ID_PREFIX: &str = "test_";
 /// A destination type. Each type has one static instance, which is listed in [`crate::registry`].
 pub trait Adapter: Send + Sync {
     /// Returns the type's description: its fields, batch limits and rules.
-    fn spec(&self) -> &'static Spec;
+    fn spec(&self) -> &'static AdapterSpec;
 
-    /// Creates the `Link` that sends events to one destination, without any I/O. Each field has already been validated
+    /// Creates the `DestinationClient` that sends events to one destination, without any I/O. Each field has already been validated
     /// on its own, so this method only has to check combinations of fields.
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>>;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>>;
 
     /// Generates the credential fields that the caller may omit, such as a signing secret. Existing values are kept.
     fn fill_credential(&self, credential: Credential) -> Credential {
@@ -48,13 +52,13 @@ pub trait Adapter: Send + Sync {
 
     /// Returns the secrets inside a credential field that are sent on their own, such as the key in a connection
     /// string. Like the whole field, they are masked if a response repeats them.
-    fn secret_parts(&self, _credential: &Values) -> Vec<String> {
+    fn secret_parts(&self, _credential: &FieldValues) -> Vec<String> {
         Vec::new()
     }
 
     /// Returns the field that makes this destination use the cluster's issuer, such as `settings.role_arn`. Such a
     /// destination cannot be created or changed while the issuer is off.
-    fn identity_field(&self, _given: &Given) -> Option<&'static str> {
+    fn identity_field(&self, _config: &ValidatedConfig) -> Option<&'static str> {
         None
     }
 
@@ -71,42 +75,42 @@ pub trait Adapter: Send + Sync {
 
     /// Returns the name of a field whose value in `given` needs data format 3. Older nodes support only format 2. They
     /// know the field, but would reject or misread this value.
-    fn format_3_value(&self, _given: &Given) -> Option<&'static str> {
+    fn field_requiring_format_3(&self, _config: &ValidatedConfig) -> Option<&'static str> {
         None
     }
 }
 
 /// A configured destination that is ready to send. The caller keeps it until the settings or the credential change.
 #[async_trait]
-pub trait Link: Send + Sync {
+pub trait DestinationClient: Send + Sync {
     /// Returns the destination's batch limits.
-    fn batch(&self) -> Batch {
-        Batch::SINGLE
+    fn batch_limits(&self) -> BatchLimits {
+        BatchLimits::SINGLE
     }
 
-    /// Returns the time that a request may take in addition to the time limits of [`Net`], to allow for waiting for a
+    /// Returns the time that a request may take in addition to the time limits of [`OutboundNetwork`], to allow for waiting for a
     /// driver process.
-    fn extra_time(&self) -> Duration {
+    fn extra_timeout(&self) -> Duration {
         Duration::ZERO
     }
 
-    /// Makes one attempt to send these events, within the time limits of [`Net`]. The caller passes at most as many
-    /// events as [`Link::batch`] allows. One attempt may make several requests, such as a lookup or a second upload.
+    /// Makes one attempt to send these events, within the time limits of [`OutboundNetwork`]. The caller passes at most as many
+    /// events as [`DestinationClient::batch_limits`] allows. One attempt may make several requests, such as a lookup or a second upload.
     /// Retries are scheduled by the node, not by this method.
-    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply;
+    async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult;
 
-    /// Returns the request that [`Link::send`] would send, for display. Returns `None` if the type cannot show one.
-    fn show(&self, _batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
+    /// Returns the request that [`DestinationClient::send`] would send, for display. Returns `None` if the type cannot show one.
+    fn preview_request(&self, _batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
         None
     }
 
     /// Makes the cheapest call that verifies the target and, if the type supports it, the credential.
-    async fn probe(&self) -> Reply;
+    async fn probe(&self) -> SendResult;
 }
 
 /// An event, with everything that an adapter needs for one attempt.
 #[derive(Clone)]
-pub struct Dispatch<'a> {
+pub struct OutgoingEvent<'a> {
     /// The event's public id, which is the same for all attempts and replays.
     pub event_id: String,
     /// The delivery's public id.
@@ -124,7 +128,7 @@ pub struct Dispatch<'a> {
     /// Whether the body is the result of a transform. This flag is not passed to drivers that run in a child process.
     pub is_transformed: bool,
     /// The changes that a transform made to a webhook's request.
-    pub overrides: Option<&'a Overrides>,
+    pub overrides: Option<&'a RequestOverrides>,
     /// The event's other metadata from the publisher, such as its attributes and ordering key.
     pub details: &'a EventDetails,
     /// When the event was accepted, according to the shard's replicated clock.
@@ -133,7 +137,7 @@ pub struct Dispatch<'a> {
     pub now: Timestamp,
 }
 
-impl Dispatch<'_> {
+impl OutgoingEvent<'_> {
     /// Returns whether this is the event of a destination test.
     pub fn is_test(&self) -> bool {
         self.event_id.starts_with(TEST_ID_PREFIX)
@@ -147,41 +151,41 @@ impl Dispatch<'_> {
 
 /// The result of a request, before the rules classify it.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Reply {
+pub struct SendResult {
     /// What the adapter observed, for the attempt log. Its detail never contains credentials, payloads or headers.
     pub observed: Observed,
     /// The failure, if the status alone does not describe it.
-    pub fault: Option<Fault>,
+    pub fault: Option<SendFault>,
     /// How long the request took.
-    pub took: Span,
+    pub duration: Span,
     /// The response's protocol and headers, if there was a response. A destination test shows them. They are not
     /// recorded.
-    pub head: Option<Head>,
+    pub head: Option<ResponseHead>,
     /// The result for each event, in batch order. If this is empty, the reply applies to all events.
-    pub events: Vec<EventReply>,
+    pub events: Vec<EventSendResult>,
 }
 
 /// The result for one event of a batch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct EventReply {
+pub struct EventSendResult {
     /// The event's failure, or `None` if it succeeded.
-    pub fault: Option<Fault>,
+    pub fault: Option<SendFault>,
     /// A description of the failure.
     pub detail: String,
 }
 
-impl Reply {
+impl SendResult {
     /// Returns the response's protocol and headers, as a test of the destination shows them.
-    pub fn shown_head(&self) -> (String, Vec<(String, String)>) {
+    pub fn protocol_and_headers(&self) -> (String, Vec<(String, String)>) {
         let shown = self.head.as_ref().map(|head| (head.protocol(), head.headers()));
         shown.unwrap_or_default()
     }
 
     /// Creates the reply for a request that failed without a response.
-    pub fn failed(fault: Fault, detail: &str) -> Self {
+    pub fn from_fault(fault: SendFault, detail: &str) -> Self {
         Self {
             observed: Observed {
-                detail: detail_of(detail),
+                detail: format_detail(detail),
                 ..Observed::default()
             },
             fault: Some(fault),
@@ -191,42 +195,42 @@ impl Reply {
 
     /// Returns the reply for the event at this index of the batch.
     #[must_use]
-    pub fn of(&self, place: usize) -> Self {
+    pub fn for_event(&self, index: usize) -> Self {
         let mut reply = Self {
             events: Vec::new(),
             ..self.clone()
         };
-        if let Some(event) = self.events.get(place) {
+        if let Some(event) = self.events.get(index) {
             reply.fault.clone_from(&event.fault);
-            reply.observed.detail = detail_of(&event.detail);
+            reply.observed.detail = format_detail(&event.detail);
         }
         reply
     }
 
     /// Creates the reply for an event that expired before it could be sent.
-    pub fn expired(why: &str) -> Self {
-        Self::failed(Fault::Expired, why)
+    pub fn for_expired_event(reason: &str) -> Self {
+        Self::from_fault(SendFault::Expired, reason)
     }
 
     /// Creates the reply for an adapter panic that the caller caught.
-    pub fn panicked() -> Self {
-        Self::failed(
-            Fault::Panicked,
+    pub fn for_panic() -> Self {
+        Self::from_fault(
+            SendFault::Panicked,
             "the code for this destination type failed with an internal error; this is a bug in Pushrail",
         )
     }
 
     /// Creates the reply for a destination that cannot be opened, because this node's version of Pushrail rejects its
     /// settings or credential.
-    pub fn unopened(invalid: &[Invalid]) -> Self {
-        let fields: Vec<String> = invalid.iter().map(Invalid::to_string).collect();
-        Self::failed(Fault::Unopened, &fields.join("; "))
+    pub fn for_invalid_config(invalid: &[InvalidField]) -> Self {
+        let fields: Vec<String> = invalid.iter().map(InvalidField::to_string).collect();
+        Self::from_fault(SendFault::Unopened, &fields.join("; "))
     }
 }
 
 /// Why a request failed, as the adapter observed it. The destination type's rules classify the fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Fault {
+pub enum SendFault {
     /// The provider's error code from the response. It takes precedence over the status.
     Code(String),
     /// The provider's error code for one event of a batch. The response's status does not apply to that event.
@@ -263,14 +267,14 @@ pub enum Fault {
 }
 
 /// Formats a message for the attempt log: one line of at most [`limits::DETAIL_BYTES_MAX`], without control characters.
-pub(crate) fn detail_of(words: &str) -> String {
+pub(crate) fn format_detail(message: &str) -> String {
     let mut detail = String::new();
-    for letter in words.chars() {
-        let letter = if letter.is_control() { ' ' } else { letter };
-        if detail.len() + letter.len_utf8() > limits::DETAIL_BYTES_MAX {
+    for character in message.chars() {
+        let character = if character.is_control() { ' ' } else { character };
+        if detail.len() + character.len_utf8() > limits::DETAIL_BYTES_MAX {
             break;
         }
-        detail.push(letter);
+        detail.push(character);
     }
     detail
 }
@@ -280,8 +284,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_detail_is_one_bounded_line() {
-        let detail = detail_of(&format!("a\r\nb{}", "ä".repeat(limits::DETAIL_BYTES_MAX)));
+    fn detail_is_one_bounded_line() {
+        let detail = format_detail(&format!("a\r\nb{}", "ä".repeat(limits::DETAIL_BYTES_MAX)));
 
         assert!(detail.starts_with("a  bä"));
         assert!(detail.len() <= limits::DETAIL_BYTES_MAX);

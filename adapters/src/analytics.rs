@@ -7,26 +7,26 @@ use base64::engine::general_purpose::STANDARD;
 use serde::{Serialize, Serializer};
 use serde_json::value::{RawValue, to_raw_value};
 
-use crate::adapter::Dispatch;
-use crate::settings::form::Form;
-use crate::settings::place::PLACE;
-use crate::spec::{Field, Presence};
+use crate::adapter::OutgoingEvent;
+use crate::settings::selector::FORMAT;
+use crate::settings::value_type::ValueType;
+use crate::spec::{FieldPresence, FieldSpec};
 
 pub mod amplitude;
 pub mod mixpanel;
 pub mod segment;
 
-const USER: Field = Field {
+const USER: FieldSpec = FieldSpec {
     name: "user",
-    form: Form::Text(PLACE),
-    presence: Presence::Default("attribute.user_id"),
+    form: ValueType::Text(FORMAT),
+    presence: FieldPresence::Default("attribute.user_id"),
     docs: "The attribute or payload field that contains the user's id.",
     example: "payload.customer.id",
 };
-const DEVICE: Field = Field {
+const DEVICE: FieldSpec = FieldSpec {
     name: "device",
-    form: Form::Text(PLACE),
-    presence: Presence::Default("attribute.device_id"),
+    form: ValueType::Text(FORMAT),
+    presence: FieldPresence::Default("attribute.device_id"),
     docs: "The attribute or payload field that contains the device id, which the analytics service's client library \
          assigns to a device or browser. The id links Pushrail's events to other activity on that device.",
     example: "payload.visitor",
@@ -34,13 +34,13 @@ const DEVICE: Field = Field {
 
 /// The properties of an event, in the order in which they are sent. Values from the payload keep their original JSON
 /// text.
-struct Properties(Vec<(String, Box<RawValue>)>);
+struct EventProperties(Vec<(String, Box<RawValue>)>);
 
-impl Properties {
+impl EventProperties {
     /// Builds the properties from the event's attributes, followed by the payload's fields. A field replaces an
     /// attribute of the same name. A payload that is not a JSON object becomes one property named `payload`, or
     /// `payload_base64` if it is not UTF-8.
-    fn of(dispatch: &Dispatch<'_>) -> Self {
+    fn from_event(dispatch: &OutgoingEvent<'_>) -> Self {
         let string = |text: &str| to_raw_value(text).ok();
         let body = &dispatch.body;
         let fields = serde_json::from_slice::<BTreeMap<String, &RawValue>>(body);
@@ -71,7 +71,7 @@ impl Properties {
     }
 }
 
-impl Serialize for Properties {
+impl Serialize for EventProperties {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_map(self.0.iter().map(|(name, value)| (name, value)))
     }
@@ -80,10 +80,10 @@ impl Serialize for Properties {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::dispatch;
+    use crate::samples::sample_event;
 
     #[test]
-    fn any_payload_becomes_properties_with_its_digits_and_order() {
+    fn properties_keep_digits_and_order() {
         for (body, expected) in [
             (
                 &b"{\"a\":12345678901234567890.10}"[..],
@@ -95,7 +95,7 @@ mod tests {
             (b"", r#"{"payload":""}"#),
             (b"\xff\x00", r#"{"payload_base64":"/wA="}"#),
         ] {
-            let properties = Properties::of(&dispatch("evt_1", body));
+            let properties = EventProperties::from_event(&sample_event("evt_1", body));
             assert_eq!(serde_json::to_string(&properties).unwrap(), expected);
         }
     }

@@ -12,12 +12,12 @@ use pushrail_model::json;
 use pushrail_model::limits::JSON_VALUES_MAX;
 use serde_json::value::RawValue;
 
-use self::number::Numeric;
-use self::time::Moment;
-use crate::adapter::{Dispatch, Fault};
-use crate::net::Failed;
-use crate::settings::columns::{self, Columns};
-use crate::settings::path::{Found, Path};
+use self::number::NumericType;
+use self::time::TimeType;
+use crate::adapter::{OutgoingEvent, SendFault};
+use crate::net::SendError;
+use crate::settings::columns::{self, ColumnMapping};
+use crate::settings::path::{PayloadPath, PayloadValue};
 use crate::{envelope, quote};
 
 #[cfg(test)]
@@ -31,29 +31,29 @@ pub(crate) mod time;
 const DECLARED_CHARS_MAX: usize = 64;
 
 /// The types of the columns that store fields of the payload, by their names in the `columns` setting. A column without
-/// an entry is treated as [`Kind::Other`].
-pub(crate) type Types = BTreeMap<String, ColumnType>;
+/// an entry is treated as [`ColumnKind::Other`].
+pub(crate) type ColumnTypes = BTreeMap<String, ColumnType>;
 
 /// A column's type, as its server describes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct ColumnType {
     /// The server's name for the type, for error messages.
     pub(crate) declared: String,
-    pub(crate) kind: Kind,
+    pub(crate) kind: ColumnKind,
     /// Whether the column cannot store null.
     pub(crate) is_required: bool,
 }
 
 /// The values that a column can store.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ColumnKind {
     /// Any value as text, with this maximum number of characters.
     Text(Option<usize>),
     /// One of these strings.
     Choice(Vec<String>),
-    Flag,
-    Number(Numeric),
-    Time(Moment),
+    Boolean,
+    Number(NumericType),
+    Time(TimeType),
     Uuid,
     /// Any value, as a string that contains JSON.
     Json,
@@ -73,14 +73,14 @@ pub(crate) enum Kind {
 
 /// The value to send for one column of one row.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Cell {
+pub(crate) enum CellValue {
     Null,
     Text(String),
     /// Valid JSON, which has no quotes in a request that is JSON itself.
     Json(String),
 }
 
-impl Cell {
+impl CellValue {
     /// Returns the value as a statement's parameter.
     pub(crate) fn into_text(self) -> Option<String> {
         match self {
@@ -93,45 +93,57 @@ impl Cell {
     pub(crate) fn into_json(self) -> String {
         match self {
             Self::Null => "null".to_owned(),
-            Self::Text(text) => quote::json(&text),
+            Self::Text(text) => quote::json_string(&text),
             Self::Json(json) => json,
         }
     }
 }
 
-/// Returns an event's values in the order of `columns`. `moment` formats the event's own timestamps.
-pub(crate) fn row(
-    columns: &Columns,
-    types: &Types,
-    dispatch: &Dispatch<'_>,
-    moment: fn(Timestamp) -> String,
-) -> Result<Vec<Cell>, Failed> {
-    let cells = columns.values().zip(fields(columns, types, dispatch)?);
-    let cells = cells.map(|(part, field)| match field {
-        Some(cell) => Ok(cell),
-        None => Ok(columns::value(part, dispatch, moment)?.map_or(Cell::Null, Cell::Text)),
-    });
-    cells.collect::<Result<_, Fault>>().map_err(unsendable)
+/// Returns an event's values in the order of `columns`. `format_time` formats the event's own timestamps.
+pub(crate) fn build_row(
+    columns: &ColumnMapping,
+    types: &ColumnTypes,
+    dispatch: &OutgoingEvent<'_>,
+    format_time: fn(Timestamp) -> String,
+) -> Result<Vec<CellValue>, SendError> {
+    let cells = columns
+        .values()
+        .zip(convert_payload_fields(columns, types, dispatch)?);
+    let cells =
+        cells.map(|(part, field)| match field {
+            Some(cell) => Ok(cell),
+            None => Ok(columns::event_part_text(part, dispatch, format_time)?
+                .map_or(CellValue::Null, CellValue::Text)),
+        });
+    cells.collect::<Result<_, SendFault>>().map_err(unsendable_error)
 }
 
 /// Returns, in the order of `columns`, the value of each column that stores a field of the payload, and `None` for the
 /// other columns.
-pub(crate) fn fields(
-    columns: &Columns,
-    types: &Types,
-    dispatch: &Dispatch<'_>,
-) -> Result<Vec<Option<Cell>>, Failed> {
+pub(crate) fn convert_payload_fields(
+    columns: &ColumnMapping,
+    types: &ColumnTypes,
+    dispatch: &OutgoingEvent<'_>,
+) -> Result<Vec<Option<CellValue>>, SendError> {
     let mut cells = Vec::with_capacity(columns.len());
-    for ((column, part), found) in columns.iter().zip(columns::fields(columns, dispatch)) {
+    for ((column, part), found) in columns
+        .iter()
+        .zip(columns::find_payload_fields(columns, dispatch))
+    {
         cells.push(match (part.path(), types.get(column)) {
             (None, _) => None,
-            (Some(_), None) => Some(found.map_or(Cell::Null, |found| Cell::Text(found.text().to_owned()))),
+            (Some(_), None) => Some(found.map_or(CellValue::Null, |found| {
+                CellValue::Text(found.as_text().to_owned())
+            })),
             (Some(path), Some(column_type)) => {
                 // The default test event has none of the customer's fields, but must still test the table.
                 let needs_sample = column_type.is_required && dispatch.is_test();
-                let found = found.or_else(|| needs_sample.then(|| column_type.kind.sample(dispatch))?);
-                let cell = column_type.cell(found.as_ref());
-                Some(cell.map_err(|why| misfit(column, path, &column_type.declared, &why))?)
+                let found =
+                    found.or_else(|| needs_sample.then(|| column_type.kind.sample_value(dispatch))?);
+                let cell = column_type.convert_field(found.as_ref());
+                Some(
+                    cell.map_err(|reason| type_mismatch_error(column, path, &column_type.declared, &reason))?,
+                )
             }
         });
     }
@@ -139,18 +151,18 @@ pub(crate) fn fields(
 }
 
 /// Describes an event that cannot be converted to a row for another reason than a field of its payload.
-pub(crate) fn unsendable(fault: Fault) -> Failed {
-    Failed {
+pub(crate) fn unsendable_error(fault: SendFault) -> SendError {
+    SendError {
         fault,
         detail: "the event cannot be converted to a row".to_owned(),
     }
 }
 
-fn misfit(column: &str, path: &Path, declared: &str, why: &str) -> Failed {
+fn type_mismatch_error(column: &str, path: &PayloadPath, declared: &str, reason: &str) -> SendError {
     let declared: String = declared.chars().take(DECLARED_CHARS_MAX).collect();
-    Failed {
-        fault: Fault::Unsendable,
-        detail: format!("{path} does not fit the column `{column}` of type {declared}: {why}"),
+    SendError {
+        fault: SendFault::Unsendable,
+        detail: format!("{path} does not fit the column `{column}` of type {declared}: {reason}"),
     }
 }
 
@@ -168,7 +180,7 @@ pub(crate) fn split_type(declared: &str) -> (String, Vec<i32>) {
 }
 
 /// Returns the labels in a type such as `enum('a','b')`. A backslash or a second quote escapes a quote.
-pub(crate) fn labels(declared: &str) -> Vec<String> {
+pub(crate) fn parse_enum_labels(declared: &str) -> Vec<String> {
     let (mut labels, mut rest) = (Vec::new(), declared.chars().peekable());
     while rest.any(|next| next == '\'') {
         let mut label = String::new();
@@ -186,31 +198,32 @@ pub(crate) fn labels(declared: &str) -> Vec<String> {
 
 impl ColumnType {
     /// Converts a field, or explains why it does not fit.
-    fn cell(&self, found: Option<&Found<'_>>) -> Result<Cell, String> {
+    fn convert_field(&self, found: Option<&PayloadValue<'_>>) -> Result<CellValue, String> {
         match found {
-            Some(found) => self.kind.cell(found),
+            Some(found) => self.kind.convert_field(found),
             None if self.is_required => Err("it is missing or null".to_owned()),
-            None => Ok(Cell::Null),
+            None => Ok(CellValue::Null),
         }
     }
 
     /// Converts an element of an array or a member of an object to JSON.
-    fn element(&self, element: &RawValue) -> Result<String, String> {
-        let cell = self.cell(Found::of(element).as_ref());
-        cell.map(Cell::into_json)
-            .map_err(|why| format!("in an element, {why}"))
+    fn convert_element(&self, element: &RawValue) -> Result<String, String> {
+        let cell = self.convert_field(PayloadValue::from_raw(element).as_ref());
+        cell.map(CellValue::into_json)
+            .map_err(|reason| format!("in an element, {reason}"))
     }
 }
 
-impl Kind {
-    fn cell(&self, found: &Found<'_>) -> Result<Cell, String> {
-        let text = found.text();
-        let as_text = || Ok(Cell::Text(text.to_owned()));
-        let container = |bracket: &[char], what: &str| match found {
-            Found::Json(json) if json.starts_with(bracket) => Ok(*json),
-            Found::Json(_) | Found::Text(_) | Found::Number(_) | Found::Flag(_) => {
-                Err(format!("it is not {what}"))
-            }
+impl ColumnKind {
+    fn convert_field(&self, found: &PayloadValue<'_>) -> Result<CellValue, String> {
+        let text = found.as_text();
+        let as_text = || Ok(CellValue::Text(text.to_owned()));
+        let container = |bracket: &[char], expected: &str| match found {
+            PayloadValue::Json(json) if json.starts_with(bracket) => Ok(*json),
+            PayloadValue::Json(_)
+            | PayloadValue::Text(_)
+            | PayloadValue::Number(_)
+            | PayloadValue::Boolean(_) => Err(format!("it is not {expected}")),
         };
         match self {
             Self::Text(Some(max)) if text.chars().count() > *max => {
@@ -221,38 +234,42 @@ impl Kind {
             }
             Self::Uuid if !is_uuid(text) => Err("it is not a UUID".to_owned()),
             Self::Text(_) | Self::Choice(_) | Self::Uuid | Self::Other => as_text(),
-            Self::Flag => match text {
-                "true" | "1" => Ok(Cell::Json("true".to_owned())),
-                "false" | "0" => Ok(Cell::Json("false".to_owned())),
+            Self::Boolean => match text {
+                "true" | "1" => Ok(CellValue::Json("true".to_owned())),
+                "false" | "0" => Ok(CellValue::Json("false".to_owned())),
                 _ => Err("it is not a boolean".to_owned()),
             },
             Self::Number(numeric) => match found {
-                Found::Flag(flag) => numeric.convert(if *flag { "1" } else { "0" }).map(Cell::Text),
-                Found::Text(_) | Found::Number(_) | Found::Json(_) => numeric.convert(text).map(Cell::Text),
+                PayloadValue::Boolean(flag) => numeric
+                    .convert(if *flag { "1" } else { "0" })
+                    .map(CellValue::Text),
+                PayloadValue::Text(_) | PayloadValue::Number(_) | PayloadValue::Json(_) => {
+                    numeric.convert(text).map(CellValue::Text)
+                }
             },
-            Self::Time(moment) => moment.convert(text),
-            Self::Json => Ok(Cell::Text(found.json().into_owned())),
-            Self::Object => Ok(Cell::Json(container(&['{'], "an object")?.to_owned())),
-            Self::Array => Ok(Cell::Json(container(&['['], "an array")?.to_owned())),
-            Self::Nested => Ok(Cell::Json(
+            Self::Time(time_type) => time_type.convert(text),
+            Self::Json => Ok(CellValue::Text(found.to_json().into_owned())),
+            Self::Object => Ok(CellValue::Json(container(&['{'], "an object")?.to_owned())),
+            Self::Array => Ok(CellValue::Json(container(&['['], "an array")?.to_owned())),
+            Self::Nested => Ok(CellValue::Json(
                 container(&['{', '['], "an object or an array")?.to_owned(),
             )),
             Self::List(inner) => {
-                let elements: Vec<&RawValue> = children(container(&['['], "an array")?)?;
-                let elements = elements.into_iter().map(|element| inner.element(element));
-                Ok(Cell::Json(format!(
+                let elements: Vec<&RawValue> = parse_children(container(&['['], "an array")?)?;
+                let elements = elements.into_iter().map(|element| inner.convert_element(element));
+                Ok(CellValue::Json(format!(
                     "[{}]",
                     elements.collect::<Result<Vec<_>, _>>()?.join(",")
                 )))
             }
             Self::Map(inner) => {
-                let members: BTreeMap<String, &RawValue> = children(container(&['{'], "an object")?)?;
+                let members: BTreeMap<String, &RawValue> = parse_children(container(&['{'], "an object")?)?;
                 let members = (members.into_iter()).map(|(key, value)| {
                     inner
-                        .element(value)
-                        .map(|value| format!("{}:{value}", quote::json(&key)))
+                        .convert_element(value)
+                        .map(|value| format!("{}:{value}", quote::json_string(&key)))
                 });
-                Ok(Cell::Json(format!(
+                Ok(CellValue::Json(format!(
                     "{{{}}}",
                     members.collect::<Result<Vec<_>, _>>()?.join(",")
                 )))
@@ -261,23 +278,25 @@ impl Kind {
     }
 
     /// Returns the value that a test event has in a required column of this kind.
-    fn sample(&self, dispatch: &Dispatch<'_>) -> Option<Found<'static>> {
+    fn sample_value(&self, dispatch: &OutgoingEvent<'_>) -> Option<PayloadValue<'static>> {
         let id = &dispatch.event_id;
         Some(match self {
-            Self::Text(max) => Found::Text(id.chars().take(max.unwrap_or(usize::MAX)).collect()),
-            Self::Choice(labels) => Found::Text(labels.first()?.clone()),
-            Self::Flag | Self::Number(_) => Found::Flag(false),
-            Self::Time(moment) => Found::Text(moment.sample(envelope::moment(dispatch.created).ok()?)),
-            Self::Uuid => Found::Text("00000000-0000-0000-0000-000000000000".to_owned()),
-            Self::Json | Self::Object | Self::Nested | Self::Map(_) => Found::Json("{}"),
-            Self::Array | Self::List(_) => Found::Json("[]"),
+            Self::Text(max) => PayloadValue::Text(id.chars().take(max.unwrap_or(usize::MAX)).collect()),
+            Self::Choice(labels) => PayloadValue::Text(labels.first()?.clone()),
+            Self::Boolean | Self::Number(_) => PayloadValue::Boolean(false),
+            Self::Time(time_type) => {
+                PayloadValue::Text(time_type.format_sample(envelope::to_datetime(dispatch.created).ok()?))
+            }
+            Self::Uuid => PayloadValue::Text("00000000-0000-0000-0000-000000000000".to_owned()),
+            Self::Json | Self::Object | Self::Nested | Self::Map(_) => PayloadValue::Json("{}"),
+            Self::Array | Self::List(_) => PayloadValue::Json("[]"),
             Self::Other => return None,
         })
     }
 }
 
 /// Parses one level of an array or an object.
-fn children<'a, T: serde::Deserialize<'a>>(container: &'a str) -> Result<T, String> {
+fn parse_children<'a, T: serde::Deserialize<'a>>(container: &'a str) -> Result<T, String> {
     if json::count_top_level_items(container.as_bytes()) > JSON_VALUES_MAX {
         return Err(format!("it has more than {JSON_VALUES_MAX} elements"));
     }

@@ -8,8 +8,8 @@ use pushrail_model::outcome::Observed;
 use pushrail_model::time::Span;
 use tokio::time::timeout;
 
-use crate::adapter::{Fault, Reply};
-use crate::net::Failed;
+use crate::adapter::{SendFault, SendResult};
+use crate::net::SendError;
 use crate::send::GRACE;
 
 pub mod mongodb;
@@ -17,36 +17,36 @@ pub mod mysql;
 pub mod postgres;
 mod upsert;
 
-/// Converts a statement's result to a `Reply`. A server's error message can quote the event. The message is therefore
+/// Converts a statement's result to a `SendResult`. A server's error message can quote the event. The message is therefore
 /// stored as the response excerpt, not as the attempt's detail, which must not contain payloads.
-fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
+fn to_send_result(started_at: Instant, remote: String, outcome: Result<(), SendError>) -> SendResult {
     let reply = match outcome {
-        Ok(()) => Reply::default(),
-        Err(Failed {
-            fault: Fault::Code(code),
+        Ok(()) => SendResult::default(),
+        Err(SendError {
+            fault: SendFault::Code(code),
             detail,
         }) if code != upsert::NO_INDEX => {
             // Truncate the error message, because some servers repeat the whole statement in it.
             let kept = detail.len().min(limits::EXCERPT_FAILED_BYTES_MAX);
-            Reply {
+            SendResult {
                 observed: Observed {
                     detail: format!("the server returned error {code}"),
                     excerpt_cut: kept < detail.len(),
                     excerpt: Bytes::from(detail).slice(..kept),
                     ..Observed::default()
                 },
-                fault: Some(Fault::Code(code)),
-                ..Reply::default()
+                fault: Some(SendFault::Code(code)),
+                ..SendResult::default()
             }
         }
-        Err(Failed { fault, detail }) => Reply::failed(fault, &detail),
+        Err(SendError { fault, detail }) => SendResult::from_fault(fault, &detail),
     };
-    Reply {
+    SendResult {
         observed: Observed {
             remote,
             ..reply.observed
         },
-        took: Span::from_duration(began.elapsed()),
+        duration: Span::from_duration(started_at.elapsed()),
         ..reply
     }
 }
@@ -55,28 +55,28 @@ fn reply(began: Instant, remote: String, outcome: Result<(), Failed>) -> Reply {
 ///
 /// This function waits briefly for the cancellation to finish. The cancellation connects through the node's relay (a
 /// local proxy), which may close when the attempt ends. A cancellation that takes longer continues in the background.
-async fn cancelled(
+async fn cancel_after_timeout(
     server: &str,
     limit: Duration,
     cancellation: impl Future<Output = ()> + Send + 'static,
-) -> Failed {
+) -> SendError {
     timeout(GRACE / 2, tokio::spawn(timeout(limit, cancellation)))
         .await
         .ok();
-    Failed {
-        fault: Fault::Timeout,
+    SendError {
+        fault: SendFault::Timeout,
         detail: format!("no response from {server} within {limit:?}"),
     }
 }
 
-fn login_timed_out(server: &str) -> Failed {
-    Failed {
-        fault: Fault::ConnectTimeout,
+fn login_timeout_error(server: &str) -> SendError {
+    SendError {
+        fault: SendFault::ConnectTimeout,
         detail: format!("{server} did not complete the login in time"),
     }
 }
 
 /// Returns a URL's host in the form that certificates use, which has no brackets around an IPv6 address.
-fn tls_name(host: &str) -> &str {
+fn tls_server_name(host: &str) -> &str {
     host.trim_start_matches('[').trim_end_matches(']')
 }

@@ -9,11 +9,11 @@ use pushrail_model::time;
 use serde::Serialize;
 use serde_json::value::RawValue;
 
-use crate::adapter::{Dispatch, Fault};
+use crate::adapter::{OutgoingEvent, SendFault};
 
 /// The fields of the JSON line.
 #[derive(Serialize)]
-struct Line<'a> {
+struct JsonEnvelope<'a> {
     id: &'a str,
     #[serde(rename = "type")]
     event_type: &'a str,
@@ -25,13 +25,13 @@ struct Line<'a> {
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     attributes: &'a BTreeMap<String, String>,
     #[serde(flatten)]
-    payload: Payload<'a>,
+    payload: EnvelopePayload<'a>,
 }
 
 /// The payload as it appears in the event's line of JSON. A JSON payload is embedded as JSON, without rounding its
 /// numbers. Other text becomes a string, and binary data is encoded in base64.
 #[derive(Serialize)]
-pub(crate) enum Payload<'a> {
+pub(crate) enum EnvelopePayload<'a> {
     #[serde(rename = "payload")]
     Json(Box<RawValue>),
     #[serde(rename = "payload")]
@@ -41,38 +41,38 @@ pub(crate) enum Payload<'a> {
 }
 
 /// Returns the event as a line of JSON, without a line break.
-pub(crate) fn json(dispatch: &Dispatch<'_>) -> Result<Vec<u8>, Fault> {
-    serde_json::to_vec(&line(dispatch)?).map_err(|_| Fault::Unsendable)
+pub(crate) fn to_json(dispatch: &OutgoingEvent<'_>) -> Result<Vec<u8>, SendFault> {
+    serde_json::to_vec(&build_envelope(dispatch)?).map_err(|_| SendFault::Unsendable)
 }
 
-/// Like [`json`], but a payload with an unpaired surrogate becomes a string. Query engines such as DuckDB would
+/// Like [`to_json`], but a payload with an unpaired surrogate becomes a string. Query engines such as DuckDB would
 /// otherwise reject the whole file.
 #[cfg(feature = "storage")]
-pub(crate) fn strict_json(dispatch: &Dispatch<'_>) -> Result<Vec<u8>, Fault> {
-    let mut line = line(dispatch)?;
-    if let (Payload::Json(_), Ok(text)) = (&line.payload, std::str::from_utf8(&dispatch.body))
+pub(crate) fn to_strict_json(dispatch: &OutgoingEvent<'_>) -> Result<Vec<u8>, SendFault> {
+    let mut line = build_envelope(dispatch)?;
+    if let (EnvelopePayload::Json(_), Ok(text)) = (&line.payload, std::str::from_utf8(&dispatch.body))
         && has_unpaired_surrogate(text)
     {
-        line.payload = Payload::Text(text);
+        line.payload = EnvelopePayload::Text(text);
     }
-    serde_json::to_vec(&line).map_err(|_| Fault::Unsendable)
+    serde_json::to_vec(&line).map_err(|_| SendFault::Unsendable)
 }
 
 /// Returns whether valid JSON has an escape such as `\ud800` that is not half of a pair.
 #[cfg(feature = "storage")]
 fn has_unpaired_surrogate(json: &str) -> bool {
-    let mut letters = json.chars();
+    let mut chars = json.chars();
     // Yields the code unit of each `\u` escape, and zero for everything else.
-    let units = std::iter::from_fn(|| match letters.next()? == '\\' && letters.next()? == 'u' {
-        true => u16::from_str_radix(&letters.by_ref().take(4).collect::<String>(), 16).ok(),
+    let units = std::iter::from_fn(|| match chars.next()? == '\\' && chars.next()? == 'u' {
+        true => u16::from_str_radix(&chars.by_ref().take(4).collect::<String>(), 16).ok(),
         false => Some(0),
     });
-    json.contains("\\u") && char::decode_utf16(units).any(|letter| letter.is_err())
+    json.contains("\\u") && char::decode_utf16(units).any(|character| character.is_err())
 }
 
-impl<'a> Payload<'a> {
+impl<'a> EnvelopePayload<'a> {
     /// Chooses the representation from the payload's bytes alone, without considering its content type.
-    pub(crate) fn of(body: &'a [u8]) -> Self {
+    pub(crate) fn from_bytes(body: &'a [u8]) -> Self {
         let Ok(text) = std::str::from_utf8(body) else {
             return Self::Bytes(STANDARD.encode(body));
         };
@@ -83,28 +83,28 @@ impl<'a> Payload<'a> {
         json.map_or(Self::Text(text), Self::Json)
     }
 
-    /// Like [`Payload::of`], but text such as `"a"` or `42` stays a string unless its content type is JSON. Objects and
+    /// Like [`EnvelopePayload::from_bytes`], but text such as `"a"` or `42` stays a string unless its content type is JSON. Objects and
     /// arrays are embedded under any content type, because publishers often mislabel them.
-    fn declared(body: &'a [u8], content_type: &str) -> Self {
+    fn with_content_type(body: &'a [u8], content_type: &str) -> Self {
         match std::str::from_utf8(body) {
             Ok(text) if !is_json(content_type) && !text.trim_start().starts_with(['{', '[']) => {
                 Self::Text(text)
             }
-            Ok(_) | Err(_) => Self::of(body),
+            Ok(_) | Err(_) => Self::from_bytes(body),
         }
     }
 }
 
-fn line<'a>(dispatch: &'a Dispatch<'_>) -> Result<Line<'a>, Fault> {
-    Ok(Line {
+fn build_envelope<'a>(dispatch: &'a OutgoingEvent<'_>) -> Result<JsonEnvelope<'a>, SendFault> {
+    Ok(JsonEnvelope {
         id: &dispatch.event_id,
         event_type: dispatch.event_type,
-        time: moment(dispatch.time())?.to_string(),
+        time: to_datetime(dispatch.time())?.to_string(),
         tenant: dispatch.tenant,
         content_type: dispatch.content_type,
         ordering_key: &dispatch.details.ordering_key,
         attributes: &dispatch.details.attributes,
-        payload: Payload::declared(&dispatch.body, dispatch.content_type),
+        payload: EnvelopePayload::with_content_type(&dispatch.body, dispatch.content_type),
     })
 }
 
@@ -115,9 +115,9 @@ fn is_json(content_type: &str) -> bool {
 }
 
 /// Converts a Pushrail timestamp to a calendar date and time.
-pub(crate) fn moment(at: time::Timestamp) -> Result<Timestamp, Fault> {
-    let micros = i64::try_from(at.0).map_err(|_| Fault::Unsendable)?;
-    Timestamp::from_microsecond(micros).map_err(|_| Fault::Unsendable)
+pub(crate) fn to_datetime(at: time::Timestamp) -> Result<Timestamp, SendFault> {
+    let micros = i64::try_from(at.0).map_err(|_| SendFault::Unsendable)?;
+    Timestamp::from_microsecond(micros).map_err(|_| SendFault::Unsendable)
 }
 
 #[cfg(test)]
@@ -125,7 +125,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_is_embedded_and_other_text_is_unchanged() {
+    fn embeds_json_and_preserves_other_text() {
         for (content_type, body, member) in [
             ("application/json", "{\n\"a\": 1.10\r\n}\n", r#"{ "a": 1.10  }"#),
             ("Application/JSON; charset=utf-8", "1e400", "1e400"),
@@ -137,7 +137,7 @@ mod tests {
             ("text/plain", r#""a""#, r#""\"a\"""#),
             ("text/csv", "42\n", r#""42\n""#),
         ] {
-            let payload = Payload::declared(body.as_bytes(), content_type);
+            let payload = EnvelopePayload::with_content_type(body.as_bytes(), content_type);
 
             assert_eq!(
                 serde_json::to_string(&payload).unwrap(),

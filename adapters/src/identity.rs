@@ -4,26 +4,26 @@
 
 pub mod signing;
 
-use crate::adapter::{Fault, Reply};
+use crate::adapter::{SendFault, SendResult};
 
 /// Issues tokens for one tenant. The node implements this trait.
-pub trait Identity: Send + Sync {
+pub trait TenantTokenIssuer: Send + Sync {
     /// Returns a short-lived, signed token for this audience. The error says why there is none, for the attempt log.
-    fn token(&self, audience: &str) -> Result<String, String>;
+    fn issue_token(&self, audience: &str) -> Result<String, String>;
 }
 
 /// What a customer tells its cloud to trust.
 #[derive(Clone, Copy, Debug)]
-pub struct Principal<'a> {
+pub struct FederatedPrincipal<'a> {
     /// The issuer's public URL, exactly as in a token's `iss` claim.
     pub issuer: &'a str,
     /// The tenant's subject, exactly as in a token's `sub` claim.
     pub subject: &'a str,
 }
 
-/// Creates the reply for a request that was not sent because there is no token. `why` is the error of
-/// [`Identity::token`], or says that there is no identity. The failure is transient, because an operator can fix it.
-pub fn no_token(why: &str) -> Reply {
-    let detail = format!("Pushrail could not issue a token for keyless access: {why}");
-    Reply::failed(Fault::NoToken, &detail)
+/// Creates the reply for a request that was not sent because there is no token. `reason` is the error of
+/// [`TenantTokenIssuer::issue_token`], or says that there is no identity. The failure is transient, because an operator can fix it.
+pub fn no_token_result(reason: &str) -> SendResult {
+    let detail = format!("Pushrail could not issue a token for keyless access: {reason}");
+    SendResult::from_fault(SendFault::NoToken, &detail)
 }

@@ -1,4 +1,4 @@
-//! Masks a credential's secrets in the replies that a `Link` (a configured destination) returns, for every destination
+//! Masks a credential's secrets in the replies that a `DestinationClient` (a configured destination) returns, for every destination
 //! type. Servers repeat secrets in error messages, error codes, bodies and headers, all of which are recorded or shown.
 
 use std::sync::Arc;
@@ -7,29 +7,29 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 
-use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
-use crate::http::echo::Echo;
-use crate::http::shown::ShownRequest;
-use crate::rules::On;
-use crate::settings::form::Form;
-use crate::settings::values::Values;
-use crate::spec::{Batch, Spec};
+use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault, SendResult};
+use crate::http::preview::RequestPreview;
+use crate::http::redact::SecretRedactor;
+use crate::rules::Condition;
+use crate::settings::value_type::ValueType;
+use crate::settings::values::FieldValues;
+use crate::spec::{AdapterSpec, BatchLimits};
 
 /// A message of at least this length may have been truncated in the middle of a secret. This is the shorter of two
 /// limits: error codes are truncated at this length, and error details at a greater one.
-const CUT_FROM_BYTES: usize = 64;
+const MAYBE_TRUNCATED_BYTES: usize = 64;
 
 /// A link whose replies contain no secret.
-pub(crate) struct Masked {
-    link: Arc<dyn Link>,
-    spec: &'static Spec,
-    echo: Echo,
+pub(crate) struct RedactingClient {
+    link: Arc<dyn DestinationClient>,
+    spec: &'static AdapterSpec,
+    redactor: SecretRedactor,
 }
 
 /// Returns the secrets in a credential, except for secret headers. Those are masked by the HTTP code that sends them.
-pub(crate) fn secrets(adapter: &dyn Adapter, credential: &Values) -> Vec<String> {
+pub(crate) fn credential_secrets(adapter: &dyn Adapter, credential: &FieldValues) -> Vec<String> {
     let fields = adapter.spec().credential.iter();
-    let fields = fields.filter(|field| matches!(field.form, Form::Secret(_)));
+    let fields = fields.filter(|field| matches!(field.form, ValueType::Secret(_)));
     // Treat each line of a key file as a secret of its own, because the file is never sent as a whole.
     let lines = fields.flat_map(|field| credential.text(field.name).lines());
     let lines = lines.filter(|line| !line.starts_with("-----"));
@@ -39,62 +39,68 @@ pub(crate) fn secrets(adapter: &dyn Adapter, credential: &Values) -> Vec<String>
         .collect()
 }
 
-impl Masked {
-    pub(crate) fn new(link: Arc<dyn Link>, spec: &'static Spec, secrets: &[String]) -> Self {
-        let echo = Echo::of_secrets(secrets.iter().map(String::as_str));
-        Self { link, spec, echo }
+impl RedactingClient {
+    pub(crate) fn new(
+        link: Arc<dyn DestinationClient>,
+        spec: &'static AdapterSpec,
+        secrets: &[String],
+    ) -> Self {
+        let redactor = SecretRedactor::from_secrets(secrets.iter().map(String::as_str));
+        Self { link, spec, redactor }
     }
 
-    fn masked(&self, mut reply: Reply) -> Reply {
+    fn mask_result(&self, mut reply: SendResult) -> SendResult {
         let observed = &mut reply.observed;
-        observed.excerpt = self.echo.without(&observed.excerpt, observed.excerpt_cut);
+        observed.excerpt = self.redactor.redact_body(&observed.excerpt, observed.excerpt_cut);
         self.mask_failure(&mut reply.fault, &mut observed.detail);
         for event in &mut reply.events {
             self.mask_failure(&mut event.fault, &mut event.detail);
         }
         if let Some(head) = &mut reply.head {
-            self.echo.mark(&mut head.headers);
+            self.redactor.mark_sensitive_headers(&mut head.headers);
         }
         reply
     }
 
-    fn mask_failure(&self, fault: &mut Option<Fault>, detail: &mut String) {
-        self.mask(detail);
-        if let Some(Fault::Code(code) | Fault::EventCode(code)) = fault {
+    fn mask_failure(&self, fault: &mut Option<SendFault>, detail: &mut String) {
+        self.mask_text(detail);
+        if let Some(SendFault::Code(code) | SendFault::EventCode(code)) = fault {
             // Do not mask a code that a rule lists, because the rule would then no longer match it.
             let mut rules = self.spec.rules();
-            if !rules.any(|rule| matches!(rule.on, On::Code(known) if known == code.as_str())) {
-                self.mask(code);
+            if !rules.any(|rule| matches!(rule.condition, Condition::Code(known) if known == code.as_str())) {
+                self.mask_text(code);
             }
         }
     }
 
-    fn mask(&self, text: &mut String) {
-        let cut = text.len() >= CUT_FROM_BYTES;
-        let masked = self.echo.without(&Bytes::from(std::mem::take(text)), cut);
+    fn mask_text(&self, text: &mut String) {
+        let truncated = text.len() >= MAYBE_TRUNCATED_BYTES;
+        let masked = self
+            .redactor
+            .redact_body(&Bytes::from(std::mem::take(text)), truncated);
         *text = String::from_utf8_lossy(&masked).into_owned();
     }
 }
 
 #[async_trait]
-impl Link for Masked {
-    fn batch(&self) -> Batch {
-        self.link.batch()
+impl DestinationClient for RedactingClient {
+    fn batch_limits(&self) -> BatchLimits {
+        self.link.batch_limits()
     }
 
-    fn extra_time(&self) -> Duration {
-        self.link.extra_time()
+    fn extra_timeout(&self) -> Duration {
+        self.link.extra_timeout()
     }
 
-    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
-        self.masked(self.link.send(batch).await)
+    async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
+        self.mask_result(self.link.send(batch).await)
     }
 
-    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
-        self.link.show(batch)
+    fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
+        self.link.preview_request(batch)
     }
 
-    async fn probe(&self) -> Reply {
-        self.masked(self.link.probe().await)
+    async fn probe(&self) -> SendResult {
+        self.mask_result(self.link.probe().await)
     }
 }

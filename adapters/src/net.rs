@@ -3,21 +3,21 @@
 //! problem prevented the response.
 
 pub mod client_certificate;
+pub(crate) mod connect;
+pub(crate) mod connection_monitor;
 pub(crate) mod connector;
-pub(crate) mod dial;
 pub mod guard;
 pub(crate) mod idle;
 pub(crate) mod lookups;
-pub(crate) mod names;
 mod open_files;
 pub mod proxy;
 pub(crate) mod records;
 pub(crate) mod relay;
+pub(crate) mod resolver;
 mod resumption;
 pub(crate) mod silent;
 pub(crate) mod stream;
 pub mod trust;
-pub(crate) mod wire;
 
 use std::error::Error;
 use std::sync::Arc;
@@ -32,27 +32,27 @@ use ipnet::IpNet;
 use tokio::time::{Instant, timeout_at};
 use url::Url;
 
-use crate::adapter::Fault;
+use crate::adapter::SendFault;
 use crate::drivers::DriverConfig;
-use crate::drivers::placement::Drivers;
+use crate::drivers::placement::DriverPool;
+use crate::fair_share::FairShareLimiter;
 use crate::http::endpoint;
 use crate::http::excerpt;
-use crate::http::exchange::{Answered, Asking, Wanted, find};
-use crate::identity::Identity;
+use crate::http::exchange::{PooledHttpClient, RawRequest, RawResponse, find_source};
+use crate::identity::TenantTokenIssuer;
 use crate::net::client_certificate::ClientCertificate;
-use crate::net::connector::Connector;
-use crate::net::dial::{DialError, Dialler, Remote};
-use crate::net::guard::{Guard, Unclear};
-use crate::net::names::{NoAddress, Resolver};
-use crate::net::proxy::Proxy;
-use crate::net::relay::Relay;
+use crate::net::connect::{ConnectError, RemoteAddress, TcpConnector};
+use crate::net::connector::HttpConnector;
+use crate::net::guard::{AddressGuard, AmbiguousNetwork};
+use crate::net::proxy::EgressProxy;
+use crate::net::relay::DriverRelay;
 use crate::net::relay::calls::RelayClient;
+use crate::net::resolver::{GuardedResolver, ResolveError};
 use crate::net::silent::SilentAddresses;
-use crate::net::stream::Streams;
-use crate::net::trust::tls;
-use crate::shares::Shares;
+use crate::net::stream::StreamConnector;
+use crate::net::trust::tls_config;
 
-pub use crate::net::names::{AddressSource, Names};
+pub use crate::net::resolver::{AddressSource, NameSource};
 
 /// How much of a response is read beyond the excerpt so that its connection can be reused. If the response is longer,
 /// the connection is closed.
@@ -73,12 +73,12 @@ pub struct NetConfig {
     /// The time limit for a whole exchange.
     pub total_timeout: Duration,
     /// How host names are resolved.
-    pub names: Names,
+    pub names: NameSource,
     /// DER-encoded certificates that are trusted in addition to the public authorities. Each is the certificate of a
     /// private authority or a receiver's own certificate.
     pub extra_roots: Vec<Vec<u8>>,
     /// The proxy for all connections, or `None` to connect directly.
-    pub proxy: Option<Proxy>,
+    pub proxy: Option<EgressProxy>,
     /// The configuration of the child processes for [third-party drivers](crate::drivers). If it is `None`, the drivers
     /// run unconfined in this process.
     pub drivers: Option<DriverConfig>,
@@ -91,7 +91,7 @@ impl Default for NetConfig {
             refused_networks: Vec::new(),
             connect_timeout: Duration::from_secs(5),
             total_timeout: Duration::from_secs(20),
-            names: Names::System,
+            names: NameSource::System,
             extra_roots: Vec::new(),
             proxy: None,
             drivers: None,
@@ -107,32 +107,32 @@ pub enum NetError {
     Tls(#[source] rustls::Error),
     /// A configured network is ambiguous.
     #[error(transparent)]
-    Network(#[from] Unclear),
+    Network(#[from] AmbiguousNetwork),
 }
 
 /// The shared client for outbound connections. Clones share its resolver and limits.
 #[derive(Clone)]
-pub struct Net {
-    connector: Connector,
-    streams: Streams,
+pub struct OutboundNetwork {
+    connector: HttpConnector,
+    streams: StreamConnector,
     total_timeout: Duration,
-    drivers: Option<Arc<Drivers>>,
+    drivers: Option<Arc<DriverPool>>,
     /// The parent node's relay, through which drivers connect. It is set only in a driver process.
     parent: Option<RelayClient>,
     /// The identity of the tenant whose destination uses this copy.
-    identity: Option<Arc<dyn Identity>>,
+    identity: Option<Arc<dyn TenantTokenIssuer>>,
 }
 
-/// The HTTP connections of one `Link` (a configured destination). Destinations do not share connections, so a receiver
+/// The HTTP connections of one `DestinationClient` (a configured destination). Destinations do not share connections, so a receiver
 /// that hangs delays only its own requests. Dropping this closes the connections that are not in use.
-pub(crate) struct Connections {
-    asking: Asking,
+pub(crate) struct HttpConnections {
+    client: PooledHttpClient,
     total_timeout: Duration,
 }
 
 /// An HTTP request with its complete body.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Request {
+pub(crate) struct HttpRequest {
     pub(crate) method: Method,
     pub(crate) url: Url,
     pub(crate) headers: HeaderMap,
@@ -141,7 +141,7 @@ pub(crate) struct Request {
 
 /// An HTTP response, with its body truncated to the size limit.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct HttpResponse {
     pub(crate) status: StatusCode,
     pub(crate) version: Version,
     pub(crate) headers: HeaderMap,
@@ -152,67 +152,75 @@ pub(crate) struct Answer {
 
 /// The error of an exchange that produced no usable response.
 #[derive(Debug)]
-pub(crate) struct Failed {
-    pub(crate) fault: Fault,
+pub(crate) struct SendError {
+    pub(crate) fault: SendFault,
     pub(crate) detail: String,
 }
 
-impl Net {
+impl OutboundNetwork {
     /// Sets up the resolver, the address guard and TLS, without connecting.
     pub fn new(config: NetConfig) -> Result<Self, NetError> {
-        Self::keeping(open_files::idle_http_max(), config)
+        Self::with_pool_limit(open_files::idle_http_max(), config)
     }
 
-    /// Like `new`, but stops pooling HTTP connections once `kept_max` of them are open. Tests use this to set a low
+    /// Like `new`, but stops pooling HTTP connections once `pooled_max` of them are open. Tests use this to set a low
     /// limit.
-    pub fn keeping(kept_max: usize, config: NetConfig) -> Result<Self, NetError> {
-        let guard = Guard::new(config.allowed_networks)?.refusing(config.refused_networks)?;
-        let dialler = Dialler {
-            resolver: Resolver::new(config.names, guard),
+    pub fn with_pool_limit(pooled_max: usize, config: NetConfig) -> Result<Self, NetError> {
+        let guard =
+            AddressGuard::new(config.allowed_networks)?.with_blocked_networks(config.refused_networks)?;
+        let tcp_connector = TcpConnector {
+            resolver: GuardedResolver::new(config.names, guard),
             proxy: config.proxy,
             limit: config.connect_timeout,
-            stuck_max: config.total_timeout,
+            tcp_user_timeout: config.total_timeout,
             silent: SilentAddresses::default(),
         };
-        let tls = tls(config.extra_roots.clone()).map_err(NetError::Tls)?;
-        let streams = Streams {
-            dialler: dialler.clone(),
+        let tls = tls_config(config.extra_roots.clone()).map_err(NetError::Tls)?;
+        let streams = StreamConnector {
+            tcp_connector: tcp_connector.clone(),
             tls: tls.clone(),
             extra_roots: config.extra_roots,
             client_certificate: None,
             total_timeout: config.total_timeout,
-            relayed: Shares::new(open_files::relayed_max()),
+            relayed: FairShareLimiter::new(open_files::relayed_connections_max()),
         };
         Ok(Self {
-            connector: Connector::new(dialler, &tls, kept_max),
+            connector: HttpConnector::new(tcp_connector, &tls, pooled_max),
             streams,
             total_timeout: config.total_timeout,
-            drivers: config.drivers.map(Drivers::new),
+            drivers: config.drivers.map(DriverPool::new),
             parent: None,
             identity: None,
         })
     }
 
     /// Returns a copy that also trusts these certificates.
-    pub(crate) fn trusting(&self, certificates: Vec<Vec<u8>>) -> Result<Self, rustls::Error> {
+    pub(crate) fn with_trusted_certificates(
+        &self,
+        certificates: Vec<Vec<u8>>,
+    ) -> Result<Self, rustls::Error> {
         let mut streams = self.streams.clone();
         streams.extra_roots.extend(certificates);
-        streams.tls = tls(streams.extra_roots.clone())?;
+        streams.tls = tls_config(streams.extra_roots.clone())?;
         Ok(Self {
-            connector: self.connector.with_tls(streams.dialler.clone(), &streams.tls),
+            connector: self
+                .connector
+                .with_tls(streams.tcp_connector.clone(), &streams.tls),
             streams,
             ..self.clone()
         })
     }
 
-    /// Returns a copy that presents this client certificate. Order: call this after [`Net::trusting`], which replaces
+    /// Returns a copy that presents this client certificate. Order: call this after [`OutboundNetwork::with_trusted_certificates`], which replaces
     /// the TLS configuration.
-    pub(crate) fn presenting(&self, certificate: ClientCertificate) -> Self {
+    pub(crate) fn with_client_certificate(&self, certificate: ClientCertificate) -> Self {
         let mut streams = self.streams.clone();
-        streams.tls = certificate.presented_by(streams.tls);
+        streams.tls = certificate.add_to_tls_config(streams.tls);
         streams.client_certificate = Some(Arc::new(certificate));
         Self {
-            connector: self.connector.with_tls(streams.dialler.clone(), &streams.tls),
+            connector: self
+                .connector
+                .with_tls(streams.tcp_connector.clone(), &streams.tls),
             streams,
             ..self.clone()
         }
@@ -221,10 +229,10 @@ impl Net {
     /// Returns a copy whose HTTP requests accept any certificate. This is only for connecting to a developer's own
     /// receiver. Nodes never use it.
     #[must_use]
-    pub fn unverified(self) -> Self {
-        let tls = trust::unchecked(self.streams.tls.clone());
+    pub fn without_certificate_verification(self) -> Self {
+        let tls = trust::disable_verification(self.streams.tls.clone());
         Self {
-            connector: self.connector.with_tls(self.streams.dialler.clone(), &tls),
+            connector: self.connector.with_tls(self.streams.tcp_connector.clone(), &tls),
             ..self
         }
     }
@@ -241,7 +249,7 @@ impl Net {
 
     /// Returns a copy for one tenant's destinations, which get their tokens for keyless access from `identity`.
     #[must_use]
-    pub fn with_identity(&self, identity: Arc<dyn Identity>) -> Self {
+    pub fn with_identity(&self, identity: Arc<dyn TenantTokenIssuer>) -> Self {
         Self {
             identity: Some(identity),
             ..self.clone()
@@ -249,12 +257,12 @@ impl Net {
     }
 
     /// Returns the tenant's identity. There is none if a destination is opened only to validate it.
-    pub(crate) fn identity(&self) -> Option<Arc<dyn Identity>> {
+    pub(crate) fn identity(&self) -> Option<Arc<dyn TenantTokenIssuer>> {
         self.identity.clone()
     }
 
     /// Makes drivers use the relay of the parent process.
-    pub(crate) fn through(self, parent: RelayClient) -> Self {
+    pub(crate) fn with_parent_relay(self, parent: RelayClient) -> Self {
         Self {
             parent: Some(parent),
             ..self
@@ -264,79 +272,81 @@ impl Net {
     /// Returns the relay (a local proxy) through which one destination's third-party driver connects. The relay applies
     /// the address guard and the node's proxy setting to the driver's connections.
     pub(crate) fn relay(&self) -> RelayClient {
-        let own = || RelayClient(Arc::new(Relay::new(self.streams(), "", || {})));
+        let own = || RelayClient(Arc::new(DriverRelay::new(self.stream_connector(), "", || {})));
         self.parent.clone().unwrap_or_else(own)
     }
 
     /// Returns the driver processes, unless drivers run in this process.
-    pub(crate) fn drivers(&self) -> Option<Arc<Drivers>> {
+    pub(crate) fn drivers(&self) -> Option<Arc<DriverPool>> {
         self.drivers.clone()
     }
 
     /// Returns the connector for destinations that use a protocol other than HTTP.
-    pub(crate) fn streams(&self) -> Streams {
+    pub(crate) fn stream_connector(&self) -> StreamConnector {
         self.streams.clone()
     }
 
-    /// Creates the HTTP connection pool for one `Link` (a configured destination).
-    pub(crate) fn connections(&self) -> Connections {
-        Connections {
-            asking: Asking::over(self.connector.for_a_link()),
+    /// Creates the HTTP connection pool for one `DestinationClient` (a configured destination).
+    pub(crate) fn new_http_connections(&self) -> HttpConnections {
+        HttpConnections {
+            client: PooledHttpClient::new(self.connector.for_new_destination()),
             total_timeout: self.total_timeout,
         }
     }
 }
 
-impl Connections {
+impl HttpConnections {
     /// Sends a request and reads its response within the time limits. Once the headers have arrived, the response is
     /// returned even if reading its body fails. The body is kept up to the excerpt limit or `needed` bytes, whichever
     /// is larger.
-    pub(crate) async fn exchange(&self, request: Request, needed: usize) -> Result<Answer, Failed> {
-        let began = Instant::now();
-        let deadline = began + self.total_timeout;
-        let target = target(&request.url);
-        let wire = wire(request)?;
-        match timeout_at(deadline, self.asking.ask(wire)).await {
-            Ok(Ok(response)) => Ok(read(response, deadline, needed).await),
-            Ok(Err(error)) => Err(match self.asking.alert_since(began.into_std()) {
-                Some(alert) => Failed {
-                    fault: Fault::Tls,
+    pub(crate) async fn send(&self, request: HttpRequest, needed: usize) -> Result<HttpResponse, SendError> {
+        let started_at = Instant::now();
+        let deadline = started_at + self.total_timeout;
+        let target = host_and_port(&request.url);
+        let raw_request = to_raw_request(request)?;
+        match timeout_at(deadline, self.client.send(raw_request)).await {
+            Ok(Ok(response)) => Ok(read_response(response, deadline, needed).await),
+            Ok(Err(error)) => Err(match self.client.tls_alert_since(started_at.into_std()) {
+                Some(alert) => SendError {
+                    fault: SendFault::Tls,
                     detail: format!("{target}: {alert}"),
                 },
-                None => failed(&target, &error),
+                None => convert_client_error(&target, &error),
             }),
-            Err(_) => Err(Failed {
-                fault: Fault::Timeout,
+            Err(_) => Err(SendError {
+                fault: SendFault::Timeout,
                 detail: format!("no response from {target} within {:?}", self.total_timeout),
             }),
         }
     }
 }
 
-fn wire(request: Request) -> Result<Wanted, Failed> {
+fn to_raw_request(request: HttpRequest) -> Result<RawRequest, SendError> {
     let bodiless = matches!(request.method, Method::GET | Method::HEAD) && request.body.is_empty();
     let body = (!bodiless).then_some(request.body);
     let length = body.as_ref().map(Bytes::len);
-    let uri = endpoint::uri(&request.url).map_err(|detail| Failed {
-        fault: Fault::Unsendable,
+    let uri = endpoint::to_uri(&request.url).map_err(|detail| SendError {
+        fault: SendFault::Unsendable,
         detail,
     })?;
-    let mut wire = http::Request::new(body);
-    *wire.method_mut() = request.method;
-    *wire.uri_mut() = uri;
-    *wire.headers_mut() = request.headers;
+    let mut raw_request = http::Request::new(body);
+    *raw_request.method_mut() = request.method;
+    *raw_request.uri_mut() = uri;
+    *raw_request.headers_mut() = request.headers;
     // Set `Content-Length` even for an empty body, because many servers respond with 411 to a POST without that header.
     if let Some(length) = length {
-        wire.headers_mut().insert(CONTENT_LENGTH, length.into());
+        raw_request.headers_mut().insert(CONTENT_LENGTH, length.into());
     }
-    Ok(wire)
+    Ok(raw_request)
 }
 
-async fn read(response: Answered, deadline: Instant, needed: usize) -> Answer {
+async fn read_response(response: RawResponse, deadline: Instant, needed: usize) -> HttpResponse {
     let (head, mut body) = response.into_parts();
     let status = head.status;
-    let remote = head.extensions.get::<Remote>();
-    let remote = remote.map(|Remote(remote)| remote.clone()).unwrap_or_default();
+    let remote = head.extensions.get::<RemoteAddress>();
+    let remote = remote
+        .map(|RemoteAddress(remote)| remote.clone())
+        .unwrap_or_default();
     let keep = excerpt::bytes_max(status).max(needed);
 
     let deadline = deadline.min(Instant::now() + BODY_TIME_MAX);
@@ -364,7 +374,7 @@ async fn read(response: Answered, deadline: Instant, needed: usize) -> Answer {
             break;
         }
     }
-    Answer {
+    HttpResponse {
         status,
         version: head.version,
         headers: head.headers,
@@ -375,42 +385,44 @@ async fn read(response: Answered, deadline: Instant, needed: usize) -> Answer {
 }
 
 /// Converts the client's error to a fault and a message.
-fn failed(target: &str, error: &ClientError) -> Failed {
-    let fault = match find::<DialError>(error) {
-        Some(error) => fault_of(error),
-        None if find::<rustls::Error>(error).is_some() => Fault::Tls,
-        None if error.is_connect() => Fault::Connect,
-        None => Fault::Broken,
+fn convert_client_error(target: &str, error: &ClientError) -> SendError {
+    let fault = match find_source::<ConnectError>(error) {
+        Some(error) => classify_connect_error(error),
+        None if find_source::<rustls::Error>(error).is_some() => SendFault::Tls,
+        None if error.is_connect() => SendFault::Connect,
+        None => SendFault::Broken,
     };
-    let words = match find::<DialError>(error) {
+    let message = match find_source::<ConnectError>(error) {
         // A connect error's own message is already complete.
-        Some(dial) => dial.to_string(),
-        None => innermost(error),
+        Some(connect_error) => connect_error.to_string(),
+        None => root_cause_message(error),
     };
     // If the target is an IP address, the message already starts with it.
-    let named = words.starts_with(&format!("{target}: "));
-    Failed {
+    let named = message.starts_with(&format!("{target}: "));
+    SendError {
         fault,
         detail: if named {
-            words
+            message
         } else {
-            format!("{target}: {words}")
+            format!("{target}: {message}")
         },
     }
 }
 
 /// Returns the fault for a failure to connect.
-pub(crate) fn fault_of(error: &DialError) -> Fault {
+pub(crate) fn classify_connect_error(error: &ConnectError) -> SendFault {
     match error {
-        DialError::NoAddress(NoAddress::Refused(_)) => Fault::AddressRefused,
-        DialError::NoAddress(NoAddress::Unresolved(_)) => Fault::Dns,
-        DialError::Connect { .. } | DialError::NoProxy { .. } | DialError::NoTunnel(_) => Fault::Connect,
-        DialError::TimedOut(_) => Fault::ConnectTimeout,
+        ConnectError::NoAddress(ResolveError::Blocked(_)) => SendFault::AddressRefused,
+        ConnectError::NoAddress(ResolveError::Unresolved(_)) => SendFault::Dns,
+        ConnectError::Connect { .. }
+        | ConnectError::ProxyUnreachable { .. }
+        | ConnectError::TunnelFailed(_) => SendFault::Connect,
+        ConnectError::TimedOut(_) => SendFault::ConnectTimeout,
     }
 }
 
 /// Returns the message of the innermost source of an error. The outer errors only say that an inner operation failed.
-pub(crate) fn innermost(error: &dyn Error) -> String {
+pub(crate) fn root_cause_message(error: &dyn Error) -> String {
     let mut last = error.to_string();
     let mut next = error.source();
     while let Some(error) = next {
@@ -421,7 +433,7 @@ pub(crate) fn innermost(error: &dyn Error) -> String {
 }
 
 /// Returns the host and port for error details. The path and query are omitted, because they may contain secrets.
-fn target(url: &Url) -> String {
+fn host_and_port(url: &Url) -> String {
     let host = url.host_str().unwrap_or_default();
     match url.port_or_known_default() {
         Some(port) => format!("{host}:{port}"),

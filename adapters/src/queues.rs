@@ -3,8 +3,8 @@
 use tokio::time::Instant;
 use url::Url;
 
-use crate::settings::form::Form;
-use crate::spec::{Field, Presence};
+use crate::settings::value_type::ValueType;
+use crate::spec::{FieldPresence, FieldSpec};
 
 pub mod kafka;
 pub mod nats;
@@ -17,10 +17,10 @@ pub mod sqs;
 const RESERVED_PREFIX: &str = "attribute~";
 
 /// The setting that selects a message's body.
-const CONTENT: Field = Field {
+const CONTENT: FieldSpec = FieldSpec {
     name: "content",
-    form: Form::Choice(&["payload", "envelope"]),
-    presence: Presence::Default("payload"),
+    form: ValueType::Choice(&["payload", "envelope"]),
+    presence: FieldPresence::Default("payload"),
     docs: "The message's body. `payload` sends the payload, byte for byte. `envelope` sends a line of JSON with the \
            payload and the event's id, type, time, tenant and attributes.",
     example: "envelope",
@@ -28,10 +28,10 @@ const CONTENT: Field = Field {
 
 /// Yields each server with a deadline for its login. Each gets an equal share of the remaining time, so a server that
 /// hangs leaves time for the next.
-fn in_turn(servers: &[Url], until: Instant) -> impl Iterator<Item = (&Url, Instant)> {
-    let turns = (1..=u32::try_from(servers.len()).unwrap_or(u32::MAX)).rev();
-    servers.iter().zip(turns).map(move |(server, turns)| {
+fn servers_with_deadlines(servers: &[Url], until: Instant) -> impl Iterator<Item = (&Url, Instant)> {
+    let remaining = (1..=u32::try_from(servers.len()).unwrap_or(u32::MAX)).rev();
+    servers.iter().zip(remaining).map(move |(server, remaining)| {
         let now = Instant::now();
-        (server, now + until.saturating_duration_since(now) / turns)
+        (server, now + until.saturating_duration_since(now) / remaining)
     })
 }

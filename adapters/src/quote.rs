@@ -2,27 +2,27 @@
 //! that the steps create is the one that Pushrail writes to.
 
 /// Quotes a PostgreSQL identifier.
-pub(crate) fn postgres(name: &str) -> String {
+pub(crate) fn postgres_identifier(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
 /// Quotes a MySQL identifier.
-pub(crate) fn mysql(name: &str) -> String {
+pub(crate) fn mysql_identifier(name: &str) -> String {
     format!("`{}`", name.replace('`', "``"))
 }
 
 /// Quotes an identifier for ClickHouse or BigQuery. Both use a backslash as the escape character.
-pub(crate) fn backticks(name: &str) -> String {
+pub(crate) fn backtick_identifier(name: &str) -> String {
     format!("`{}`", name.replace('\\', "\\\\").replace('`', "\\`"))
 }
 
 /// Quotes a Snowflake identifier.
-pub(crate) fn snowflake(name: &str) -> String {
-    postgres(&snowflake_stored(name))
+pub(crate) fn snowflake_identifier(name: &str) -> String {
+    postgres_identifier(&snowflake_stored_name(name))
 }
 
 /// Returns a name as Snowflake stores it: in upper case, unless it is quoted or needs quotes.
-pub(crate) fn snowflake_stored(name: &str) -> String {
+pub(crate) fn snowflake_stored_name(name: &str) -> String {
     if let Some(exact) = name.strip_prefix('"').and_then(|name| name.strip_suffix('"')) {
         return exact.to_owned();
     }
@@ -36,17 +36,17 @@ pub(crate) fn snowflake_stored(name: &str) -> String {
 }
 
 /// Quotes each part of a name such as `schema.table`.
-pub(crate) fn path(name: &str, quote: fn(&str) -> String) -> String {
+pub(crate) fn qualified_name(name: &str, quote: fn(&str) -> String) -> String {
     name.split('.').map(quote).collect::<Vec<_>>().join(".")
 }
 
 /// Quotes a string for JSON or JavaScript.
-pub(crate) fn json(text: &str) -> String {
+pub(crate) fn json_string(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
 /// Quotes an argument for a POSIX shell. An argument without special characters is returned unchanged.
-pub(crate) fn shell(argument: &str) -> String {
+pub(crate) fn shell_argument(argument: &str) -> String {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_./:@,".contains(&byte);
     match !argument.is_empty() && argument.bytes().all(is_plain) {
         true => argument.to_owned(),
@@ -59,9 +59,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shell_reads_a_quoted_argument_unchanged() {
+    fn quoted_argument_round_trips_through_shell() {
         for argument in ["plain", "", "two words", "it's", "$HOME `id` \\ \" * ~ ä"] {
-            let script = format!("printf '[%s]' {}", shell(argument));
+            let script = format!("printf '[%s]' {}", shell_argument(argument));
 
             let output = std::process::Command::new("sh").args(["-c", &script]).output();
 

@@ -6,28 +6,28 @@ use std::ops::RangeInclusive;
 use pushrail_model::outcome::{Failure, FailureClass, Outcome};
 use serde_json::Value;
 
-use crate::adapter::Reply;
-use crate::rules::{self, Class, On, Rule};
+use crate::adapter::SendResult;
+use crate::rules::{self, Condition, OutcomeClass, OutcomeRule};
 use crate::settings::Settings;
-use crate::settings::form::{Form, Text};
-use crate::spec::{Field, Presence, Spec};
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::spec::{AdapterSpec, FieldPresence, FieldSpec};
 
 /// The statuses that the setting can list: every three-digit status above the successful ones.
 const STATUSES: RangeInclusive<u16> = 300..=999;
 /// The maximum length of the setting, which is enough for about 60 single statuses.
 const BYTES_MAX: usize = 256;
 /// The explanation of a failure that is transient because of the setting.
-const WHY: &str =
+const EXPLANATION: &str =
     "the receiver did not accept the request, and the destination is configured to retry this status";
 
 /// The setting that lists additional statuses to retry.
-pub(crate) const FIELD: Field = Field {
+pub(crate) const FIELD: FieldSpec = FieldSpec {
     name: "retry_statuses",
-    form: Form::Text(Text {
-        words: "HTTP statuses and ranges from 300 to 999, separated by commas, up to 256 bytes in total",
-        check: |text| parse(text).map(drop),
+    form: ValueType::Text(TextFormat {
+        description: "HTTP statuses and ranges from 300 to 999, separated by commas, up to 256 bytes in total",
+        check: |text| parse_status_ranges(text).map(drop),
     }),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "Additional response statuses to retry, such as 404 if the endpoint is unavailable during a deployment. \
          The statuses 408, 425, 429 and 500 to 599 are always retried. If you list 410, that status no longer \
          disables the destination.",
@@ -35,9 +35,13 @@ pub(crate) const FIELD: Field = Field {
 };
 
 /// Classifies `reply` for a destination with these settings.
-pub fn classify(spec: &Spec, settings: &[u8], reply: &Reply) -> Outcome {
+pub fn classify(spec: &AdapterSpec, settings: &[u8], reply: &SendResult) -> Outcome {
     // The settings are parsed only after a permanent failure, so other attempts do not pay for it.
-    let is_listed = |status: u16| listed(settings).iter().any(|range| range.contains(&status));
+    let is_listed = |status: u16| {
+        configured_statuses(settings)
+            .iter()
+            .any(|range| range.contains(&status))
+    };
     match rules::classify(spec, reply) {
         Outcome::Failed(failure)
             if failure.class == FailureClass::Permanent
@@ -49,7 +53,7 @@ pub fn classify(spec: &Spec, settings: &[u8], reply: &Reply) -> Outcome {
                 cause: failure.cause,
                 disables: false,
                 slow_down: false,
-                why: WHY.to_owned(),
+                why: EXPLANATION.to_owned(),
             })
         }
         outcome @ (Outcome::Delivered | Outcome::Failed(_)) => outcome,
@@ -58,35 +62,37 @@ pub fn classify(spec: &Spec, settings: &[u8], reply: &Reply) -> Outcome {
 
 /// Returns the rules of a destination with these settings, in the order in which they apply. The rules for the listed
 /// statuses come before the other rules for statuses, and a rule that they replace completely is omitted.
-pub fn table(spec: &Spec, settings: &[u8]) -> Vec<Rule> {
-    let listed = listed(settings);
+pub fn effective_rules(spec: &AdapterSpec, settings: &[u8]) -> Vec<OutcomeRule> {
+    let listed = configured_statuses(settings);
     let is_listed = |status: u16| listed.iter().any(|range| range.contains(&status));
-    let mut added: Vec<Rule> = Vec::new();
+    let mut added: Vec<OutcomeRule> = Vec::new();
     for status in STATUSES.filter(|status| is_listed(*status)) {
-        let mut reply = Reply::default();
+        let mut reply = SendResult::default();
         reply.observed.status = Some(status);
         let class = match rules::classify(spec, &reply) {
             Outcome::Failed(failure) if failure.class == FailureClass::Permanent => {
-                Class::Transient(failure.cause)
+                OutcomeClass::Transient(failure.cause)
             }
             Outcome::Delivered | Outcome::Failed(_) => continue,
         };
         if let Some(previous) = added.last_mut()
             && previous.class == class
-            && let On::Status(_, last) = &mut previous.on
+            && let Condition::Status(_, last) = &mut previous.condition
             && *last + 1 == status
         {
             *last = status;
             continue;
         }
-        added.push(rules::rule(On::Status(status, status), class, WHY));
+        added.push(rules::rule(Condition::Status(status, status), class, EXPLANATION));
     }
-    let is_replaced = |rule: &Rule| match (rule.on, rule.class) {
-        (On::Status(first, last), Class::Permanent(_)) => (first..=last).all(is_listed),
+    let is_replaced = |rule: &OutcomeRule| match (rule.condition, rule.class) {
+        (Condition::Status(first, last), OutcomeClass::Permanent(_)) => (first..=last).all(is_listed),
         _ => false,
     };
-    let mut table: Vec<Rule> = spec.rules().copied().filter(|rule| !is_replaced(rule)).collect();
-    let statuses = table.iter().position(|rule| matches!(rule.on, On::Status(..)));
+    let mut table: Vec<OutcomeRule> = spec.rules().copied().filter(|rule| !is_replaced(rule)).collect();
+    let statuses = table
+        .iter()
+        .position(|rule| matches!(rule.condition, Condition::Status(..)));
     let mut rest = table.split_off(statuses.unwrap_or_default());
     table.append(&mut added);
     table.append(&mut rest);
@@ -94,13 +100,13 @@ pub fn table(spec: &Spec, settings: &[u8]) -> Vec<Rule> {
 }
 
 /// Returns the statuses that a destination's stored settings list. The settings were validated when they were saved.
-fn listed(settings: &[u8]) -> Vec<RangeInclusive<u16>> {
+fn configured_statuses(settings: &[u8]) -> Vec<RangeInclusive<u16>> {
     let settings = Settings::parse(settings).unwrap_or_default();
-    let text = settings.object().get(FIELD.name).and_then(Value::as_str);
-    parse(text.unwrap_or_default()).unwrap_or_default()
+    let text = settings.as_object().get(FIELD.name).and_then(Value::as_str);
+    parse_status_ranges(text.unwrap_or_default()).unwrap_or_default()
 }
 
-fn parse(text: &str) -> Result<Vec<RangeInclusive<u16>>, String> {
+fn parse_status_ranges(text: &str) -> Result<Vec<RangeInclusive<u16>>, String> {
     if text.len() > BYTES_MAX {
         return Err(format!("must have at most {BYTES_MAX} bytes, not {}", text.len()));
     }
@@ -130,31 +136,31 @@ fn parse(text: &str) -> Result<Vec<RangeInclusive<u16>>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::adapter::Fault;
+    use crate::adapter::SendFault;
     use crate::registry;
 
-    fn spec(kind: &str) -> &'static Spec {
-        registry::adapter(kind).unwrap().spec()
+    fn spec(kind: &str) -> &'static AdapterSpec {
+        registry::find_adapter(kind).unwrap().spec()
     }
 
     fn settings(statuses: &str) -> Vec<u8> {
         format!(r#"{{"retry_statuses":"{statuses}"}}"#).into_bytes()
     }
 
-    fn reply(status: u16) -> Reply {
-        let mut reply = Reply::default();
+    fn result_with_status(status: u16) -> SendResult {
+        let mut reply = SendResult::default();
         reply.observed.status = Some(status);
         reply
     }
 
     #[test]
-    fn only_the_listed_permanent_statuses_change_and_they_keep_their_cause() {
+    fn only_listed_statuses_become_transient() {
         let (spec, settings) = (spec("webhook"), settings("404, 410-429,500"));
         let mut changed = Vec::new();
 
         for status in 100..=999 {
-            let before = rules::classify(spec, &reply(status));
-            let after = classify(spec, &settings, &reply(status));
+            let before = rules::classify(spec, &result_with_status(status));
+            let after = classify(spec, &settings, &result_with_status(status));
             if after == before {
                 continue;
             }
@@ -173,9 +179,9 @@ mod tests {
     }
 
     #[test]
-    fn a_failure_other_than_a_status_stays_permanent() {
-        let mut denied = reply(401);
-        denied.fault = Some(Fault::Code("token denied".to_owned()));
+    fn non_status_failure_stays_permanent() {
+        let mut denied = result_with_status(401);
+        denied.fault = Some(SendFault::Code("token denied".to_owned()));
 
         let outcome = classify(spec("webhook"), &settings("300-999"), &denied);
 
@@ -183,15 +189,15 @@ mod tests {
     }
 
     #[test]
-    fn the_table_describes_how_every_status_is_classified() {
+    fn rule_table_matches_classification() {
         for kind in ["webhook", "cloudevents"] {
             for statuses in ["", "404", "301,410,415,429", "300-999"] {
                 let (spec, settings) = (spec(kind), settings(statuses));
 
-                let table = table(spec, &settings);
+                let table = effective_rules(spec, &settings);
 
-                for reply in (100..=999).map(reply) {
-                    let rule = table.iter().find(|rule| rule.on.fits(&reply)).unwrap();
+                for reply in (100..=999).map(result_with_status) {
+                    let rule = table.iter().find(|rule| rule.condition.matches(&reply)).unwrap();
                     assert_eq!(
                         rule.outcome(),
                         classify(spec, &settings, &reply),
@@ -203,17 +209,19 @@ mod tests {
     }
 
     #[test]
-    fn the_table_joins_adjacent_statuses_and_omits_replaced_rules() {
-        let table = table(spec("webhook"), &settings("300-399"));
+    fn rule_table_merges_and_replaces_rules() {
+        let table = effective_rules(spec("webhook"), &settings("300-399"));
 
-        let redirects = table.iter().filter(|rule| rule.on == On::Status(300, 399));
-        let explanations: Vec<&str> = redirects.map(|rule| rule.why).collect();
-        assert_eq!(explanations, [WHY]);
+        let redirects = table
+            .iter()
+            .filter(|rule| rule.condition == Condition::Status(300, 399));
+        let explanations: Vec<&str> = redirects.map(|rule| rule.explanation).collect();
+        assert_eq!(explanations, [EXPLANATION]);
     }
 
     #[test]
-    fn an_invalid_list_is_rejected() {
-        for wrong in [
+    fn rejects_invalid_status_list() {
+        for invalid in [
             "200",
             "299-404",
             "1000",
@@ -224,11 +232,11 @@ mod tests {
             "400-404-410",
             " ",
         ] {
-            assert!(parse(wrong).is_err(), "{wrong}");
+            assert!(parse_status_ranges(invalid).is_err(), "{invalid}");
         }
-        assert!(parse("404,2").unwrap_err().starts_with("item 2 "));
+        assert!(parse_status_ranges("404,2").unwrap_err().starts_with("item 2 "));
         assert!(
-            parse(&["404"; 65].join(","))
+            parse_status_ranges(&["404"; 65].join(","))
                 .unwrap_err()
                 .contains("256 bytes, not 259")
         );

@@ -9,16 +9,16 @@ use pushrail_model::destination::DestinationSpec;
 use pushrail_model::ids::{AttemptNumber, DeliveryId};
 use pushrail_model::time::Timestamp;
 
-use crate::adapter::{Dispatch, Link};
+use crate::adapter::{DestinationClient, OutgoingEvent};
 use crate::auth::google;
-use crate::net::{Net, NetConfig, Request};
+use crate::net::{HttpRequest, NetConfig, OutboundNetwork};
 use crate::registry;
-use crate::settings::Invalid;
-use crate::settings::values::{self, Given};
+use crate::settings::InvalidField;
+use crate::settings::values::{self, ValidatedConfig};
 
-pub(crate) fn dispatch(event_id: &str, body: &'static [u8]) -> Dispatch<'static> {
+pub(crate) fn sample_event(event_id: &str, body: &'static [u8]) -> OutgoingEvent<'static> {
     let event = "evt_00gg0000000004k7000000g".parse().unwrap();
-    Dispatch {
+    OutgoingEvent {
         event_id: event_id.to_owned(),
         delivery: DeliveryId {
             event,
@@ -38,19 +38,19 @@ pub(crate) fn dispatch(event_id: &str, body: &'static [u8]) -> Dispatch<'static>
 }
 
 /// Compares requests with a destination type's golden file. With `UPDATE` set, it writes the file first.
-pub(crate) fn golden_requests(kind: &str, requests: &[Request]) {
-    let mut made = String::new();
-    for Request {
+pub(crate) fn assert_golden_requests(kind: &str, requests: &[HttpRequest]) {
+    let mut actual = String::new();
+    for HttpRequest {
         method,
         url,
         headers,
         body,
     } in requests
     {
-        made.push_str(&format!("{method} {url}\n"));
+        actual.push_str(&format!("{method} {url}\n"));
         for (name, value) in headers {
             let value = value.to_str().unwrap();
-            made.push_str(&format!(
+            actual.push_str(&format!(
                 "{name}: {}\n",
                 value.replace(env!("CARGO_PKG_VERSION"), "<version>")
             ));
@@ -60,39 +60,44 @@ pub(crate) fn golden_requests(kind: &str, requests: &[Request]) {
             text = String::from_utf8_lossy(body).into_owned();
         }
         let text = text.replace(concat!('"', env!("CARGO_PKG_VERSION"), '"'), "\"<version>\"");
-        made.push_str(&format!("\n{text}\n=====\n"));
+        actual.push_str(&format!("\n{text}\n=====\n"));
     }
-    golden(kind, &made);
+    assert_golden(kind, &actual);
 }
 
 /// Compares a string with a destination type's golden file. With `UPDATE` set, it writes the file first.
-pub(crate) fn golden(kind: &str, made: &str) {
+pub(crate) fn assert_golden(kind: &str, actual: &str) {
     let folder = std::path::Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("golden")
         .join(kind);
     let file = folder.join("requests.txt");
     if std::env::var_os("UPDATE").is_some() {
         std::fs::create_dir_all(&folder).unwrap();
-        std::fs::write(&file, made).unwrap();
+        std::fs::write(&file, actual).unwrap();
     }
-    let kept = std::fs::read_to_string(&file).unwrap_or_default();
+    let expected = std::fs::read_to_string(&file).unwrap_or_default();
     assert_eq!(
-        kept, made,
+        expected, actual,
         "the requests differ from the golden file; review the difference, then run with UPDATE=1 to accept it"
     );
 }
 
 /// Returns the parsed credential of a sample Google service account.
 #[cfg(feature = "google")]
-pub(crate) fn google_key() -> Given {
-    Given {
-        credential: values::read("credential", google::KEY_FILE, key_file().as_object().unwrap()).unwrap(),
-        ..Given::default()
+pub(crate) fn google_key_config() -> ValidatedConfig {
+    ValidatedConfig {
+        credential: values::validate(
+            "credential",
+            google::KEY_FILE,
+            google_key_file().as_object().unwrap(),
+        )
+        .unwrap(),
+        ..ValidatedConfig::default()
     }
 }
 
 #[cfg(feature = "google")]
-pub(crate) fn key_file() -> serde_json::Value {
+pub(crate) fn google_key_file() -> serde_json::Value {
     let file = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/keys/rsa.pem");
     serde_json::json!({
         "type": "service_account",
@@ -104,12 +109,15 @@ pub(crate) fn key_file() -> serde_json::Value {
 
 /// Opens a Google Cloud destination with these settings and the sample service account.
 #[cfg(feature = "google")]
-pub(crate) fn opened_as(kind: &str, settings: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
+pub(crate) fn open_google_client(
+    kind: &str,
+    settings: &str,
+) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
     let spec = DestinationSpec {
         kind: kind.to_owned(),
         settings: settings.to_owned().into(),
-        credential: key_file().to_string().into(),
+        credential: google_key_file().to_string().into(),
         ..DestinationSpec::default()
     };
-    registry::open(&spec, &Net::new(NetConfig::default()).unwrap())
+    registry::open(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap())
 }

@@ -7,30 +7,34 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use tracing::error;
 
-use crate::adapter::{Dispatch, Fault, Link, Reply};
+use crate::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult};
 
 /// How long a request may exceed the adapter's own time limits before it is cancelled. An adapter exceeds its limits
 /// only if it has a bug.
 pub const GRACE: Duration = Duration::from_secs(1);
 
 /// Sends these events in one request. A panic of the adapter affects only this request.
-pub async fn send(link: &dyn Link, batch: &[Dispatch<'_>], within: Duration) -> Reply {
+pub async fn send(
+    link: &dyn DestinationClient,
+    batch: &[OutgoingEvent<'_>],
+    time_limit: Duration,
+) -> SendResult {
     let event = batch
         .first()
         .map(|first| first.event_id.as_str())
         .unwrap_or_default();
-    let within = within + link.extra_time();
+    let time_limit = time_limit + link.extra_timeout();
     let sent = AssertUnwindSafe(link.send(batch)).catch_unwind();
-    match tokio::time::timeout(within, sent).await {
+    match tokio::time::timeout(time_limit, sent).await {
         Ok(Ok(reply)) => reply,
         Ok(Err(_)) => {
             error!(%event, "adapter panicked");
-            Reply::panicked()
+            SendResult::for_panic()
         }
         Err(_) => {
-            error!(%event, ?within, "adapter exceeded its time limit, which is a bug in Pushrail; the request was cancelled and counts \
+            error!(%event, within = ?time_limit, "adapter exceeded its time limit, which is a bug in Pushrail; the request was cancelled and counts \
                  as a timeout");
-            Reply::failed(Fault::Timeout, "the attempt exceeded its time limit")
+            SendResult::from_fault(SendFault::Timeout, "the attempt exceeded its time limit")
         }
     }
 }
@@ -49,32 +53,32 @@ mod tests {
 
     use super::*;
 
-    /// A mock `Link` that misbehaves. Each variant is one way of misbehaving.
-    enum Bad {
+    /// A mock `DestinationClient` that misbehaves. Each variant is one way of misbehaving.
+    enum FaultyClient {
         Panics,
         Hangs,
     }
 
     #[async_trait]
-    impl Link for Bad {
-        async fn send(&self, _batch: &[Dispatch<'_>]) -> Reply {
+    impl DestinationClient for FaultyClient {
+        async fn send(&self, _batch: &[OutgoingEvent<'_>]) -> SendResult {
             match self {
                 Self::Panics => panic!("on purpose"),
                 Self::Hangs => pending().await,
             }
         }
 
-        async fn probe(&self) -> Reply {
-            Reply::default()
+        async fn probe(&self) -> SendResult {
+            SendResult::default()
         }
     }
 
-    fn dispatch() -> Dispatch<'static> {
+    fn sample_event() -> OutgoingEvent<'static> {
         let event = EventId {
             partition: Partition::default(),
             seq: EventSeq::ZERO,
         };
-        Dispatch {
+        OutgoingEvent {
             event_id: event.to_string(),
             delivery: DeliveryId {
                 event,
@@ -93,12 +97,12 @@ mod tests {
         }
     }
 
-    async fn outcome(link: &dyn Link) -> Outcome {
-        let reply = send(link, &[dispatch()], Duration::from_millis(20)).await;
-        rules::classify(registry::adapter("webhook").unwrap().spec(), &reply)
+    async fn send_and_classify(link: &dyn DestinationClient) -> Outcome {
+        let reply = send(link, &[sample_event()], Duration::from_millis(20)).await;
+        rules::classify(registry::find_adapter("webhook").unwrap().spec(), &reply)
     }
 
-    fn transient(outcome: &Outcome) -> Option<Cause> {
+    fn transient_cause(outcome: &Outcome) -> Option<Cause> {
         match outcome {
             Outcome::Failed(failure) if failure.class == FailureClass::Transient => Some(failure.cause),
             Outcome::Failed(_) | Outcome::Delivered => None,
@@ -106,12 +110,18 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_panic_of_an_adapter_is_that_requests_alone_and_transient() {
-        assert_eq!(transient(&outcome(&Bad::Panics).await), Some(Cause::Unknown));
+    async fn adapter_panic_is_transient_failure() {
+        assert_eq!(
+            transient_cause(&send_and_classify(&FaultyClient::Panics).await),
+            Some(Cause::Unknown)
+        );
     }
 
     #[tokio::test]
-    async fn an_adapter_that_never_answers_is_cut_off() {
-        assert_eq!(transient(&outcome(&Bad::Hangs).await), Some(Cause::Timeout));
+    async fn hanging_adapter_times_out() {
+        assert_eq!(
+            transient_cause(&send_and_classify(&FaultyClient::Hangs).await),
+            Some(Cause::Timeout)
+        );
     }
 }

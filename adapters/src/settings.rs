@@ -3,11 +3,11 @@
 
 pub(crate) mod batch;
 pub(crate) mod columns;
-pub mod form;
 pub(crate) mod path;
-pub(crate) mod place;
+pub(crate) mod selector;
 pub(crate) mod template;
 pub(crate) mod upsert_key;
+pub mod value_type;
 pub mod values;
 
 use std::fmt;
@@ -15,23 +15,23 @@ use std::fmt;
 use serde_json::{Map, Value};
 
 use crate::net::trust;
-use crate::spec::Spec;
+use crate::spec::AdapterSpec;
 
 /// A validation error for one field.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("{field}: {why}")]
-pub struct Invalid {
+#[error("{field}: {reason}")]
+pub struct InvalidField {
     /// The field's path, such as `settings.url` or `credential.secret`.
     pub field: String,
     /// Why the field is invalid. This never contains a value from a credential.
-    pub why: String,
+    pub reason: String,
 }
 
-impl Invalid {
-    pub(crate) fn new(field: impl Into<String>, why: impl Into<String>) -> Self {
+impl InvalidField {
+    pub(crate) fn new(field: impl Into<String>, reason: impl Into<String>) -> Self {
         Self {
             field: field.into(),
-            why: why.into(),
+            reason: reason.into(),
         }
     }
 }
@@ -52,25 +52,25 @@ impl fmt::Debug for Credential {
 
 impl Settings {
     /// Parses a JSON object. Empty input is an empty object.
-    pub fn parse(json: &[u8]) -> Result<Self, Invalid> {
-        parse("settings", json).map(Self)
+    pub fn parse(json: &[u8]) -> Result<Self, InvalidField> {
+        parse_object("settings", json).map(Self)
     }
 
     /// Returns the underlying JSON object.
-    pub(crate) fn object(&self) -> &Map<String, Value> {
+    pub(crate) fn as_object(&self) -> &Map<String, Value> {
         &self.0
     }
 
     /// Sets a field to a string.
     #[must_use]
-    pub(crate) fn with(mut self, name: &str, text: String) -> Self {
+    pub(crate) fn with_field(mut self, name: &str, text: String) -> Self {
         self.0.insert(name.to_owned(), Value::String(text));
         self
     }
 
     /// Sets every field that `patch` contains, and keeps the others.
     #[must_use]
-    pub fn patched(mut self, patch: Self) -> Self {
+    pub fn apply_patch(mut self, patch: Self) -> Self {
         self.0.extend(patch.0);
         self
     }
@@ -78,8 +78,8 @@ impl Settings {
     /// Rewrites choices and flags in the letter case that the destination type declares, such as `POST` for `post`.
     /// Settings are stored this way, because nodes of earlier versions accept no other spelling.
     #[must_use]
-    pub fn respelled(mut self, spec: &Spec) -> Self {
-        values::respell(spec.settings, &mut self.0);
+    pub fn normalize_case(mut self, spec: &AdapterSpec) -> Self {
+        values::normalize_case(spec.settings, &mut self.0);
         self
     }
 
@@ -87,7 +87,7 @@ impl Settings {
     #[must_use]
     pub fn without_private_keys(mut self) -> Self {
         if let Some(Value::String(pem)) = self.0.get_mut(trust::CA_CERTIFICATE.name) {
-            *pem = trust::without_private_keys(pem);
+            *pem = trust::strip_private_keys(pem);
         }
         self
     }
@@ -107,12 +107,12 @@ impl Settings {
 
 impl Credential {
     /// Parses a JSON object. Empty input is an empty object.
-    pub fn parse(json: &[u8]) -> Result<Self, Invalid> {
-        parse("credential", json).map(Self)
+    pub fn parse(json: &[u8]) -> Result<Self, InvalidField> {
+        parse_object("credential", json).map(Self)
     }
 
     /// Returns the underlying JSON object.
-    pub(crate) fn object(&self) -> &Map<String, Value> {
+    pub(crate) fn as_object(&self) -> &Map<String, Value> {
         &self.0
     }
 
@@ -122,46 +122,47 @@ impl Credential {
     }
 
     /// Returns whether this field is present and not `null`.
-    pub fn has(&self, name: &str) -> bool {
+    pub fn has_field(&self, name: &str) -> bool {
         self.0.get(name).is_some_and(|value| !value.is_null())
     }
 
     /// Sets a field to a string.
     #[must_use]
-    pub fn with(mut self, name: &str, text: String) -> Self {
+    pub fn with_field(mut self, name: &str, text: String) -> Self {
         self.0.insert(name.to_owned(), Value::String(text));
         self
     }
 
     /// Adds every field of the previous credential `before` that this credential does not contain.
     #[must_use]
-    pub fn over(mut self, before: Self) -> Self {
+    pub fn inherit_missing_from(mut self, before: Self) -> Self {
         for (name, value) in before.0 {
             self.0.entry(name).or_insert(value);
         }
         self
     }
 
-    /// Returns whether every field of `given` has the same value in this credential. A field that is `null` in `given`
+    /// Returns whether every field of `other` has the same value in this credential. A field that is `null` in `other`
     /// must be unset in this credential.
-    pub fn holds(&self, given: &Self) -> bool {
-        let mut fields = given.0.iter();
+    pub fn contains_all(&self, other: &Self) -> bool {
+        let mut fields = other.0.iter();
         fields.all(|(name, value)| match value.is_null() {
-            true => !self.has(name),
+            true => !self.has_field(name),
             false => self.0.get(name) == Some(value),
         })
     }
 
-    /// Removes each `null` field for which `made` has a generated value.
+    /// Removes each `null` field for which `generated` has a generated value.
     #[must_use]
-    pub fn unless_made(mut self, made: &Self) -> Self {
-        self.0.retain(|name, value| !value.is_null() || !made.has(name));
+    pub fn without_generated_nulls(mut self, generated: &Self) -> Self {
+        self.0
+            .retain(|name, value| !value.is_null() || !generated.has_field(name));
         self
     }
 
     /// Keeps only the fields that `other` also contains.
     #[must_use]
-    pub fn shared_with(mut self, other: &Self) -> Self {
+    pub fn retain_fields_in(mut self, other: &Self) -> Self {
         self.0.retain(|name, _| other.0.contains_key(name));
         self
     }
@@ -172,19 +173,19 @@ impl Credential {
     }
 }
 
-fn parse(section: &'static str, json: &[u8]) -> Result<Map<String, Value>, Invalid> {
+fn parse_object(section: &'static str, json: &[u8]) -> Result<Map<String, Value>, InvalidField> {
     if json.is_empty() {
         return Ok(Map::new());
     }
     // Do not use the parser's error message, because it could quote part of a secret.
-    let wrong = |why: &str| Invalid {
+    let invalid = |reason: &str| InvalidField {
         field: section.to_owned(),
-        why: why.to_owned(),
+        reason: reason.to_owned(),
     };
     match pushrail_model::json::parse(json) {
         Ok(Value::Object(map)) => Ok(map),
-        Ok(_) => Err(wrong("must be a JSON object")),
-        Err(error) => Err(wrong(&format!(
+        Ok(_) => Err(invalid("must be a JSON object")),
+        Err(error) => Err(invalid(&format!(
             "invalid JSON at line {}, column {}",
             error.line(),
             error.column()

@@ -13,13 +13,13 @@ mod tables;
 
 use serde_json::{Map, Value};
 
-use crate::identity::Principal;
+use crate::identity::FederatedPrincipal;
 use crate::registry;
-use crate::settings::columns::{self, Part};
-use crate::settings::form::Form;
+use crate::settings::columns::{self, EventPart};
 use crate::settings::upsert_key::UpsertKey;
-use crate::settings::{Credential, Invalid, Settings, values};
-use crate::spec::{Field, Spec};
+use crate::settings::value_type::ValueType;
+use crate::settings::{Credential, InvalidField, Settings, values};
+use crate::spec::{AdapterSpec, FieldSpec};
 
 /// The placeholder for a new user's password. It is a syntax error in every language, so that nobody creates a user
 /// with a publicly known password by accident.
@@ -32,7 +32,7 @@ const USER: &str = "event_writer";
 
 /// What is known about a destination before it is created.
 #[derive(Clone, Copy)]
-pub struct Draft<'a> {
+pub struct DestinationDraft<'a> {
     /// The destination type.
     pub kind: &'a str,
     /// The settings as a JSON object, which may be incomplete.
@@ -44,21 +44,21 @@ pub struct Draft<'a> {
     /// The value of `{type}` in names.
     pub event_type: &'a str,
     /// The issuer and the tenant's subject, for keyless access. `None` while the cluster's issuer is off.
-    pub principal: Option<Principal<'a>>,
+    pub principal: Option<FederatedPrincipal<'a>>,
 }
 
 /// The steps for one destination.
 #[derive(Debug)]
-pub struct Setup {
+pub struct SetupGuide {
     /// The steps, in order.
-    pub steps: Vec<Step>,
+    pub steps: Vec<SetupStep>,
     /// The fields that are invalid. The steps use example values in their place.
-    pub warnings: Vec<Invalid>,
+    pub warnings: Vec<InvalidField>,
 }
 
 /// One instruction, with the code that carries it out.
 #[derive(Debug)]
-pub struct Step {
+pub struct SetupStep {
     /// What to do. Text between backticks is code.
     pub text: String,
     /// The language of `code`, or an empty string if there is no code.
@@ -68,11 +68,11 @@ pub struct Step {
 }
 
 /// Returns the steps for a destination. Fails only if its type is unknown, or its JSON cannot be parsed.
-pub fn steps(draft: Draft<'_>) -> Result<Setup, Vec<Invalid>> {
-    let spec = registry::known(draft.kind)?.spec();
-    let (settings, credential) = registry::separate(draft.kind, draft.settings, draft.credential)
+pub fn generate_steps(draft: DestinationDraft<'_>) -> Result<SetupGuide, Vec<InvalidField>> {
+    let spec = registry::require_adapter(draft.kind)?.spec();
+    let (settings, credential) = registry::move_url_credentials(draft.kind, draft.settings, draft.credential)
         .unwrap_or_else(|| (draft.settings.to_owned(), draft.credential.to_owned()));
-    let mut names = Names {
+    let mut names = DraftReader {
         spec,
         settings: Settings::parse(settings.as_bytes()).map_err(|invalid| vec![invalid])?,
         credential: Credential::parse(credential.as_bytes()).map_err(|invalid| vec![invalid])?,
@@ -82,38 +82,38 @@ pub fn steps(draft: Draft<'_>) -> Result<Setup, Vec<Invalid>> {
         warnings: Vec::new(),
     };
     let steps = match spec.kind {
-        "amplitude" => services::amplitude(),
-        "azure_blob" => federation::azure_blob(&mut names),
-        "bigquery" => tables::bigquery(&mut names),
-        "clickhouse" => tables::clickhouse(&mut names),
-        "cloudevents" => services::cloudevents(),
-        "gcs" => services::gcs(&mut names),
-        "kafka" => queues::kafka(&mut names),
-        "mixpanel" => services::mixpanel(),
-        "mongodb" => services::mongodb(&mut names),
-        "mysql" => tables::mysql(&mut names),
-        "nats" => queues::nats(&mut names),
-        "postgres" => tables::postgres(&mut names),
-        "rabbitmq" => queues::rabbitmq(&mut names),
-        "s3" => services::s3(&mut names),
-        "segment" => services::segment(),
-        "snowflake" => tables::snowflake(&mut names),
-        "sqs" => queues::sqs(&mut names),
-        "webhook" => services::webhook(&mut names),
+        "amplitude" => services::amplitude_steps(),
+        "azure_blob" => federation::azure_blob_steps(&mut names),
+        "bigquery" => tables::bigquery_steps(&mut names),
+        "clickhouse" => tables::clickhouse_steps(&mut names),
+        "cloudevents" => services::cloudevents_steps(),
+        "gcs" => services::gcs_steps(&mut names),
+        "kafka" => queues::kafka_steps(&mut names),
+        "mixpanel" => services::mixpanel_steps(),
+        "mongodb" => services::mongodb_steps(&mut names),
+        "mysql" => tables::mysql_steps(&mut names),
+        "nats" => queues::nats_steps(&mut names),
+        "postgres" => tables::postgres_steps(&mut names),
+        "rabbitmq" => queues::rabbitmq_steps(&mut names),
+        "s3" => services::s3_steps(&mut names),
+        "segment" => services::segment_steps(),
+        "snowflake" => tables::snowflake_steps(&mut names),
+        "sqs" => queues::sqs_steps(&mut names),
+        "webhook" => services::webhook_steps(&mut names),
         _ => Vec::new(),
     };
-    Ok(Setup {
+    Ok(SetupGuide {
         steps,
         warnings: names.warnings,
     })
 }
 
-impl Step {
-    fn text(text: impl Into<String>) -> Self {
-        Self::code(text, "", String::new())
+impl SetupStep {
+    fn from_text(text: impl Into<String>) -> Self {
+        Self::with_code(text, "", String::new())
     }
 
-    fn code(text: impl Into<String>, language: &'static str, code: String) -> Self {
+    fn with_code(text: impl Into<String>, language: &'static str, code: String) -> Self {
         Self {
             text: text.into(),
             language,
@@ -123,21 +123,21 @@ impl Step {
 }
 
 /// Reads names from incomplete settings. Each field is validated on its own, and an invalid one counts as missing.
-struct Names<'a> {
-    spec: &'static Spec,
+struct DraftReader<'a> {
+    spec: &'static AdapterSpec,
     settings: Settings,
     credential: Credential,
     tenant: &'a str,
     event_type: &'a str,
-    principal: Option<Principal<'a>>,
-    warnings: Vec<Invalid>,
+    principal: Option<FederatedPrincipal<'a>>,
+    warnings: Vec<InvalidField>,
 }
 
-impl Names<'_> {
+impl DraftReader<'_> {
     /// Returns a string setting.
     fn setting(&mut self, name: &str) -> Option<String> {
-        let value = checked("settings", self.spec.settings, self.settings.object(), name);
-        self.accept(value)?.as_str().map(str::to_owned)
+        let value = validate_field("settings", self.spec.settings, self.settings.as_object(), name);
+        self.value_or_warning(value)?.as_str().map(str::to_owned)
     }
 
     /// Returns a string setting, or `fallback` if it is missing.
@@ -146,16 +146,22 @@ impl Names<'_> {
     }
 
     /// Returns a field of the credential that is not secret.
-    fn identity(&mut self, name: &str) -> Option<String> {
-        let value = checked("credential", self.spec.credential, self.credential.object(), name);
-        self.accept(value)?.as_str().map(str::to_owned)
+    fn public_credential_field(&mut self, name: &str) -> Option<String> {
+        let value = validate_field(
+            "credential",
+            self.spec.credential,
+            self.credential.as_object(),
+            name,
+        );
+        self.value_or_warning(value)?.as_str().map(str::to_owned)
     }
 
     fn user(&mut self) -> String {
-        self.identity("user").unwrap_or_else(|| USER.to_owned())
+        self.public_credential_field("user")
+            .unwrap_or_else(|| USER.to_owned())
     }
 
-    fn accept<T>(&mut self, value: Result<Option<T>, Vec<Invalid>>) -> Option<T> {
+    fn value_or_warning<T>(&mut self, value: Result<Option<T>, Vec<InvalidField>>) -> Option<T> {
         for invalid in value.as_ref().err().into_iter().flatten() {
             if !self.warnings.contains(invalid) {
                 self.warnings.push(invalid.clone());
@@ -168,26 +174,26 @@ impl Names<'_> {
     fn url_parts(&mut self) -> (String, String) {
         let url = self.setting("url").unwrap_or_default();
         let rest = url.split_once("://").map_or("", |(_, rest)| rest);
-        let (place, query) = rest.split_once('?').unwrap_or((rest, ""));
+        let (location, query) = rest.split_once('?').unwrap_or((rest, ""));
         // Ignore the path if the URL contains an `@`. What looks like the path may then be part of a password with an
         // unescaped `/`.
-        let path = place.split_once('/').filter(|_| !place.contains('@'));
+        let path = location.split_once('/').filter(|_| !location.contains('@'));
         (path.map_or("", |(_, path)| path).to_owned(), query.to_owned())
     }
 
     /// Returns the decoded path of the setting `url`, which names a database or a virtual host.
     fn url_path(&mut self) -> Option<String> {
-        let path = registry::percent_decoded(&self.url_parts().0);
+        let path = registry::percent_decode(&self.url_parts().0);
         (!path.is_empty() && !path.contains(char::is_control)).then_some(path)
     }
 
     /// Returns the table's name, and a sentence to add to the step if each event type has its own table.
     fn table(&mut self) -> (String, &'static str) {
-        self.table_in("table")
+        self.table_from_setting("table")
     }
 
     /// Like [`Self::table`], for a setting with another name.
-    fn table_in(&mut self, setting: &str) -> (String, &'static str) {
+    fn table_from_setting(&mut self, setting: &str) -> (String, &'static str) {
         let template = self.setting_or(setting, "events");
         let note = match template.contains("{type}") {
             true => " Each event type has its own table, so repeat this for every type that you receive.",
@@ -198,16 +204,16 @@ impl Names<'_> {
     }
 
     /// Expands the template of a topic or routing key.
-    fn expand(&self, template: &str) -> String {
+    fn expand_template(&self, template: &str) -> String {
         template
             .replace("{type}", self.event_type)
             .replace("{tenant}", self.tenant)
     }
 
     /// Returns the table's columns, starting with the column that stores the event's id.
-    fn columns(&mut self) -> Vec<(String, Part)> {
-        let mut columns: Vec<_> = self.parts("columns").into_iter().collect();
-        columns.sort_by(|one, other| one.1.cmp(&other.1));
+    fn columns(&mut self) -> Vec<(String, EventPart)> {
+        let mut columns: Vec<_> = self.column_mapping("columns").into_iter().collect();
+        columns.sort_by(|left, other| left.1.cmp(&other.1));
         columns
     }
 
@@ -215,67 +221,68 @@ impl Names<'_> {
     fn upsert_key(&mut self) -> Vec<String> {
         let text = self.setting_or("upsert_key", "");
         let key = match self.spec.kind {
-            "mongodb" => {
-                UpsertKey::read_for_documents(&text, &self.parts("fields")).map(|read| read.unzip().0)
-            }
-            _ => UpsertKey::read(&text, &self.parts("columns")),
+            "mongodb" => UpsertKey::parse_for_documents(&text, &self.column_mapping("fields"))
+                .map(|read| read.unzip().0),
+            _ => UpsertKey::parse(&text, &self.column_mapping("columns")),
         };
-        self.accept(key).map(|key| key.columns).unwrap_or_default()
+        self.value_or_warning(key)
+            .map(|key| key.columns)
+            .unwrap_or_default()
     }
 
     /// Returns a setting that maps names to parts of the event.
-    fn parts(&mut self, name: &str) -> columns::Columns {
-        let given = checked("settings", self.spec.settings, self.settings.object(), name);
-        let members = match self.accept(given) {
+    fn column_mapping(&mut self, name: &str) -> columns::ColumnMapping {
+        let input = validate_field("settings", self.spec.settings, self.settings.as_object(), name);
+        let members = match self.value_or_warning(input) {
             Some(Value::Object(members)) => members,
             Some(Value::String(text)) => pushrail_model::json::parse_object(text).unwrap_or_default(),
-            Some(_) | None => registry::default_members(self.spec.kind, name),
+            Some(_) | None => registry::default_map_entries(self.spec.kind, name),
         };
-        columns::read(&members).unwrap_or_default()
+        columns::parse_setting(&members).unwrap_or_default()
     }
 }
 
 /// Validates one field. Returns `None` if the field is missing, empty or secret.
-fn checked(
+fn validate_field(
     section: &str,
-    fields: &'static [Field],
-    given: &Map<String, Value>,
+    fields: &'static [FieldSpec],
+    input: &Map<String, Value>,
     name: &str,
-) -> Result<Option<Value>, Vec<Invalid>> {
+) -> Result<Option<Value>, Vec<InvalidField>> {
     let field = fields
         .iter()
-        .find(|field| field.name == name && !matches!(field.form, Form::Secret(_)));
-    let value = given
+        .find(|field| field.name == name && !matches!(field.form, ValueType::Secret(_)));
+    let value = input
         .get(name)
         .filter(|value| !value.is_null() && value.as_str() != Some(""));
     let (Some(field), Some(value)) = (field, value) else {
         return Ok(None);
     };
     let alone = Map::from_iter([(name.to_owned(), value.clone())]);
-    values::read(section, std::slice::from_ref(field), &alone)?;
+    values::validate(section, std::slice::from_ref(field), &alone)?;
     Ok(Some(value.clone()))
 }
 
 /// Returns the email address of a Google service account, and the commands that create the account and its key file.
-fn google_account(names: &mut Names<'_>, project: Option<&str>) -> (String, String) {
-    let email = names.identity("client_email");
+fn google_service_account(names: &mut DraftReader<'_>, project: Option<&str>) -> (String, String) {
+    let email = names.public_credential_field("client_email");
     let name = email.as_deref().and_then(|email| email.split('@').next());
-    let name = crate::quote::shell(name.unwrap_or("event-writer"));
+    let name = crate::quote::shell_argument(name.unwrap_or("event-writer"));
     // The addresses of a domain-scoped project, such as `example.com:shop`, contain `shop.example.com`.
     let host = project.map(|project| match project.split_once(':') {
         Some((domain, id)) => format!("{id}.{domain}"),
         None => project.to_owned(),
     });
     let email = match (email, host) {
-        (Some(email), _) => crate::quote::shell(&email),
-        (None, Some(host)) => crate::quote::shell(&format!("{name}@{host}.iam.gserviceaccount.com")),
+        (Some(email), _) => crate::quote::shell_argument(&email),
+        (None, Some(host)) => crate::quote::shell_argument(&format!("{name}@{host}.iam.gserviceaccount.com")),
         (None, None) => {
             let host = r"$(gcloud config get-value project | sed -E 's/(.*):(.*)/\2.\1/')";
             format!("\"{name}@{host}.iam.gserviceaccount.com\"")
         }
     };
     let project = project.map_or_else(String::new, |project| {
-        format!(" --project {}", crate::quote::shell(project))
+        format!(" --project {}", crate::quote::shell_argument(project))
     });
     let commands = format!(
         "gcloud iam service-accounts create {name}{project}\n\

@@ -5,44 +5,49 @@ use std::time::Duration;
 
 use pushrail_model::limits;
 
-use crate::rules::{self, Rule};
-use crate::settings::form::Form;
+use crate::rules::{self, OutcomeRule};
+use crate::settings::value_type::ValueType;
 
 /// The description of a destination type.
 #[derive(Debug)]
-pub struct Spec {
+pub struct AdapterSpec {
     /// The type's name in the API, such as `webhook`.
     pub kind: &'static str,
     /// The family that the type belongs to.
-    pub family: Family,
+    pub family: DestinationFamily,
     /// A one-sentence description.
     pub summary: &'static str,
     /// The fields of the settings.
-    pub settings: &'static [Field],
+    pub settings: &'static [FieldSpec],
     /// The settings that affect neither where a secret is sent nor how it is protected. Changing any other setting may
-    /// expose the destination's secrets, and is checked as a possible [redirect](crate::redirect).
-    pub neutral: &'static [&'static str],
+    /// expose the destination's secrets, and is checked as a possible [redirect](crate::secret_exposure).
+    pub neutral_settings: &'static [&'static str],
     /// The fields of the credential, which is stored separately and never shown.
-    pub credential: &'static [Field],
+    pub credential: &'static [FieldSpec],
     /// The default batch limits.
-    pub batch: Batch,
+    pub batch: BatchLimits,
     /// The rate limit that the provider applies to all of its accounts, in events per second. Zero means that no such
     /// limit is known.
     pub rate: u32,
     /// A description of how a receiver detects duplicate events.
-    pub repeat: &'static str,
+    pub deduplication: &'static str,
     /// The type's own rules, including those that it shares with other types of the same provider. They are tried
-    /// before the base rules. Rules for error codes must be listed before rules for statuses. Use [`Spec::rules`]
+    /// before the base rules. Rules for error codes must be listed before rules for statuses. Use [`AdapterSpec::rules`]
     /// instead of reading this field.
-    pub own_rules: &'static [&'static [Rule]],
+    pub own_rules: &'static [&'static [OutcomeRule]],
 }
 
-impl Spec {
+impl AdapterSpec {
     /// Returns all rules of this type in the order in which they are tried, for both classification and display. A base
     /// rule is omitted if one of the type's own rules has the same condition, because it could never match.
-    pub fn rules(&self) -> impl Iterator<Item = &'static Rule> + use<> {
+    pub fn rules(&self) -> impl Iterator<Item = &'static OutcomeRule> + use<> {
         let own = self.own_rules;
-        let replaced = move |rule: &Rule| own.iter().copied().flatten().any(|mine| mine.on == rule.on);
+        let replaced = move |rule: &OutcomeRule| {
+            own.iter()
+                .copied()
+                .flatten()
+                .any(|own_rule| own_rule.condition == rule.condition)
+        };
         own.iter()
             .copied()
             .flatten()
@@ -52,7 +57,7 @@ impl Spec {
 
 /// A group of related destination types.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Family {
+pub enum DestinationFamily {
     /// HTTP requests to a customer's own URL.
     Webhooks,
     /// Data warehouses.
@@ -67,7 +72,7 @@ pub enum Family {
     Analytics,
 }
 
-impl Family {
+impl DestinationFamily {
     /// Returns the family's name in the API and the documentation.
     pub fn name(self) -> &'static str {
         match self {
@@ -83,13 +88,13 @@ impl Family {
 
 /// One field of the settings or of the credential.
 #[derive(Debug)]
-pub struct Field {
+pub struct FieldSpec {
     /// The field's name in the JSON object.
     pub name: &'static str,
     /// The field's type and limits.
-    pub form: Form,
+    pub form: ValueType,
     /// Whether the field is required.
-    pub presence: Presence,
+    pub presence: FieldPresence,
     /// The field's description for users.
     pub docs: &'static str,
     /// An example of a valid value.
@@ -107,18 +112,18 @@ pub struct KeylessFields {
 
 /// Whether a field is required, generated or optional.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Presence {
+pub enum FieldPresence {
     /// The caller must set the field.
     Required,
     /// If the caller omits the field, Pushrail generates it when the destination is created.
-    Made,
+    Generated,
     /// The field is optional and has this default. An empty string means that there is no default.
     Default(&'static str),
 }
 
 /// The limits for the events in one request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Batch {
+pub struct BatchLimits {
     /// The maximum number of events.
     pub events_max: usize,
     /// The maximum total size of the payloads. A single event may exceed it.
@@ -133,7 +138,7 @@ pub struct Batch {
     pub keeps_order: bool,
 }
 
-impl Batch {
+impl BatchLimits {
     /// The limits for sending one event per request.
     pub const SINGLE: Self = Self {
         events_max: 1,

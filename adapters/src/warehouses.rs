@@ -11,80 +11,80 @@ use http::StatusCode;
 use pushrail_model::outcome::Cause;
 use pushrail_model::time::Span;
 
-use crate::adapter::{Fault, Reply};
-use crate::rules::{Class, Effects, On, Rule, permanent, rule};
-use crate::spec::Spec;
+use crate::adapter::{SendFault, SendResult};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, permanent_rule, rule};
+use crate::spec::AdapterSpec;
 
 /// The longest error code that is kept, in characters.
 const CODE_CHARS_MAX: usize = 64;
 
 /// Applies the time limit of one attempt to work that may need several requests.
-async fn within(limit: Duration, requests: impl Future<Output = Reply>) -> Reply {
+async fn with_timeout(limit: Duration, requests: impl Future<Output = SendResult>) -> SendResult {
     let start = Instant::now();
     let reply = tokio::time::timeout(limit, Box::pin(requests)).await;
-    let timed_out = |_| Reply::failed(Fault::Timeout, &format!("no result within {limit:?}"));
-    Reply {
-        took: Span::from_duration(start.elapsed()),
+    let timed_out = |_| SendResult::from_fault(SendFault::Timeout, &format!("no result within {limit:?}"));
+    SendResult {
+        duration: Span::from_duration(start.elapsed()),
         ..reply.unwrap_or_else(timed_out)
     }
 }
 
 /// Returns the error code of a reply, if the request failed as a whole.
-fn code_of(reply: &Reply) -> Option<&str> {
+fn request_error_code(reply: &SendResult) -> Option<&str> {
     match &reply.fault {
-        Some(Fault::Code(code)) => Some(code),
+        Some(SendFault::Code(code)) => Some(code),
         _ => None,
     }
 }
 
 /// Returns the error code by which to classify a response. Returns `None` if no rule lists the code and the HTTP status
 /// is more informative, which is the case for 3xx, 4xx and 502 to 504.
-fn unless_status_decides(spec: &Spec, code: &str, status: StatusCode) -> Option<String> {
+fn code_for_classification(spec: &AdapterSpec, code: &str, status: StatusCode) -> Option<String> {
     let status_decides = matches!(status.as_u16(), 300..=499 | 502..=504);
     let is_known = spec.rules().any(|rule| {
-        matches!(rule.on, On::Code(known) if known == code)
-            || matches!(rule.on, On::Codes(start) if code.starts_with(start))
+        matches!(rule.condition, Condition::Code(known) if known == code)
+            || matches!(rule.condition, Condition::CodePrefix(start) if code.starts_with(start))
     });
-    (is_known || !status_decides).then(|| shortened(code))
+    (is_known || !status_decides).then(|| truncate_code(code))
 }
 
-fn shortened(code: &str) -> String {
+fn truncate_code(code: &str) -> String {
     code.chars().take(CODE_CHARS_MAX).collect()
 }
 
-const fn transient(code: &'static str, cause: Cause, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Transient(cause), why)
+const fn transient_rule(code: &'static str, cause: Cause, reason: &'static str) -> OutcomeRule {
+    rule(Condition::Code(code), OutcomeClass::Transient(cause), reason)
 }
 
-const fn throttled(code: &'static str, why: &'static str) -> Rule {
-    Rule {
-        effects: Effects::Floors,
-        ..transient(code, Cause::Throttle, why)
+const fn throttle_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
+    OutcomeRule {
+        effects: RuleEffect::MinimumDelay,
+        ..transient_rule(code, Cause::Throttle, reason)
     }
 }
 
 /// Classifies a response in the same way as a real attempt. Returns `None` if the response counts as delivered.
 #[cfg(test)]
-fn classified(
-    spec: &Spec,
-    kind: &impl crate::http::HttpKind,
-    response: &crate::net::Answer,
+fn classify_response(
+    spec: &AdapterSpec,
+    kind: &impl crate::http::HttpDestination,
+    response: &crate::net::HttpResponse,
 ) -> Option<(pushrail_model::outcome::FailureClass, Cause)> {
-    let mut reply = Reply {
-        fault: kind.code(response).map(Fault::Code),
-        events: kind.events(response, 1),
-        ..Reply::default()
+    let mut reply = SendResult {
+        fault: kind.error_code(response).map(SendFault::Code),
+        events: kind.parse_event_results(response, 1),
+        ..SendResult::default()
     };
     reply.observed.status = Some(response.status.as_u16());
-    match crate::rules::classify(spec, &reply.of(0)) {
+    match crate::rules::classify(spec, &reply.for_event(0)) {
         pushrail_model::outcome::Outcome::Delivered => None,
         pushrail_model::outcome::Outcome::Failed(failure) => Some((failure.class, failure.cause)),
     }
 }
 
 #[cfg(test)]
-fn response(status: u16, body: impl AsRef<[u8]>) -> crate::net::Answer {
-    crate::net::Answer {
+fn response(status: u16, body: impl AsRef<[u8]>) -> crate::net::HttpResponse {
+    crate::net::HttpResponse {
         status: StatusCode::from_u16(status).unwrap(),
         version: http::Version::HTTP_11,
         headers: http::HeaderMap::new(),

@@ -2,20 +2,20 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Class, Effects, On, Rule};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect};
 
 pub mod cloudevents;
-pub mod outline;
 pub mod overrides;
+pub mod request_template;
 pub mod webhook;
 
 mod headers;
 mod signatures;
 
 /// The rule that lets a receiver unsubscribe: a 410 response disables the destination.
-const GONE: &[Rule] = &[Rule {
-    on: On::Status(410, 410),
-    class: Class::Permanent(Cause::Missing),
-    why: "the endpoint is permanently gone and wants no more events",
-    effects: Effects::Disables,
+const GONE: &[OutcomeRule] = &[OutcomeRule {
+    condition: Condition::Status(410, 410),
+    class: OutcomeClass::Permanent(Cause::Missing),
+    explanation: "the endpoint is permanently gone and wants no more events",
+    effects: RuleEffect::DisableDestination,
 }];

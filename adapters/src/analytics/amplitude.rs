@@ -14,25 +14,25 @@ use serde::Serialize;
 use serde_json::{Map, Value};
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
-use crate::analytics::{DEVICE, Properties, USER};
+use crate::adapter::{Adapter, DestinationClient, EventSendResult, OutgoingEvent, SendFault};
+use crate::analytics::{DEVICE, EventProperties, USER};
 use crate::envelope;
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind, HttpLink};
-use crate::net::{Answer, Failed, Net, Request};
-use crate::rules::{Class, Effects, On, Rule, rule};
-use crate::settings::Invalid;
+use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
+use crate::settings::InvalidField;
 use crate::settings::batch;
-use crate::settings::form::{Form, Members};
-use crate::settings::place::{self, PLACE};
-use crate::settings::values::Given;
-use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::settings::selector::{self, FORMAT};
+use crate::settings::value_type::{MapFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
 
 /// The maximum number of bytes to read from a response. A response lists the rejected events by index.
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 /// The default batch limits. Amplitude accepts 2,000 events and 1 MB per request. That size includes the fields that
 /// are sent with each payload. If Amplitude rejects one event, it ingests none of the request's events.
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 1_000,
     bytes_max: 640 * 1024,
     wait: Duration::from_secs(1),
@@ -43,7 +43,7 @@ const INVALID: &str = "invalid event";
 const SILENCED: &str = "silenced";
 const THROTTLED: &str = "throttled";
 const QUOTA: &str = "daily quota";
-const WITH_OTHERS: &str = "rejected with others";
+const REJECTED_WITH_BATCH: &str = "rejected with others";
 const NO_KEY: &str = "invalid key";
 /// A header that carries a second copy of the API key, only so that the key is masked. Amplitude repeats an unknown key
 /// in its response, and Pushrail masks the values of a request's sensitive headers in every response.
@@ -54,29 +54,29 @@ const GROUPS_MAX: usize = 5;
 /// The `amplitude` destination type.
 pub struct Amplitude;
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "amplitude",
-    family: Family::Analytics,
+    family: DestinationFamily::Analytics,
     summary: "Sends batches of events to an Amplitude project.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "region",
-            form: Form::Choice(&["us", "eu"]),
-            presence: Presence::Default("us"),
+            form: ValueType::Choice(&["us", "eu"]),
+            presence: FieldPresence::Default("us"),
             docs: "The project's data residency region.",
             example: "eu",
         },
-        Field {
+        FieldSpec {
             name: "endpoint",
-            form: Form::Url,
-            presence: Presence::Default(""),
+            form: ValueType::Url,
+            presence: FieldPresence::Default(""),
             docs: "The URL of a proxy in front of Amplitude. The default is Amplitude's API in `region`.",
             example: "https://amplitude.example.com",
         },
-        Field {
+        FieldSpec {
             name: "use_batch",
-            form: Form::Flag,
-            presence: Presence::Default("false"),
+            form: ValueType::Flag,
+            presence: FieldPresence::Default("false"),
             docs: "Uses Amplitude's Batch Event Upload API, which accepts 1,000 events per second for one user or \
                  device, where the default API accepts 30. The events can take a few minutes longer to appear in \
                  reports.",
@@ -84,84 +84,88 @@ static SPEC: Spec = Spec {
         },
         USER,
         DEVICE,
-        Field {
+        FieldSpec {
             name: "groups",
-            form: Form::Map(Members {
-                words: "an object that maps each of up to 5 group types to the attribute or payload field that \
+            form: ValueType::Map(MapFormat {
+                description: "an object that maps each of up to 5 group types to the attribute or payload field that \
                      contains the group's name",
-                check: |members| groups(members).map(drop),
+                check: |members| parse_groups(members).map(drop),
             }),
-            presence: Presence::Default("{}"),
+            presence: FieldPresence::Default("{}"),
             docs: "The groups that the user belongs to, such as a company, for Amplitude's account-level reports.",
             example: r#"{"company":"payload.company.id"}"#,
         },
-        batch::field(r#"{"events":"1000","bytes":"640KiB","wait":"1s"}"#),
+        batch::field_spec(r#"{"events":"1000","bytes":"640KiB","wait":"1s"}"#),
     ],
-    neutral: &["use_batch", "user", "device", "groups", "batch"],
-    credential: &[Field {
+    neutral_settings: &["use_batch", "user", "device", "groups", "batch"],
+    credential: &[FieldSpec {
         name: "api_key",
-        form: Form::Secret(Form::WORD),
-        presence: Presence::Required,
+        form: ValueType::Secret(ValueType::TOKEN),
+        presence: FieldPresence::Required,
         docs: "The project's API key.",
         example: "8f14e45fceea167a5a36dedd4bea2543",
     }],
     batch: BATCH,
     rate: 1_000,
-    repeat: "`insert_id` is the event's id, and Amplitude drops duplicates that arrive within seven days",
+    deduplication: "`insert_id` is the event's id, and Amplitude drops duplicates that arrive within seven days",
     own_rules: &[RULES],
 };
 
 /// The rules that classify Amplitude's responses. They were checked against the reference of the HTTP V2 API and the
 /// response handling of Amplitude's Python SDK 1.3.
-const RULES: &[Rule] = &[
+const RULES: &[OutcomeRule] = &[
     rule(
-        On::Code(WITH_OTHERS),
-        Class::Transient(Cause::FailedWithBatch),
+        Condition::Code(REJECTED_WITH_BATCH),
+        OutcomeClass::Transient(Cause::FailedWithBatch),
         "Amplitude did not accept this event, because it rejected another event in the same request",
     ),
     rule(
-        On::Code(INVALID),
-        Class::Permanent(Cause::Rejected),
+        Condition::Code(INVALID),
+        OutcomeClass::Permanent(Cause::Rejected),
         "the event has an invalid or missing field",
     ),
     rule(
-        On::Code(SILENCED),
-        Class::Permanent(Cause::Rejected),
+        Condition::Code(SILENCED),
+        OutcomeClass::Permanent(Cause::Rejected),
         "Amplitude has silenced (blocked) the event's device in this project",
     ),
-    Rule {
-        on: On::Code(THROTTLED),
-        class: Class::Transient(Cause::Throttle),
-        why: "the user or device exceeded Amplitude's limit of events per second",
-        effects: Effects::Floors,
+    OutcomeRule {
+        condition: Condition::Code(THROTTLED),
+        class: OutcomeClass::Transient(Cause::Throttle),
+        explanation: "the user or device exceeded Amplitude's limit of events per second",
+        effects: RuleEffect::MinimumDelay,
     },
-    Rule {
-        on: On::Code(QUOTA),
-        class: Class::Transient(Cause::Throttle),
-        why: "the user or device exceeded Amplitude's daily quota",
-        effects: Effects::Floors,
+    OutcomeRule {
+        condition: Condition::Code(QUOTA),
+        class: OutcomeClass::Transient(Cause::Throttle),
+        explanation: "the user or device exceeded Amplitude's daily quota",
+        effects: RuleEffect::MinimumDelay,
     },
     rule(
-        On::Code(NO_KEY),
-        Class::Permanent(Cause::Auth),
+        Condition::Code(NO_KEY),
+        OutcomeClass::Permanent(Cause::Auth),
         "the API key is invalid",
     ),
     // Amplitude rejects an invalid key with 400, not 403. A 403 is therefore about the request's content, and the batch
     // must be split to find the event that caused it.
     rule(
-        On::Status(403, 403),
-        Class::Permanent(Cause::Rejected),
+        Condition::Status(403, 403),
+        OutcomeClass::Permanent(Cause::Rejected),
         "the request was blocked by Amplitude's firewall, usually because of a value in the event",
     ),
 ];
 
 impl Adapter for Amplitude {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let settings = &given.settings;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let settings = &config.settings;
         let base = match (settings.url("endpoint"), settings.text("region")) {
             (Some(endpoint), _) => endpoint.as_str(),
             (None, "eu") => "https://api.eu.amplitude.com",
@@ -172,33 +176,33 @@ impl Adapter for Amplitude {
         } else {
             "2/httpapi"
         };
-        let url = endpoint::below(base, path);
-        let key = HeaderValue::from_str(given.credential.text("api_key"));
+        let url = endpoint::join_path(base, path);
+        let key = HeaderValue::from_str(config.credential.text("api_key"));
         let mut key = key.map_err(|_| {
-            vec![Invalid::new(
+            vec![InvalidField::new(
                 "credential.api_key",
                 "must be visible ASCII characters only",
             )]
         })?;
         key.set_sensitive(true);
-        Ok(Arc::new(HttpLink {
-            kind: Configured {
-                url: url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])?,
+        Ok(Arc::new(HttpDestinationClient {
+            kind: AmplitudeClient {
+                url: url.map_err(|reason| vec![InvalidField::new("settings.endpoint", reason)])?,
                 key,
                 user: settings.text("user").to_owned(),
                 device: settings.text("device").to_owned(),
-                groups: groups(&settings.map("groups"))?,
-                batch: batch::of(settings, BATCH),
+                groups: parse_groups(&settings.map("groups"))?,
+                batch: batch::from_settings(settings, BATCH),
             },
-            connections: net.connections(),
+            connections: net.new_http_connections(),
         }))
     }
 }
 
-/// Parses the `groups` setting.
-fn groups(members: &Map<String, Value>) -> Result<BTreeMap<String, String>, Vec<Invalid>> {
+/// Parses the `parse_groups` setting.
+fn parse_groups(members: &Map<String, Value>) -> Result<BTreeMap<String, String>, Vec<InvalidField>> {
     if members.len() > GROUPS_MAX {
-        return Err(vec![Invalid::new(
+        return Err(vec![InvalidField::new(
             "",
             format!(
                 "must have at most {GROUPS_MAX} group types, not {}",
@@ -206,29 +210,29 @@ fn groups(members: &Map<String, Value>) -> Result<BTreeMap<String, String>, Vec<
             ),
         )]);
     }
-    let read = members.iter().map(|(name, place)| {
-        let place = place.as_str().unwrap_or_default();
-        let wrong = |why| vec![Invalid::new(format!(".{name}"), why)];
-        (Form::NAME.check)(name)
-            .and_then(|()| (PLACE.check)(place))
-            .map_err(wrong)?;
-        Ok((name.clone(), place.to_owned()))
+    let read = members.iter().map(|(name, selector)| {
+        let selector = selector.as_str().unwrap_or_default();
+        let invalid = |reason| vec![InvalidField::new(format!(".{name}"), reason)];
+        (ValueType::NAME.check)(name)
+            .and_then(|()| (FORMAT.check)(selector))
+            .map_err(invalid)?;
+        Ok((name.clone(), selector.to_owned()))
     });
     read.collect()
 }
 
 /// A configured project.
-struct Configured {
+struct AmplitudeClient {
     url: Url,
     key: HeaderValue,
     user: String,
     device: String,
     groups: BTreeMap<String, String>,
-    batch: Batch,
+    batch: BatchLimits,
 }
 
 #[derive(Serialize)]
-struct Event<'a> {
+struct AmplitudeEvent<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     user_id: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -238,42 +242,44 @@ struct Event<'a> {
     insert_id: &'a str,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     groups: BTreeMap<&'a str, String>,
-    event_properties: Properties,
+    event_properties: EventProperties,
 }
 
 #[derive(Serialize)]
-struct Events<'a> {
-    events: Vec<Event<'a>>,
-    options: Options,
+struct UploadRequest<'a> {
+    events: Vec<AmplitudeEvent<'a>>,
+    options: UploadOptions,
 }
 
 #[derive(Serialize)]
-struct Options {
+struct UploadOptions {
     min_id_length: u8,
 }
 
-impl Configured {
-    fn event<'a>(&'a self, dispatch: &'a Dispatch<'_>) -> Result<Event<'a>, Fault> {
-        let user = place::found(dispatch, &self.user);
-        let device = place::found(dispatch, &self.device);
+impl AmplitudeClient {
+    fn build_event<'a>(&'a self, dispatch: &'a OutgoingEvent<'_>) -> Result<AmplitudeEvent<'a>, SendFault> {
+        let user = selector::select_value(dispatch, &self.user);
+        let device = selector::select_value(dispatch, &self.device);
         let groups = self.groups.iter();
-        let groups = groups.filter_map(|(name, place)| Some((name.as_str(), place::found(dispatch, place)?)));
-        Ok(Event {
+        let groups = groups.filter_map(|(name, selector)| {
+            Some((name.as_str(), selector::select_value(dispatch, selector)?))
+        });
+        Ok(AmplitudeEvent {
             device_id: device.or_else(|| user.is_none().then(|| dispatch.tenant.to_owned())),
             user_id: user,
             groups: groups.collect(),
             event_type: dispatch.event_type,
-            time: envelope::moment(dispatch.time())?.as_millisecond(),
+            time: envelope::to_datetime(dispatch.time())?.as_millisecond(),
             insert_id: &dispatch.event_id,
-            event_properties: Properties::of(dispatch),
+            event_properties: EventProperties::from_event(dispatch),
         })
     }
 
-    fn post(&self, body: Bytes) -> Request {
+    fn build_post_request(&self, body: Bytes) -> HttpRequest {
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        Request {
+        HttpRequest {
             method: Method::POST,
             url: self.url.clone(),
             headers,
@@ -282,23 +288,27 @@ impl Configured {
     }
 }
 
-impl HttpKind for Configured {
-    fn batch(&self) -> Batch {
+impl HttpDestination for AmplitudeClient {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        let events = batch.iter().map(|dispatch| self.event(dispatch));
-        let events = Events {
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
+        let events = batch.iter().map(|dispatch| self.build_event(dispatch));
+        let events = UploadRequest {
             events: events.collect::<Result<_, _>>()?,
-            options: Options { min_id_length: 1 },
+            options: UploadOptions { min_id_length: 1 },
         };
-        let body = serde_json::to_vec(&events).map_err(|_| Fault::Unsendable)?;
-        Ok(self.post(body.into()))
+        let body = serde_json::to_vec(&events).map_err(|_| SendFault::Unsendable)?;
+        Ok(self.build_post_request(body.into()))
     }
 
     /// Adds the API key to the body just before sending, so that the request shown to users does not contain the key.
-    fn authorize(&self, mut request: Request, _: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
+    fn authorize(
+        &self,
+        mut request: HttpRequest,
+        _: Timestamp,
+    ) -> BoxFuture<'_, Result<HttpRequest, SendError>> {
         let key = Value::from(self.key.to_str().unwrap_or_default());
         let mut body = format!("{{\"api_key\":{key},").into_bytes();
         body.extend_from_slice(request.body.strip_prefix(b"{").unwrap_or_default());
@@ -307,28 +317,28 @@ impl HttpKind for Configured {
         Box::pin(ready(Ok(request)))
     }
 
-    fn probe(&self) -> Request {
-        self.post(Bytes::from_static(b"{\"events\":[]}"))
+    fn build_probe_request(&self) -> HttpRequest {
+        self.build_post_request(Bytes::from_static(b"{\"events\":[]}"))
     }
 
-    fn answer_bytes(&self) -> usize {
+    fn response_bytes_max(&self) -> usize {
         RESPONSE_BYTES_MAX
     }
 
-    fn code(&self, answer: &Answer) -> Option<String> {
-        let body = pushrail_model::json::parse(&answer.excerpt).ok()?;
+    fn error_code(&self, response: &HttpResponse) -> Option<String> {
+        let body = pushrail_model::json::parse(&response.excerpt).ok()?;
         let error = body.get("error")?.as_str()?.to_ascii_lowercase();
-        let is_key = answer.status == StatusCode::BAD_REQUEST && error.contains("api key");
+        let is_key = response.status == StatusCode::BAD_REQUEST && error.contains("api key");
         is_key.then(|| NO_KEY.to_owned())
     }
 
     /// Returns the result of each event. The response lists the rejected events by index, and the remaining events
     /// failed only because they were in the same request.
-    fn events(&self, answer: &Answer, events: usize) -> Vec<EventReply> {
-        if answer.status != StatusCode::BAD_REQUEST && answer.status != StatusCode::TOO_MANY_REQUESTS {
+    fn parse_event_results(&self, response: &HttpResponse, events: usize) -> Vec<EventSendResult> {
+        if response.status != StatusCode::BAD_REQUEST && response.status != StatusCode::TOO_MANY_REQUESTS {
             return Vec::new();
         }
-        let body = pushrail_model::json::parse(&answer.excerpt).unwrap_or_default();
+        let body = pushrail_model::json::parse(&response.excerpt).unwrap_or_default();
         let indexes = |name: &str| -> BTreeSet<u64> {
             let lists = match body.get(name) {
                 Some(Value::Array(indexes)) => vec![indexes],
@@ -360,11 +370,11 @@ impl HttpKind for Configured {
             let code = match found.map(|(code, _)| *code) {
                 Some(THROTTLED) if over_quota => QUOTA,
                 Some(code) => code,
-                None => WITH_OTHERS,
+                None => REJECTED_WITH_BATCH,
             };
-            EventReply {
-                fault: Some(Fault::EventCode(code.to_owned())),
-                detail: format!("Amplitude responded with {}: {code}", answer.status),
+            EventSendResult {
+                fault: Some(SendFault::EventCode(code.to_owned())),
+                detail: format!("Amplitude responded with {}: {code}", response.status),
             }
         };
         (0..events as u64).map(reply).collect()
@@ -376,10 +386,10 @@ mod tests {
     use http::Version;
 
     use super::*;
-    use crate::samples::{dispatch, golden_requests};
+    use crate::samples::{assert_golden_requests, sample_event};
 
-    fn configured() -> Configured {
-        Configured {
+    fn test_client() -> AmplitudeClient {
+        AmplitudeClient {
             url: endpoint::parse("https://api2.amplitude.com/2/httpapi").unwrap(),
             key: HeaderValue::from_static("hidden"),
             user: "payload.user".to_owned(),
@@ -389,8 +399,8 @@ mod tests {
         }
     }
 
-    fn responded(status: u16, body: &'static str) -> Answer {
-        Answer {
+    fn http_response(status: u16, body: &'static str) -> HttpResponse {
+        HttpResponse {
             status: StatusCode::from_u16(status).unwrap(),
             version: Version::HTTP_2,
             headers: HeaderMap::new(),
@@ -401,19 +411,19 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_batch_is_the_request_of_the_golden_file_and_gets_its_key_last() {
+    async fn batch_matches_golden_with_key_added_last() {
         let batch = [
-            dispatch(
+            sample_event(
                 "evt_1",
                 br#"{"user":"ann","device":"d-1","company":7,"total":12.10}"#,
             ),
-            dispatch("evt_2", b"no json"),
+            sample_event("evt_2", b"no json"),
         ];
-        let request = configured().request(&batch).unwrap();
+        let request = test_client().build_request(&batch).unwrap();
 
-        golden_requests("amplitude", std::slice::from_ref(&request));
+        assert_golden_requests("amplitude", std::slice::from_ref(&request));
 
-        let sent = configured().authorize(request, Timestamp::ZERO).await.unwrap();
+        let sent = test_client().authorize(request, Timestamp::ZERO).await.unwrap();
         let sent: Value = serde_json::from_slice(&sent.body).unwrap();
         assert_eq!(
             (&sent["api_key"], sent["events"].as_array().unwrap().len()),
@@ -422,24 +432,29 @@ mod tests {
     }
 
     #[test]
-    fn events_that_are_not_listed_failed_only_with_the_others() {
-        let response = responded(
+    fn unlisted_events_fail_with_batch_code() {
+        let response = http_response(
             400,
             r#"{"code":400,"events_with_invalid_fields":{"time":[1]},"error":"x"}"#,
         );
 
-        let events = configured().events(&response, 3);
+        let events = test_client().parse_event_results(&response, 3);
 
         let codes = events.iter().map(|event| event.fault.clone().unwrap());
-        let expected = [WITH_OTHERS, INVALID, WITH_OTHERS].map(|code| Fault::EventCode(code.to_owned()));
+        let expected = [REJECTED_WITH_BATCH, INVALID, REJECTED_WITH_BATCH]
+            .map(|code| SendFault::EventCode(code.to_owned()));
         assert_eq!(codes.collect::<Vec<_>>(), expected);
-        assert!(configured().events(&responded(500, "{}"), 3).is_empty());
+        assert!(
+            test_client()
+                .parse_event_results(&http_response(500, "{}"), 3)
+                .is_empty()
+        );
     }
 
     #[test]
-    fn an_unknown_key_is_no_fault_of_the_events() {
-        let response = responded(400, r#"{"code":400,"error":"Invalid API key: hidden"}"#);
+    fn unknown_api_key_does_not_blame_events() {
+        let response = http_response(400, r#"{"code":400,"error":"Invalid API key: hidden"}"#);
 
-        assert_eq!(configured().code(&response).as_deref(), Some(NO_KEY));
+        assert_eq!(test_client().error_code(&response).as_deref(), Some(NO_KEY));
     }
 }

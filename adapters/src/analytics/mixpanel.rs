@@ -15,23 +15,23 @@ use serde_json::Value;
 use serde_json::value::to_raw_value;
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
-use crate::analytics::{DEVICE, Properties, USER};
+use crate::adapter::{Adapter, DestinationClient, EventSendResult, OutgoingEvent, SendFault};
+use crate::analytics::{DEVICE, EventProperties, USER};
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind, HttpLink};
-use crate::net::{Answer, Net, Request};
-use crate::rules::{Class, On, Rule, rule};
-use crate::settings::Invalid;
-use crate::settings::form::Form;
-use crate::settings::values::Given;
-use crate::settings::{batch, place};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::settings::InvalidField;
+use crate::settings::value_type::ValueType;
+use crate::settings::values::ValidatedConfig;
+use crate::settings::{batch, selector};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
 
 /// The maximum number of bytes to read from a response. A response has a message for each rejected event.
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The default batch limits. Mixpanel accepts 2,000 events per request. Its documentation allows 10 MB, but its API
 /// specification allows only 2 MiB.
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 2_000,
     bytes_max: 1536 * 1024,
     wait: Duration::from_secs(1),
@@ -50,96 +50,100 @@ const PROJECT_MAX: u64 = 999_999_999_999;
 /// The `mixpanel` destination type.
 pub struct Mixpanel;
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "mixpanel",
-    family: Family::Analytics,
+    family: DestinationFamily::Analytics,
     summary: "Imports batches of events into a Mixpanel project.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "project_id",
-            form: Form::Number {
+            form: ValueType::Number {
                 min: 1,
                 max: PROJECT_MAX,
             },
-            presence: Presence::Default(""),
+            presence: FieldPresence::Default(""),
             docs: "The project's id. Required if the credential is a service account.",
             example: "2841507",
         },
-        Field {
+        FieldSpec {
             name: "region",
-            form: Form::Choice(&["us", "eu", "in"]),
-            presence: Presence::Default("us"),
+            form: ValueType::Choice(&["us", "eu", "in"]),
+            presence: FieldPresence::Default("us"),
             docs: "The project's data residency region.",
             example: "eu",
         },
-        Field {
+        FieldSpec {
             name: "endpoint",
-            form: Form::Url,
-            presence: Presence::Default(""),
+            form: ValueType::Url,
+            presence: FieldPresence::Default(""),
             docs: "The URL of a proxy in front of Mixpanel. The default is Mixpanel's API in `region`.",
             example: "https://mixpanel.example.com",
         },
         USER,
         DEVICE,
-        batch::field(r#"{"events":"2000","bytes":"1536KiB","wait":"1s"}"#),
+        batch::field_spec(r#"{"events":"2000","bytes":"1536KiB","wait":"1s"}"#),
     ],
-    neutral: &["project_id", "user", "device", "batch"],
+    neutral_settings: &["project_id", "user", "device", "batch"],
     credential: &[
-        Field {
+        FieldSpec {
             name: "username",
-            form: Form::Secret(Form::WORD),
-            presence: Presence::Required,
+            form: ValueType::Secret(ValueType::TOKEN),
+            presence: FieldPresence::Required,
             docs: "The user name of a service account that has the admin or owner role. To use the project's token \
                  instead, put the token here and do not set `secret`.",
             example: "pushrail.3f0a.mp-service-account",
         },
-        Field {
+        FieldSpec {
             name: "secret",
-            form: Form::Secret(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Secret(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The service account's secret.",
             example: "Wc1qFWqEoxkbyf",
         },
     ],
     batch: BATCH,
     rate: 500,
-    repeat: "`$insert_id` is the event's id, and Mixpanel counts events that have the same id, name, user and time as \
+    deduplication: "`$insert_id` is the event's id, and Mixpanel counts events that have the same id, name, user and time as \
          one event",
     own_rules: &[RULES],
 };
 
 /// The rules that classify Mixpanel's responses, checked against Mixpanel's API reference for `/import`. Responses that
 /// match none of these rules are classified by the base rules that every destination type shares.
-const RULES: &[Rule] = &[
+const RULES: &[OutcomeRule] = &[
     rule(
-        On::Code(IMPORTED),
-        Class::Delivered,
+        Condition::Code(IMPORTED),
+        OutcomeClass::Delivered,
         "Mixpanel imported this event, although it rejected other events in the same request",
     ),
     rule(
-        On::Code(INVALID),
-        Class::Permanent(Cause::Rejected),
+        Condition::Code(INVALID),
+        OutcomeClass::Permanent(Cause::Rejected),
         "the event failed Mixpanel's validation",
     ),
 ];
 
 impl Adapter for Mixpanel {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let settings = &given.settings;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let settings = &config.settings;
         let base = match (settings.url("endpoint"), settings.text("region")) {
             (Some(endpoint), _) => endpoint.as_str(),
             (None, "eu") => "https://api-eu.mixpanel.com",
             (None, "in") => "https://api-in.mixpanel.com",
             (None, _) => "https://api.mixpanel.com",
         };
-        let url = endpoint::below(base, "import");
-        let mut url = url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])?;
+        let url = endpoint::join_path(base, "import");
+        let mut url = url.map_err(|reason| vec![InvalidField::new("settings.endpoint", reason)])?;
         url.query_pairs_mut().append_pair("strict", "1");
-        let credential = &given.credential;
+        let credential = &config.credential;
         match (settings.number("project_id"), credential.text("secret")) {
             (Some(project), _) => {
                 url.query_pairs_mut()
@@ -147,7 +151,7 @@ impl Adapter for Mixpanel {
             }
             (None, "") => {}
             (None, _) => {
-                return Err(vec![Invalid::new(
+                return Err(vec![InvalidField::new(
                     "settings.project_id",
                     "required with a service account (a credential that has a `secret`)",
                 )]);
@@ -156,49 +160,49 @@ impl Adapter for Mixpanel {
         let key = format!("{}:{}", credential.text("username"), credential.text("secret"));
         let authorization = HeaderValue::from_str(&format!("Basic {}", STANDARD.encode(key)));
         let mut authorization = authorization.map_err(|_| {
-            vec![Invalid::new(
+            vec![InvalidField::new(
                 "credential.secret",
                 "must be visible ASCII characters only",
             )]
         })?;
         authorization.set_sensitive(true);
-        Ok(Arc::new(HttpLink {
-            kind: Configured {
+        Ok(Arc::new(HttpDestinationClient {
+            kind: MixpanelClient {
                 url,
                 authorization,
                 user: settings.text("user").to_owned(),
                 device: settings.text("device").to_owned(),
-                batch: batch::of(settings, BATCH),
+                batch: batch::from_settings(settings, BATCH),
             },
-            connections: net.connections(),
+            connections: net.new_http_connections(),
         }))
     }
 }
 
 /// A configured project.
-struct Configured {
+struct MixpanelClient {
     url: Url,
     authorization: HeaderValue,
     user: String,
     device: String,
-    batch: Batch,
+    batch: BatchLimits,
 }
 
 #[derive(Serialize)]
-struct Event<'a> {
+struct MixpanelEvent<'a> {
     event: &'a str,
-    properties: Properties,
+    properties: EventProperties,
 }
 
 /// The response to a request in which some events were invalid.
 #[derive(Deserialize)]
 struct PartialImport {
     num_records_imported: Option<usize>,
-    failed_records: Vec<Record>,
+    failed_records: Vec<FailedRecord>,
 }
 
 #[derive(Deserialize)]
-struct Record {
+struct FailedRecord {
     index: usize,
     #[serde(default)]
     field: String,
@@ -206,10 +210,10 @@ struct Record {
     message: String,
 }
 
-impl Configured {
-    fn event<'a>(&self, dispatch: &'a Dispatch<'_>) -> Result<Event<'a>, Fault> {
-        let user = place::found(dispatch, &self.user);
-        let device = place::found(dispatch, &self.device);
+impl MixpanelClient {
+    fn build_event<'a>(&self, dispatch: &'a OutgoingEvent<'_>) -> Result<MixpanelEvent<'a>, SendFault> {
+        let user = selector::select_value(dispatch, &self.user);
+        let device = selector::select_value(dispatch, &self.device);
         // `$insert_id` may contain only letters, digits and hyphens. Truncation affects only the ids of test events,
         // because all other ids are short enough.
         let id = dispatch.event_id.replace('_', "-").chars().take(ID_MAX).collect();
@@ -229,29 +233,29 @@ impl Configured {
             ("$user_id", user.filter(|_| device.is_some()).map(Value::from)),
             ("$device_id", device.map(Value::from)),
         ];
-        let mut properties = Properties::of(dispatch);
+        let mut properties = EventProperties::from_event(dispatch);
         // Rename the event's own `token` property, which Mixpanel would otherwise read as the project's token.
-        rename(&mut properties, "token");
+        rename_reserved_property(&mut properties, "token");
         for (name, value) in reserved {
             if let Some(value) = value {
-                rename(&mut properties, name);
-                let value = to_raw_value(&value).map_err(|_| Fault::Unsendable)?;
+                rename_reserved_property(&mut properties, name);
+                let value = to_raw_value(&value).map_err(|_| SendFault::Unsendable)?;
                 properties.0.push((name.to_owned(), value));
             }
         }
-        Ok(Event {
+        Ok(MixpanelEvent {
             event: dispatch.event_type,
             properties,
         })
     }
 
-    fn post(&self, body: Bytes) -> Request {
+    fn build_post_request(&self, body: Bytes) -> HttpRequest {
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         headers.insert(AUTHORIZATION, self.authorization.clone());
-        Request {
+        HttpRequest {
             method: Method::POST,
             url: self.url.clone(),
             headers,
@@ -260,36 +264,36 @@ impl Configured {
     }
 }
 
-impl HttpKind for Configured {
-    fn batch(&self) -> Batch {
+impl HttpDestination for MixpanelClient {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        let events = batch.iter().map(|dispatch| self.event(dispatch));
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
+        let events = batch.iter().map(|dispatch| self.build_event(dispatch));
         let events = events.collect::<Result<Vec<_>, _>>()?;
-        let body = serde_json::to_vec(&events).map_err(|_| Fault::Unsendable)?;
-        Ok(self.post(body.into()))
+        let body = serde_json::to_vec(&events).map_err(|_| SendFault::Unsendable)?;
+        Ok(self.build_post_request(body.into()))
     }
 
-    fn probe(&self) -> Request {
-        self.post(Bytes::from_static(b"[]"))
+    fn build_probe_request(&self) -> HttpRequest {
+        self.build_post_request(Bytes::from_static(b"[]"))
     }
 
-    fn answer_bytes(&self) -> usize {
+    fn response_bytes_max(&self) -> usize {
         RESPONSE_BYTES_MAX
     }
 
-    fn events(&self, answer: &Answer, events: usize) -> Vec<EventReply> {
-        let import = serde_json::from_slice::<PartialImport>(&answer.excerpt).ok();
-        let Some(import) = import.filter(|_| answer.status == StatusCode::BAD_REQUEST) else {
+    fn parse_event_results(&self, response: &HttpResponse, events: usize) -> Vec<EventSendResult> {
+        let import = serde_json::from_slice::<PartialImport>(&response.excerpt).ok();
+        let Some(import) = import.filter(|_| response.status == StatusCode::BAD_REQUEST) else {
             return Vec::new();
         };
         let records = import
             .failed_records
             .iter()
             .filter(|record| record.index < events);
-        let records: BTreeMap<usize, &Record> = records.map(|record| (record.index, record)).collect();
+        let records: BTreeMap<usize, &FailedRecord> = records.map(|record| (record.index, record)).collect();
         // If Mixpanel's list of failed events is incomplete, return no per-event results. The HTTP status then applies
         // to all events, and the node splits the batch.
         let unlisted = events - records.len();
@@ -311,8 +315,8 @@ impl HttpKind for Configured {
                 ),
                 None => (IMPORTED, String::new()),
             };
-            EventReply {
-                fault: Some(Fault::EventCode(code.to_owned())),
+            EventSendResult {
+                fault: Some(SendFault::EventCode(code.to_owned())),
                 detail,
             }
         };
@@ -321,7 +325,7 @@ impl HttpKind for Configured {
 }
 
 /// Renames the property whose name is `reserved`, if there is one, by prepending `payload_` until the name is unique.
-fn rename(properties: &mut Properties, reserved: &str) {
+fn rename_reserved_property(properties: &mut EventProperties, reserved: &str) {
     let Some(index) = properties.0.iter().position(|(name, _)| name == reserved) else {
         return;
     };
@@ -338,10 +342,10 @@ mod tests {
     use http::Version;
 
     use super::*;
-    use crate::samples::{dispatch, golden_requests};
+    use crate::samples::{assert_golden_requests, sample_event};
 
-    fn configured() -> Configured {
-        Configured {
+    fn test_client() -> MixpanelClient {
+        MixpanelClient {
             url: endpoint::parse("https://api.mixpanel.com/import?strict=1&project_id=1").unwrap(),
             authorization: HeaderValue::from_static("Basic a2V5Og=="),
             user: "payload.user".to_owned(),
@@ -351,23 +355,23 @@ mod tests {
     }
 
     #[test]
-    fn a_batch_is_the_request_of_the_golden_file() {
+    fn batch_request_matches_golden_file() {
         let batch = [
-            dispatch(
+            sample_event(
                 "evt_1",
                 br#"{"user":"ann","device":"d-1","time":"noon","total":12.10}"#,
             ),
-            dispatch("evt_2", br#"{"device":"d-1"}"#),
-            dispatch("test_0123456789abcdef0123456789abcdef", b"no json"),
+            sample_event("evt_2", br#"{"device":"d-1"}"#),
+            sample_event("test_0123456789abcdef0123456789abcdef", b"no json"),
         ];
 
-        golden_requests("mixpanel", &[configured().request(&batch).unwrap()]);
+        assert_golden_requests("mixpanel", &[test_client().build_request(&batch).unwrap()]);
     }
 
     #[test]
-    fn unlisted_events_are_imported_only_if_the_count_agrees() {
+    fn unlisted_events_succeed_if_count_matches() {
         let body = r#"{"code":400,"num_records_imported":1,"failed_records":[{"index":1,"field":"time","message":"old"}]}"#;
-        let response = Answer {
+        let response = HttpResponse {
             status: StatusCode::BAD_REQUEST,
             version: Version::HTTP_2,
             headers: HeaderMap::new(),
@@ -376,11 +380,11 @@ mod tests {
             remote: String::new(),
         };
 
-        let events = configured().events(&response, 2);
+        let events = test_client().parse_event_results(&response, 2);
 
         let codes = events.iter().map(|event| event.fault.clone().unwrap());
-        let expected = [IMPORTED, INVALID].map(|code| Fault::EventCode(code.to_owned()));
+        let expected = [IMPORTED, INVALID].map(|code| SendFault::EventCode(code.to_owned()));
         assert_eq!(codes.collect::<Vec<_>>(), expected);
-        assert_eq!(configured().events(&response, 3), []);
+        assert_eq!(test_client().parse_event_results(&response, 3), []);
     }
 }

@@ -2,11 +2,11 @@
 
 use url::Url;
 
-use crate::net::Answer;
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Text};
-use crate::settings::values::Given;
-use crate::spec::{Field, KeylessFields, Presence};
+use crate::net::HttpResponse;
+use crate::settings::InvalidField;
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
+use crate::spec::{FieldPresence, FieldSpec, KeylessFields};
 
 pub(crate) mod hosts;
 pub(crate) mod signer;
@@ -22,31 +22,31 @@ const SESSION_TOKEN_BYTES_MAX: usize = 8192;
 const FORMAT_2_SESSION_TOKEN_BYTES_MAX: usize = 1024;
 
 /// The region name in the request signature. AWS-compatible services use names such as `default:eu`.
-pub(crate) const REGION: Text = Text {
-    words: "a region of up to 256 letters, digits, `-`, `_`, `.` and `:`",
+pub(crate) const REGION: TextFormat = TextFormat {
+    description: "a region of up to 256 letters, digits, `-`, `_`, `.` and `:`",
     check: |text| {
-        let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
-        let fits = text.len() <= 256 && text.bytes().all(known);
-        let wrong =
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
+        let is_valid = text.len() <= 256 && text.bytes().all(is_allowed);
+        let error =
             || "must be up to 256 letters, digits, `-`, `_`, `.` and `:`, such as eu-central-1".to_owned();
-        fits.then_some(()).ok_or_else(wrong)
+        is_valid.then_some(()).ok_or_else(error)
     },
 };
 
 /// One half of an access key. It is empty if the destination stores no key.
-const KEY_PART: Text = Text {
-    words: Form::WORD.words,
+const KEY_PART: TextFormat = TextFormat {
+    description: ValueType::TOKEN.description,
     check: |text| match text.is_empty() {
         true => Ok(()),
-        false => (Form::WORD.check)(text),
+        false => (ValueType::TOKEN.check)(text),
     },
 };
 
 /// The `authentication` setting.
-pub(crate) const AUTHENTICATION: Field = Field {
+pub(crate) const AUTHENTICATION: FieldSpec = FieldSpec {
     name: "authentication",
-    form: Form::Choice(&["access_key", "web_identity"]),
-    presence: Presence::Default("access_key"),
+    form: ValueType::Choice(&["access_key", "web_identity"]),
+    presence: FieldPresence::Default("access_key"),
     docs: "`access_key` uses the access key in the credential. `web_identity` needs no stored key: Pushrail assumes \
          `role` with a short-lived OpenID Connect token, which the role must trust.",
     example: "access_key",
@@ -57,10 +57,10 @@ pub(crate) const KEYLESS_FIELDS: KeylessFields = KeylessFields {
     stored_key: &["access_key_id", SECRET_ACCESS_KEY.name],
 };
 /// The `role` setting.
-pub(crate) const ROLE: Field = Field {
+pub(crate) const ROLE: FieldSpec = FieldSpec {
     name: "role",
-    form: Form::Text(Text {
-        words: "the ARN of a role",
+    form: ValueType::Text(TextFormat {
+        description: "the ARN of a role",
         check: |text| match text.is_empty() || text.starts_with("arn:") && text.contains(":role/") {
             true => Ok(()),
             false => {
@@ -68,40 +68,40 @@ pub(crate) const ROLE: Field = Field {
             }
         },
     }),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "An IAM role that Pushrail assumes. The role's permissions then apply instead of those of an access key.",
     example: "arn:aws:iam::123456789012:role/events",
 };
 /// The `external_id` setting.
-pub(crate) const EXTERNAL_ID: Field = Field {
+pub(crate) const EXTERNAL_ID: FieldSpec = FieldSpec {
     name: "external_id",
-    form: Form::Text(Form::PHRASE),
-    presence: Presence::Default(""),
+    form: ValueType::Text(ValueType::FREE_TEXT),
+    presence: FieldPresence::Default(""),
     docs: "The external id to send when assuming `role` with an access key, if the role's trust policy requires one.",
     example: "acme-4711",
 };
 /// The credential's secret.
-pub(crate) const SECRET_ACCESS_KEY: Field = Field {
+pub(crate) const SECRET_ACCESS_KEY: FieldSpec = FieldSpec {
     name: "secret_access_key",
-    form: Form::Secret(KEY_PART),
-    presence: Presence::Default(""),
+    form: ValueType::Secret(KEY_PART),
+    presence: FieldPresence::Default(""),
     docs: "The access key's secret. An access key is required unless the destination uses a web identity.",
     example: "wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY",
 };
 
 /// The credential's session token.
-pub(crate) const SESSION_TOKEN: Field = Field {
+pub(crate) const SESSION_TOKEN: FieldSpec = FieldSpec {
     name: "session_token",
-    form: Form::Secret(Text {
-        words: "string, up to 8,192 bytes",
+    form: ValueType::Secret(TextFormat {
+        description: "string, up to 8,192 bytes",
         check: |text| {
-            let fits = text.len() <= SESSION_TOKEN_BYTES_MAX && !text.chars().any(char::is_control);
-            let wrong =
+            let is_valid = text.len() <= SESSION_TOKEN_BYTES_MAX && !text.chars().any(char::is_control);
+            let error =
                 || format!("must have at most {SESSION_TOKEN_BYTES_MAX} bytes and no control characters");
-            fits.then_some(()).ok_or_else(wrong)
+            is_valid.then_some(()).ok_or_else(error)
         },
     }),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "The session token of a temporary access key. Rotate the credential before the token expires. If you set \
          `role`, Pushrail renews the role's temporary keys automatically.",
     example: "IQoJb3JpZ2luX2VjEXAMPLE",
@@ -109,11 +109,11 @@ pub(crate) const SESSION_TOKEN: Field = Field {
 
 /// Returns the credential field for the access key id. `docs` is the field's documentation, which names the permissions
 /// that the key's user needs.
-pub(crate) const fn access_key_id(docs: &'static str) -> Field {
-    Field {
+pub(crate) const fn access_key_id_field(docs: &'static str) -> FieldSpec {
+    FieldSpec {
         name: "access_key_id",
-        form: Form::Text(KEY_PART),
-        presence: Presence::Default(""),
+        form: ValueType::Text(KEY_PART),
+        presence: FieldPresence::Default(""),
         docs,
         example: "AKIAIOSFODNN7EXAMPLE",
     }
@@ -121,54 +121,54 @@ pub(crate) const fn access_key_id(docs: &'static str) -> Field {
 
 /// Returns the domain of Amazon's services in a region, such as `eu-central-1.amazonaws.com`. Fails unless the region
 /// is a single DNS label.
-pub(crate) fn domain(region: &str) -> Result<String, Vec<Invalid>> {
-    let known = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
-    if region.is_empty() || !region.bytes().all(known) {
-        let why = "must be one of Amazon's regions, such as eu-central-1";
-        return Err(vec![Invalid::new("settings.region", why)]);
+pub(crate) fn region_domain(region: &str) -> Result<String, Vec<InvalidField>> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
+    if region.is_empty() || !region.bytes().all(is_allowed) {
+        let reason = "must be one of Amazon's regions, such as eu-central-1";
+        return Err(vec![InvalidField::new("settings.region", reason)]);
     }
     Ok(format!("{region}.{}", hosts::partition_domain(region)))
 }
 
 /// Returns whether a URL names Amazon's own S3 or SQS, including their VPC, FIPS and dual-stack endpoints.
-pub(crate) fn is_amazons(url: &Url) -> bool {
+pub(crate) fn is_aws_endpoint(url: &Url) -> bool {
     url.host_str().and_then(hosts::service_labels).is_some()
 }
 
 /// Returns the setting that makes a destination use the cluster's issuer, if the destination does so.
-pub(crate) fn identity_field(given: &Given) -> Option<&'static str> {
-    (given.settings.text(AUTHENTICATION.name) == "web_identity").then_some("settings.authentication")
+pub(crate) fn identity_field(config: &ValidatedConfig) -> Option<&'static str> {
+    (config.settings.text(AUTHENTICATION.name) == "web_identity").then_some("settings.authentication")
 }
 
 /// Returns the name of a field whose value needs data format 3, because older nodes would reject or misread it. Use
 /// this for destination types that have the settings `endpoint` and `region`.
-pub(crate) fn format_3_value(given: &Given) -> Option<&'static str> {
-    let settings = &given.settings;
+pub(crate) fn field_requiring_format_3(config: &ValidatedConfig) -> Option<&'static str> {
+    let settings = &config.settings;
     let setting = match settings.url("endpoint") {
         // Older nodes, which support only data format 2, would send `AssumeRole` to this endpoint instead of to STS.
         Some(endpoint) => {
-            (is_amazons(endpoint) && !settings.text("role").is_empty()).then_some("settings.role")
+            (is_aws_endpoint(endpoint) && !settings.text("role").is_empty()).then_some("settings.role")
         }
         None => {
             let domain = hosts::partition_domain(settings.text("region"));
-            (!hosts::is_in_format_2(domain)).then_some("settings.region")
+            (!hosts::is_domain_known_in_format_2(domain)).then_some("settings.region")
         }
     };
-    format_3_credential(given).or(setting)
+    credential_requiring_format_3(config).or(setting)
 }
 
 /// Returns the name of a credential field that is rejected by older nodes, which support only data format 2.
-pub(crate) fn format_3_credential(given: &Given) -> Option<&'static str> {
-    let token = given.credential.text(SESSION_TOKEN.name);
+pub(crate) fn credential_requiring_format_3(config: &ValidatedConfig) -> Option<&'static str> {
+    let token = config.credential.text(SESSION_TOKEN.name);
     (token.len() > FORMAT_2_SESSION_TOKEN_BYTES_MAX).then_some("credential.session_token")
 }
 
 /// Returns the code in `<Error><Code>NoSuchBucket</Code>…`, or `{"__type":"com.amazonaws.sqs#QueueDoesNotExist"…}`.
-pub(crate) fn error_code(answer: &Answer) -> Option<String> {
-    if answer.status.is_success() {
+pub(crate) fn error_code(response: &HttpResponse) -> Option<String> {
+    if response.status.is_success() {
         return None;
     }
-    let text = String::from_utf8_lossy(&answer.excerpt);
+    let text = String::from_utf8_lossy(&response.excerpt);
     let json = || {
         let (_, rest) = text.split_once("\"__type\"")?;
         let (_, rest) = rest.split_once('"')?;
@@ -176,7 +176,7 @@ pub(crate) fn error_code(answer: &Answer) -> Option<String> {
         let name = name.split_once(':').map_or(name, |(name, _)| name);
         Some(name.rsplit_once('#').map_or(name, |(_, code)| code))
     };
-    let code = element(&text, "Code").or_else(json)?;
+    let code = xml_element_text(&text, "Code").or_else(json)?;
     // Only the error message distinguishes an expired signature from a wrong one.
     let is_untimely = ["Signature expired", "Signature not yet current"]
         .iter()
@@ -188,11 +188,11 @@ pub(crate) fn error_code(answer: &Answer) -> Option<String> {
 }
 
 /// Returns whether a response says that temporary keys have expired, are unknown, or may have been revoked.
-pub(crate) fn rejects_keys(answer: &Answer) -> bool {
-    if !answer.status.is_client_error() {
+pub(crate) fn is_temporary_key_rejection(response: &HttpResponse) -> bool {
+    if !response.status.is_client_error() {
         return false;
     }
-    match error_code(answer).unwrap_or_default().as_str() {
+    match error_code(response).unwrap_or_default().as_str() {
         "ExpiredToken"
         | "ExpiredTokenException"
         | "TokenRefreshRequired"
@@ -203,14 +203,14 @@ pub(crate) fn rejects_keys(answer: &Answer) -> bool {
         | "UnrecognizedClientException" => true,
         // IAM revokes a role's sessions with a policy that denies everything to keys that were issued earlier.
         "AccessDenied" | "AccessDeniedException" => {
-            String::from_utf8_lossy(&answer.excerpt).contains("explicit deny in an identity-based policy")
+            String::from_utf8_lossy(&response.excerpt).contains("explicit deny in an identity-based policy")
         }
         _ => false,
     }
 }
 
 /// Returns the text of the first element with this name.
-fn element<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
+fn xml_element_text<'a>(xml: &'a str, name: &str) -> Option<&'a str> {
     let (_, rest) = xml.split_once(&format!("<{name}>"))?;
     let (text, _) = rest.split_once(&format!("</{name}>"))?;
     Some(text.trim())
@@ -228,8 +228,8 @@ mod tests {
     use super::*;
     use crate::settings::values;
 
-    fn code(status: u16, body: &'static str) -> Option<String> {
-        error_code(&Answer {
+    fn parse_error_code(status: u16, body: &'static str) -> Option<String> {
+        error_code(&HttpResponse {
             status: StatusCode::from_u16(status).unwrap(),
             version: Version::HTTP_11,
             headers: HeaderMap::new(),
@@ -239,30 +239,30 @@ mod tests {
         })
     }
 
-    fn given(settings: &serde_json::Value, token_bytes: usize) -> Given {
-        const SETTINGS: &[Field] = &[
+    fn test_config(settings: &serde_json::Value, token_bytes: usize) -> ValidatedConfig {
+        const SETTINGS: &[FieldSpec] = &[
             ROLE,
-            Field {
+            FieldSpec {
                 name: "region",
                 ..EXTERNAL_ID
             },
-            Field {
+            FieldSpec {
                 name: "endpoint",
-                form: Form::Url,
+                form: ValueType::Url,
                 ..EXTERNAL_ID
             },
         ];
         let credential = json!({ "session_token": "t".repeat(token_bytes) });
-        Given {
-            settings: values::read("settings", SETTINGS, settings.as_object().unwrap()).unwrap(),
-            credential: values::read("credential", &[SESSION_TOKEN], credential.as_object().unwrap())
+        ValidatedConfig {
+            settings: values::validate("settings", SETTINGS, settings.as_object().unwrap()).unwrap(),
+            credential: values::validate("credential", &[SESSION_TOKEN], credential.as_object().unwrap())
                 .unwrap(),
             previous: Vec::new(),
         }
     }
 
     #[test]
-    fn only_values_that_older_nodes_reject_or_misread_need_format_3() {
+    fn only_incompatible_values_need_format_3() {
         let (role, amazon) = (ROLE.example, "https://s3.us-east-2.amazonaws.com");
         for (settings, token_bytes, field) in [
             (json!({ "role": role, "region": "cn-north-1" }), 1024, None),
@@ -281,7 +281,7 @@ mod tests {
             ),
         ] {
             assert_eq!(
-                format_3_value(&given(&settings, token_bytes)),
+                field_requiring_format_3(&test_config(&settings, token_bytes)),
                 field,
                 "{settings}"
             );
@@ -289,17 +289,17 @@ mod tests {
     }
 
     #[test]
-    fn an_error_names_its_code_in_xml_or_json() {
+    fn parses_error_code_from_xml_or_json() {
         let xml = "<?xml version=\"1.0\"?><Error><Code>NoSuchBucket</Code></Error>";
         let json = r#"{"__type": "com.amazonaws.sqs#QueueDoesNotExist", "message": "no"}"#;
 
-        assert_eq!(code(404, xml).as_deref(), Some("NoSuchBucket"));
-        assert_eq!(code(400, json).as_deref(), Some("QueueDoesNotExist"));
+        assert_eq!(parse_error_code(404, xml).as_deref(), Some("NoSuchBucket"));
+        assert_eq!(parse_error_code(400, json).as_deref(), Some("QueueDoesNotExist"));
         assert_eq!(
-            code(400, r#"{"__type":"Throttling"}"#).as_deref(),
+            parse_error_code(400, r#"{"__type":"Throttling"}"#).as_deref(),
             Some("Throttling")
         );
-        assert_eq!(code(500, "<p>down</p>"), None);
-        assert_eq!(code(200, xml), None);
+        assert_eq!(parse_error_code(500, "<p>down</p>"), None);
+        assert_eq!(parse_error_code(200, xml), None);
     }
 }

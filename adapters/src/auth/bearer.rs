@@ -14,13 +14,13 @@ use serde_json::{Map, Value};
 use url::form_urlencoded::Serializer;
 use url::{Origin, Url};
 
-use crate::adapter::Fault;
+use crate::adapter::SendFault;
 use crate::auth::oauth;
-use crate::auth::tokens::{self, Tokens};
+use crate::auth::tokens::{self, TokenCache};
 use crate::http::AGENT;
-use crate::http::echo::Echo;
-use crate::identity::{self, Identity};
-use crate::net::{Answer, Connections, Failed, Net, Request};
+use crate::http::redact::SecretRedactor;
+use crate::identity::{self, TenantTokenIssuer};
+use crate::net::{HttpConnections, HttpRequest, HttpResponse, OutboundNetwork, SendError};
 
 #[cfg(test)]
 mod fuzz;
@@ -32,143 +32,143 @@ const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 const MASKED_MAX: usize = 6;
 
 /// The access tokens of one destination.
-pub(crate) struct Bearer {
+pub(crate) struct BearerAuth {
     /// The only origin that receives the access tokens.
     origin: Origin,
     /// Whether that origin also serves the token requests, as a custom endpoint does.
     issues_tokens: bool,
-    identity: Option<Arc<dyn Identity>>,
-    connections: Connections,
-    tokens: Tokens<HeaderValue>,
+    identity: Option<Arc<dyn TenantTokenIssuer>>,
+    connections: HttpConnections,
+    tokens: TokenCache<HeaderValue>,
     /// The most recent tokens, oldest first.
     masked: Mutex<VecDeque<String>>,
 }
 
 /// An access token and its lifetime.
-pub(crate) struct Granted {
+pub(crate) struct AccessToken {
     pub(crate) token: String,
-    pub(crate) life: Duration,
+    pub(crate) lifetime: Duration,
 }
 
 /// A known error of a token service.
-pub(crate) struct Advice {
+pub(crate) struct KnownTokenError {
     /// The error is recognized if its code or description contains one of these strings.
-    pub(crate) signs: &'static [&'static str],
+    pub(crate) patterns: &'static [&'static str],
     /// Whether the error can go away without a change by the customer, even though its status is 4xx.
     pub(crate) is_transient: bool,
     /// What the customer should do.
     pub(crate) text: &'static str,
 }
 
-impl Bearer {
+impl BearerAuth {
     /// Creates an empty cache of tokens, which `token_url` issues for `service`.
-    pub(crate) fn new(service: &Url, token_url: &Url, net: &Net) -> Self {
+    pub(crate) fn new(service: &Url, token_url: &Url, net: &OutboundNetwork) -> Self {
         Self {
             origin: service.origin(),
             issues_tokens: token_url.origin() == service.origin(),
             identity: net.identity(),
-            connections: net.connections(),
-            tokens: Tokens::default(),
+            connections: net.new_http_connections(),
+            tokens: TokenCache::default(),
             masked: Mutex::default(),
         }
     }
 
     /// Adds an access token to the request. `renew` runs only if there is no token, or the token expires soon.
-    pub(crate) async fn authorized(
+    pub(crate) async fn authorize(
         &self,
-        mut request: Request,
-        renew: impl Future<Output = Result<Granted, Failed>>,
-    ) -> Result<Request, Failed> {
+        mut request: HttpRequest,
+        renew: impl Future<Output = Result<AccessToken, SendError>>,
+    ) -> Result<HttpRequest, SendError> {
         if request.url.origin() != self.origin {
-            return Err(Failed {
-                fault: Fault::Unsendable,
+            return Err(SendError {
+                fault: SendFault::Unsendable,
                 detail: "the request's URL is not on the destination's host".to_owned(),
             });
         }
         let renew = Box::pin(async {
-            let Granted { token, life } = renew.await?;
-            Ok::<_, Failed>((oauth::bearer(&token)?, life))
+            let AccessToken { token, lifetime } = renew.await?;
+            Ok::<_, SendError>((oauth::bearer_header(&token)?, lifetime))
         });
         request
             .headers
-            .insert(AUTHORIZATION, self.tokens.get(renew).await?);
+            .insert(AUTHORIZATION, self.tokens.get_or_renew(renew).await?);
         Ok(request)
     }
 
     /// Discards the token of a rejected request, and returns whether the request can be resent with a new token.
-    pub(crate) fn replaces(&self, refused: &Request) -> bool {
-        self.tokens.replaces(refused.headers.get(AUTHORIZATION))
+    pub(crate) fn invalidate(&self, rejected: &HttpRequest) -> bool {
+        self.tokens.invalidate(rejected.headers.get(AUTHORIZATION))
     }
 
     /// Returns a token of the cluster's issuer for this audience.
-    pub(crate) fn assertion(&self, audience: &str) -> Result<String, Failed> {
+    pub(crate) fn issue_assertion(&self, audience: &str) -> Result<String, SendError> {
         let token = match &self.identity {
-            Some(identity) => identity.token(audience),
+            Some(identity) => identity.issue_token(audience),
             None => Err("this cluster has no issuer".to_owned()),
         };
-        let token = token.map_err(|why| Failed {
-            fault: Fault::NoToken,
-            detail: identity::no_token(&why).observed.detail,
+        let token = token.map_err(|reason| SendError {
+            fault: SendFault::NoToken,
+            detail: identity::no_token_result(&reason).observed.detail,
         })?;
-        self.mask(&token);
+        self.add_masked_token(&token);
         Ok(token)
     }
 
     /// Sends a token request. The first entry of `advice` that matches an error is added to the failure.
-    pub(crate) async fn request(
+    pub(crate) async fn request_token(
         &self,
-        request: Request,
-        advice: &[Advice],
+        request: HttpRequest,
+        advice: &[KnownTokenError],
         now: Timestamp,
-    ) -> Result<Granted, Failed> {
-        let mut answer = self.connections.exchange(request, RESPONSE_BYTES_MAX).await?;
-        if let Some(granted) = granted(&answer, now) {
-            self.mask(&granted.token);
+    ) -> Result<AccessToken, SendError> {
+        let mut response = self.connections.send(request, RESPONSE_BYTES_MAX).await?;
+        if let Some(granted) = parse_access_token(&response, now) {
+            self.add_masked_token(&granted.token);
             return Ok(granted);
         }
-        self.echo().hide(&mut answer);
-        Err(failure(&answer, advice))
+        self.redactor().redact_response(&mut response);
+        Err(classify_error(&response, advice))
     }
 
     /// Masks the recent tokens in a response of the service. A cloud's own service knows only the access token in the
     /// request, which is masked with the request's other secret headers.
-    pub(crate) fn hide(&self, answer: &mut Answer) {
+    pub(crate) fn redact_response(&self, response: &mut HttpResponse) {
         if self.issues_tokens {
-            self.echo().hide(answer);
+            self.redactor().redact_response(response);
         }
     }
 
-    fn mask(&self, token: &str) {
-        let mut masked = self.masked();
+    fn add_masked_token(&self, token: &str) {
+        let mut masked = self.lock_masked_tokens();
         masked.push_back(token.to_owned());
         if masked.len() > MASKED_MAX {
             masked.pop_front();
         }
     }
 
-    fn echo(&self) -> Echo {
-        let tokens = self.masked().clone();
-        Echo::of_tokens(tokens.iter().map(String::as_str))
+    fn redactor(&self) -> SecretRedactor {
+        let tokens = self.lock_masked_tokens().clone();
+        SecretRedactor::from_tokens(tokens.iter().map(String::as_str))
     }
 
-    fn masked(&self) -> MutexGuard<'_, VecDeque<String>> {
+    fn lock_masked_tokens(&self) -> MutexGuard<'_, VecDeque<String>> {
         self.masked.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Builds a token request whose body is a form.
-pub(crate) fn form(url: &Url, pairs: &[(&str, &str)]) -> Request {
+pub(crate) fn form_request(url: &Url, pairs: &[(&str, &str)]) -> HttpRequest {
     let body = Serializer::new(String::new()).extend_pairs(pairs).finish();
-    post(url, "application/x-www-form-urlencoded", body)
+    post_request(url, "application/x-www-form-urlencoded", body)
 }
 
 /// Builds a token request.
-pub(crate) fn post(url: &Url, content_type: &'static str, body: String) -> Request {
+pub(crate) fn post_request(url: &Url, content_type: &'static str, body: String) -> HttpRequest {
     let mut headers = HeaderMap::new();
     headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
     headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
-    Request {
+    HttpRequest {
         method: Method::POST,
         url: url.clone(),
         headers,
@@ -177,8 +177,8 @@ pub(crate) fn post(url: &Url, content_type: &'static str, body: String) -> Reque
 }
 
 /// Reads the token from a response in the format of OAuth 2.0, or of Google's `generateAccessToken`.
-fn granted(answer: &Answer, now: Timestamp) -> Option<Granted> {
-    let body = object(answer);
+fn parse_access_token(response: &HttpResponse, now: Timestamp) -> Option<AccessToken> {
+    let body = parse_json_body(response);
     let token = body
         .get("access_token")
         .or_else(|| body.get("accessToken"))?
@@ -190,15 +190,15 @@ fn granted(answer: &Answer, now: Timestamp) -> Option<Granted> {
         Some(Value::from(end.saturating_sub(now.0 / 1_000_000)))
     });
     let expires_in = seconds_left.or_else(|| body.get("expires_in").cloned());
-    (answer.status.is_success() && is_valid).then(|| Granted {
+    (response.status.is_success() && is_valid).then(|| AccessToken {
         token: token.to_owned(),
-        life: oauth::life(&expires_in.unwrap_or_default()),
+        lifetime: oauth::parse_lifetime(&expires_in.unwrap_or_default()),
     })
 }
 
 /// Classifies a response without a token. Its error is in the format of OAuth 2.0, or of Google's APIs.
-fn failure(answer: &Answer, advice: &[Advice]) -> Failed {
-    let body = object(answer);
+fn classify_error(response: &HttpResponse, advice: &[KnownTokenError]) -> SendError {
+    let body = parse_json_body(response);
     let parts = match body.get("error") {
         Some(Value::Object(error)) => [error.get("status"), error.get("message")],
         error => [error, body.get("error_description")],
@@ -208,13 +208,13 @@ fn failure(answer: &Answer, advice: &[Advice]) -> Failed {
         true => "the response contains no access token".to_owned(),
         false => parts.join(" "),
     };
-    let mut failed = tokens::refused(answer.status, &error);
+    let mut failed = tokens::classify_error(response.status, &error);
     let known = advice
         .iter()
-        .find(|known| known.signs.iter().any(|sign| error.contains(sign)));
+        .find(|known| known.patterns.iter().any(|pattern| error.contains(pattern)));
     // A 2xx response without a token is not a denial. It may be truncated, or come from a proxy.
-    if answer.status.is_success() || known.is_some_and(|known| known.is_transient) {
-        failed.fault = Fault::Code(tokens::UNAVAILABLE.to_owned());
+    if response.status.is_success() || known.is_some_and(|known| known.is_transient) {
+        failed.fault = SendFault::Code(tokens::UNAVAILABLE.to_owned());
     }
     if let Some(known) = known {
         // The advice comes first, because a long detail is truncated.
@@ -223,6 +223,6 @@ fn failure(answer: &Answer, advice: &[Advice]) -> Failed {
     failed
 }
 
-fn object(answer: &Answer) -> Map<String, Value> {
-    pushrail_model::json::parse_object(&answer.excerpt[..]).unwrap_or_default()
+fn parse_json_body(response: &HttpResponse) -> Map<String, Value> {
+    pushrail_model::json::parse_object(&response.excerpt[..]).unwrap_or_default()
 }

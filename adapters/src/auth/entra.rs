@@ -6,19 +6,19 @@
 use pushrail_model::time::Timestamp;
 use url::Url;
 
-use crate::auth::bearer::{self, Advice, Bearer, Granted};
+use crate::auth::bearer::{self, AccessToken, BearerAuth, KnownTokenError};
 use crate::http::endpoint;
-use crate::net::{Failed, Net, Request};
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Text};
-use crate::settings::values::Given;
-use crate::spec::{Field, Presence};
+use crate::net::{HttpRequest, OutboundNetwork, SendError};
+use crate::settings::InvalidField;
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
+use crate::spec::{FieldPresence, FieldSpec};
 
 /// The scope of the access tokens, which is the same in all of Azure's clouds.
 const SCOPE: &str = "https://storage.azure.com/.default";
 
 /// One of Azure's clouds.
-pub(crate) struct Cloud {
+pub(crate) struct AzureCloud {
     /// The endings of the host names of Blob Storage.
     suffixes: &'static [&'static str],
     /// The origin of Entra ID.
@@ -28,143 +28,143 @@ pub(crate) struct Cloud {
 }
 
 /// The global cloud.
-pub(crate) const GLOBAL: Cloud = Cloud {
+pub(crate) const GLOBAL: AzureCloud = AzureCloud {
     suffixes: &[".blob.core.windows.net", ".blob.storage.azure.net"],
     login: "https://login.microsoftonline.com",
     audience: "api://AzureADTokenExchange",
 };
-const CLOUDS: &[Cloud] = &[
+const CLOUDS: &[AzureCloud] = &[
     GLOBAL,
-    Cloud {
+    AzureCloud {
         suffixes: &[".blob.core.usgovcloudapi.net"],
         login: "https://login.microsoftonline.us",
         audience: "api://AzureADTokenExchangeUSGov",
     },
-    Cloud {
+    AzureCloud {
         suffixes: &[".blob.core.chinacloudapi.cn"],
         login: "https://login.chinacloudapi.cn",
         audience: "api://AzureADTokenExchangeChina",
     },
 ];
 
-const GUID: Form = Form::Text(Text {
-    words: "a GUID",
+const GUID: ValueType = ValueType::Text(TextFormat {
+    description: "a GUID",
     check: |text| {
         let is_known = |byte: u8| byte.is_ascii_hexdigit() || byte == b'-';
-        let fits = text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.bytes().all(is_known);
-        let wrong = || "must be a GUID, such as 00001111-aaaa-2222-bbbb-3333cccc4444".to_owned();
-        (fits || text.is_empty()).then_some(()).ok_or_else(wrong)
+        let is_valid = text.split('-').map(str::len).eq([8, 4, 4, 4, 12]) && text.bytes().all(is_known);
+        let error = || "must be a GUID, such as 00001111-aaaa-2222-bbbb-3333cccc4444".to_owned();
+        (is_valid || text.is_empty()).then_some(()).ok_or_else(error)
     },
 });
 
 /// The setting for the storage account.
-pub(crate) const ACCOUNT: Field = Field {
+pub(crate) const ACCOUNT: FieldSpec = FieldSpec {
     name: "account",
-    form: Form::Text(Text {
-        words: "3 to 24 characters from `a-z` and `0-9`",
+    form: ValueType::Text(TextFormat {
+        description: "3 to 24 characters from `a-z` and `0-9`",
         check: |text| {
             let is_known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit();
-            let fits = (3..=24).contains(&text.len()) && text.bytes().all(is_known);
-            let wrong = || "must be 3 to 24 characters from `a-z` and `0-9`".to_owned();
-            (fits || text.is_empty()).then_some(()).ok_or_else(wrong)
+            let is_valid = (3..=24).contains(&text.len()) && text.bytes().all(is_known);
+            let error = || "must be 3 to 24 characters from `a-z` and `0-9`".to_owned();
+            (is_valid || text.is_empty()).then_some(()).ok_or_else(error)
         },
     }),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "The storage account's name. Required with `client_id`, unless `endpoint` is set.",
     example: "acme",
 };
 /// The setting for the directory.
-pub(crate) const TENANT_ID: Field = Field {
+pub(crate) const TENANT_ID: FieldSpec = FieldSpec {
     name: "tenant_id",
     form: GUID,
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "The directory (tenant) ID in Microsoft Entra ID. Required with `client_id`.",
     example: "aaaabbbb-0000-cccc-1111-dddd2222eeee",
 };
 /// The setting that turns Entra ID on.
-pub(crate) const CLIENT_ID: Field = Field {
+pub(crate) const CLIENT_ID: FieldSpec = FieldSpec {
     name: "client_id",
     form: GUID,
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "The client ID of a managed identity or an app registration. If set, the destination uses a federated \
            credential or `client_secret`, and does not use a connection string.",
     example: "00001111-aaaa-2222-bbbb-3333cccc4444",
 };
 /// The setting for a service URL that the account's name does not determine.
-pub(crate) const ENDPOINT: Field = Field {
+pub(crate) const ENDPOINT: FieldSpec = FieldSpec {
     name: "endpoint",
-    form: Form::Url,
-    presence: Presence::Default(""),
+    form: ValueType::Url,
+    presence: FieldPresence::Default(""),
     docs: "The Blob service's URL for use with `client_id`. The default is `https://ACCOUNT.blob.core.windows.net`. \
            An endpoint outside Azure also gets the token requests, including the client secret.",
     example: "https://acme.blob.core.usgovcloudapi.net",
 };
 /// The credential field for a client secret.
-pub(crate) const CLIENT_SECRET: Field = Field {
+pub(crate) const CLIENT_SECRET: FieldSpec = FieldSpec {
     name: "client_secret",
-    form: Form::Secret(Form::PHRASE),
-    presence: Presence::Default(""),
+    form: ValueType::Secret(ValueType::FREE_TEXT),
+    presence: FieldPresence::Default(""),
     docs: "The value of a client secret of the app registration in `client_id`. Omit it to use a federated credential.",
     example: "kq2Vr8sWbN",
 };
 
 /// The errors of Entra ID: <https://learn.microsoft.com/entra/identity-platform/reference-error-codes>. A sign includes
 /// the colon after the code, because some codes are prefixes of others.
-const ADVICE: &[Advice] = &[
-    Advice {
-        signs: &["AADSTS50166:", "AADSTS501661:", "AADSTS700027:", "AADSTS7000274:"],
+const KNOWN_ERRORS: &[KnownTokenError] = &[
+    KnownTokenError {
+        patterns: &["AADSTS50166:", "AADSTS501661:", "AADSTS700027:", "AADSTS7000274:"],
         is_transient: true,
         text: "Entra ID could not get the issuer's current keys; if this continues, ask the operator to check that \
                the issuer is reachable from the internet",
     },
-    Advice {
-        signs: &["AADSTS700024:"],
+    KnownTokenError {
+        patterns: &["AADSTS700024:"],
         is_transient: true,
         text: "Entra ID considers the token expired or not yet valid; if this continues, ask the operator to check \
                the nodes' clocks",
     },
     // Microsoft recommends retrying this error, because it also occurs while a new federated credential is replicated.
-    Advice {
-        signs: &["AADSTS70021:"],
+    KnownTokenError {
+        patterns: &["AADSTS70021:"],
         is_transient: true,
         text: "a new federated credential takes a few minutes to become active; if this continues, check that it has \
                the issuer, subject and audience in the setup steps",
     },
-    Advice {
-        signs: &["AADSTS70025:", "AADSTS700211:", "AADSTS700212:", "AADSTS700213:"],
+    KnownTokenError {
+        patterns: &["AADSTS70025:", "AADSTS700211:", "AADSTS700212:", "AADSTS700213:"],
         is_transient: false,
         text: "check that `client_id` has a federated credential with the issuer, subject and audience in the setup \
                steps",
     },
-    Advice {
-        signs: &["AADSTS7000215:"],
+    KnownTokenError {
+        patterns: &["AADSTS7000215:"],
         is_transient: false,
         text: "check that `client_secret` is the secret's value, and not its ID",
     },
-    Advice {
-        signs: &["AADSTS7000222:"],
+    KnownTokenError {
+        patterns: &["AADSTS7000222:"],
         is_transient: false,
         text: "the client secret has expired; create a new one, and rotate the destination's credential",
     },
-    Advice {
-        signs: &["AADSTS700016:", "AADSTS90002:"],
+    KnownTokenError {
+        patterns: &["AADSTS700016:", "AADSTS90002:"],
         is_transient: false,
         text: "check that `tenant_id` and `client_id` are correct",
     },
 ];
 
 /// A managed identity or an app registration.
-pub(crate) struct Client {
+pub(crate) struct EntraClient {
     /// The URL of the Blob service.
     pub(crate) service: Url,
-    pub(crate) bearer: Bearer,
+    pub(crate) bearer: BearerAuth,
     id: String,
-    proof: Proof,
+    auth_method: ClientAuthMethod,
     token_url: Url,
 }
 
 /// How a client proves its identity.
-enum Proof {
+enum ClientAuthMethod {
     /// A token of the cluster's issuer.
     Federated {
         audience: String,
@@ -173,87 +173,97 @@ enum Proof {
 }
 
 /// Returns the field that makes a destination use the cluster's issuer, if it does.
-pub(crate) fn identity_field(given: &Given) -> Option<&'static str> {
-    let has_secret = !given.credential.text(CLIENT_SECRET.name).is_empty();
-    (!given.settings.text(CLIENT_ID.name).is_empty() && !has_secret).then_some("settings.client_id")
+pub(crate) fn identity_field(config: &ValidatedConfig) -> Option<&'static str> {
+    let has_secret = !config.credential.text(CLIENT_SECRET.name).is_empty();
+    (!config.settings.text(CLIENT_ID.name).is_empty() && !has_secret).then_some("settings.client_id")
 }
 
 /// Returns the cloud that a Blob service belongs to, or `None` if its host is not Microsoft's.
-pub(crate) fn cloud(service: &Url) -> Option<&'static Cloud> {
+pub(crate) fn find_cloud(service: &Url) -> Option<&'static AzureCloud> {
     let host = service.host_str()?.trim_end_matches('.');
-    let has_host = |cloud: &&Cloud| cloud.suffixes.iter().any(|suffix| host.ends_with(suffix));
+    let has_host = |cloud: &&AzureCloud| cloud.suffixes.iter().any(|suffix| host.ends_with(suffix));
     CLOUDS.iter().find(has_host)
 }
 
-impl Client {
+impl EntraClient {
     /// Reads the settings and the credential. Returns `None` if the destination does not use Entra ID.
-    pub(crate) fn of(given: &Given, net: &Net) -> Result<Option<Self>, Invalid> {
-        let settings = &given.settings;
-        let invalid = |name: &str, why: &str| Invalid::new(format!("settings.{name}"), why);
+    pub(crate) fn from_config(
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Option<Self>, InvalidField> {
+        let settings = &config.settings;
+        let invalid = |name: &str, reason: &str| InvalidField::new(format!("settings.{name}"), reason);
         let [id, tenant, account] = [CLIENT_ID, TENANT_ID, ACCOUNT].map(|field| settings.text(field.name));
         let service = match (id, tenant, account, settings.url(ENDPOINT.name)) {
             ("", "", "", None) => return Ok(None),
             ("", ..) => {
-                let why = "required with `account`, `tenant_id` or `endpoint`; a connection string needs none of them";
-                return Err(invalid(CLIENT_ID.name, why));
+                let reason = "required with `account`, `tenant_id` or `endpoint`; a connection string needs none of them";
+                return Err(invalid(CLIENT_ID.name, reason));
             }
             (_, "", ..) => return Err(invalid(TENANT_ID.name, "required with `settings.client_id`")),
             (_, _, "", None) => return Err(invalid(ACCOUNT.name, "required with `settings.client_id`")),
             (.., Some(endpoint)) => endpoint.clone(),
             (.., None) => endpoint::parse(&format!("https://{account}.blob.core.windows.net"))
-                .map_err(|why| invalid(ACCOUNT.name, &why))?,
+                .map_err(|reason| invalid(ACCOUNT.name, &reason))?,
         };
         let origin = service.origin().ascii_serialization();
         let is_plain = service.scheme() == "https" && service.port().is_none() && service.path() == "/";
-        let (login, audience) = match cloud(&service) {
+        let (login, audience) = match find_cloud(&service) {
             Some(cloud) if is_plain => (cloud.login, cloud.audience),
             Some(_) => {
-                let why = "an endpoint at Azure must begin with https://, and must not have a port or a path";
-                return Err(invalid(ENDPOINT.name, why));
+                let reason =
+                    "an endpoint at Azure must begin with https://, and must not have a port or a path";
+                return Err(invalid(ENDPOINT.name, reason));
             }
             None => (origin.as_str(), origin.as_str()),
         };
-        let token_url = endpoint::below(login, &format!("{tenant}/oauth2/v2.0/token"));
-        let token_url = token_url.map_err(|why| invalid(ENDPOINT.name, &why))?;
-        let proof = match given.credential.text(CLIENT_SECRET.name) {
-            "" => Proof::Federated {
+        let token_url = endpoint::join_path(login, &format!("{tenant}/oauth2/v2.0/token"));
+        let token_url = token_url.map_err(|reason| invalid(ENDPOINT.name, &reason))?;
+        let auth_method = match config.credential.text(CLIENT_SECRET.name) {
+            "" => ClientAuthMethod::Federated {
                 audience: audience.to_owned(),
             },
-            secret => Proof::Secret(secret.to_owned()),
+            secret => ClientAuthMethod::Secret(secret.to_owned()),
         };
         Ok(Some(Self {
-            bearer: Bearer::new(&service, &token_url, net),
+            bearer: BearerAuth::new(&service, &token_url, net),
             service,
             id: id.to_owned(),
-            proof,
+            auth_method,
             token_url,
         }))
     }
 
     /// Adds an access token to the request.
-    pub(crate) async fn authorized(&self, request: Request, now: Timestamp) -> Result<Request, Failed> {
-        self.bearer.authorized(request, Box::pin(self.token(now))).await
+    pub(crate) async fn authorize(
+        &self,
+        request: HttpRequest,
+        now: Timestamp,
+    ) -> Result<HttpRequest, SendError> {
+        self.bearer
+            .authorize(request, Box::pin(self.fetch_token(now)))
+            .await
     }
 
-    async fn token(&self, now: Timestamp) -> Result<Granted, Failed> {
+    async fn fetch_token(&self, now: Timestamp) -> Result<AccessToken, SendError> {
         let assertion;
         let mut pairs = vec![
             ("grant_type", "client_credentials"),
             ("client_id", self.id.as_str()),
             ("scope", SCOPE),
         ];
-        match &self.proof {
-            Proof::Federated { audience } => {
-                assertion = self.bearer.assertion(audience)?;
+        match &self.auth_method {
+            ClientAuthMethod::Federated { audience } => {
+                assertion = self.bearer.issue_assertion(audience)?;
                 pairs.push((
                     "client_assertion_type",
                     "urn:ietf:params:oauth:client-assertion-type:jwt-bearer",
                 ));
                 pairs.push(("client_assertion", assertion.as_str()));
             }
-            Proof::Secret(secret) => pairs.push(("client_secret", secret.as_str())),
+            ClientAuthMethod::Secret(secret) => pairs.push(("client_secret", secret.as_str())),
         }
-        let request = bearer::form(&self.token_url, &pairs);
-        self.bearer.request(request, ADVICE, now).await
+        let request = bearer::form_request(&self.token_url, &pairs);
+        self.bearer.request_token(request, KNOWN_ERRORS, now).await
     }
 }

@@ -13,81 +13,81 @@ use serde_json::Value;
 use url::Url;
 use url::form_urlencoded::{Serializer, byte_serialize};
 
-use crate::adapter::Fault;
-use crate::auth::tokens::{self, Tokens};
+use crate::adapter::SendFault;
+use crate::auth::tokens::{self, TokenCache};
 use crate::http::AGENT;
-use crate::http::echo::Echo;
-use crate::net::{Connections, Failed, Net, Request, client_certificate};
-use crate::settings::Invalid;
-use crate::settings::form::Form;
-use crate::settings::values::Given;
-use crate::spec::{Field, Presence};
+use crate::http::redact::SecretRedactor;
+use crate::net::{HttpConnections, HttpRequest, OutboundNetwork, SendError, client_certificate};
+use crate::settings::InvalidField;
+use crate::settings::value_type::ValueType;
+use crate::settings::values::ValidatedConfig;
+use crate::spec::{FieldPresence, FieldSpec};
 
 mod parameters;
 
 /// The maximum number of bytes to read from a token response.
 const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 /// The lifetime of a token whose response has no valid `expires_in`.
-const LIFE_DEFAULT: Duration = Duration::from_secs(3600);
-const LIFE_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
+const LIFETIME_DEFAULT: Duration = Duration::from_secs(3600);
+const LIFETIME_MAX: Duration = Duration::from_secs(7 * 24 * 3600);
 
 /// The `token_url` setting of an OAuth client.
-pub(crate) const TOKEN_URL: Field = Field {
+pub(crate) const TOKEN_URL: FieldSpec = FieldSpec {
     name: "token_url",
-    form: Form::Url,
-    presence: Presence::Default(""),
+    form: ValueType::Url,
+    presence: FieldPresence::Default(""),
     docs: "The token endpoint for the OAuth 2.0 client credentials grant. If set, Pushrail gets an access token from \
          this URL and sends it as a bearer token in the `authorization` header of each request.",
     example: "https://login.example.com/oauth2/token",
 };
-pub(crate) const SCOPE: Field = Field {
+pub(crate) const SCOPE: FieldSpec = FieldSpec {
     name: "scope",
-    form: Form::Text(Form::PHRASE),
-    presence: Presence::Default(""),
+    form: ValueType::Text(ValueType::FREE_TEXT),
+    presence: FieldPresence::Default(""),
     docs: "The scopes to request for the OAuth access token, separated by spaces.",
     example: "events.write",
 };
-pub(crate) const AUDIENCE: Field = Field {
+pub(crate) const AUDIENCE: FieldSpec = FieldSpec {
     name: "audience",
-    form: Form::Text(Form::PHRASE),
-    presence: Presence::Default(""),
+    form: ValueType::Text(ValueType::FREE_TEXT),
+    presence: FieldPresence::Default(""),
     docs: "The audience to request for the OAuth access token, if the identity provider needs one.",
     example: "https://api.example.com",
 };
-pub(crate) const TOKEN_PARAMETERS: Field = Field {
+pub(crate) const TOKEN_PARAMETERS: FieldSpec = FieldSpec {
     name: "token_parameters",
-    form: Form::Map(parameters::MEMBERS),
-    presence: Presence::Default("{}"),
+    form: ValueType::Map(parameters::MEMBERS),
+    presence: FieldPresence::Default("{}"),
     docs: "Extra parameters for the OAuth token request, such as `resource`. They are not secret, and cannot replace \
          the grant type or the client's id and secret.",
     example: r#"{"resource":"https://api.example.com"}"#,
 };
 /// The `client_id` field of an OAuth client's credential.
-pub(crate) const CLIENT_ID: Field = Field {
+pub(crate) const CLIENT_ID: FieldSpec = FieldSpec {
     name: "client_id",
-    form: Form::Text(Form::PHRASE),
-    presence: Presence::Default(""),
+    form: ValueType::Text(ValueType::FREE_TEXT),
+    presence: FieldPresence::Default(""),
     docs: "The OAuth client's id. Required with `token_url`.",
     example: "pushrail",
 };
-pub(crate) const CLIENT_SECRET: Field = Field {
+pub(crate) const CLIENT_SECRET: FieldSpec = FieldSpec {
     name: "client_secret",
-    form: Form::Secret(Form::PHRASE),
-    presence: Presence::Default(""),
+    form: ValueType::Secret(ValueType::FREE_TEXT),
+    presence: FieldPresence::Default(""),
     docs: "The OAuth client's secret. Required with `token_url`, unless the identity provider authenticates the client \
          by its `client_certificate`.",
     example: "kq2Vr8sWbN",
 };
 
 #[derive(Deserialize)]
-struct Token {
+struct TokenResponse {
     access_token: String,
     #[serde(default, deserialize_with = "pushrail_model::json::deserialize")]
     expires_in: Value,
 }
 
 #[derive(Default, Deserialize)]
-struct Refusal {
+struct TokenErrorResponse {
     #[serde(default)]
     error: String,
     #[serde(default)]
@@ -95,12 +95,12 @@ struct Refusal {
 }
 
 /// Requests a token, and returns its `authorization` header and its lifetime.
-pub(crate) async fn token(
-    connections: &Connections,
+pub(crate) async fn request_token(
+    connections: &HttpConnections,
     url: &Url,
     proof: Option<HeaderValue>,
     form: String,
-) -> Result<(HeaderValue, Duration), Failed> {
+) -> Result<(HeaderValue, Duration), SendError> {
     let mut headers = HeaderMap::new();
     headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
     headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
@@ -109,35 +109,36 @@ pub(crate) async fn token(
         HeaderValue::from_static("application/x-www-form-urlencoded"),
     );
     headers.extend(proof.map(|proof| (AUTHORIZATION, proof)));
-    let echo = Echo::of(&headers);
-    let request = Request {
+    let redactor = SecretRedactor::from_headers(&headers);
+    let request = HttpRequest {
         method: Method::POST,
         url: url.clone(),
         headers,
         body: Bytes::from(form),
     };
-    let answer = connections.exchange(request, RESPONSE_BYTES_MAX).await?;
-    match serde_json::from_slice::<Token>(&answer.excerpt) {
-        Ok(token) if answer.status.is_success() => {
-            Ok((bearer(&token.access_token)?, life(&token.expires_in)))
-        }
+    let response = connections.send(request, RESPONSE_BYTES_MAX).await?;
+    match serde_json::from_slice::<TokenResponse>(&response.excerpt) {
+        Ok(token) if response.status.is_success() => Ok((
+            bearer_header(&token.access_token)?,
+            parse_lifetime(&token.expires_in),
+        )),
         Ok(_) | Err(_) => {
-            let body = echo.without(&answer.excerpt, answer.excerpt_cut);
-            let said: Refusal = serde_json::from_slice(&body).unwrap_or_default();
-            let said = format!("{} {}", said.error, said.error_description);
-            Err(tokens::refused(answer.status, said.trim()))
+            let body = redactor.redact_body(&response.excerpt, response.excerpt_cut);
+            let error: TokenErrorResponse = serde_json::from_slice(&body).unwrap_or_default();
+            let error = format!("{} {}", error.error, error.error_description);
+            Err(tokens::classify_error(response.status, error.trim()))
         }
     }
 }
 
 /// Builds the `authorization` header for a token.
-pub(crate) fn bearer(token: &str) -> Result<HeaderValue, Failed> {
-    secret(format!("Bearer {token}"))
+pub(crate) fn bearer_header(token: &str) -> Result<HeaderValue, SendError> {
+    sensitive_header(format!("Bearer {token}"))
 }
 
-fn secret(text: String) -> Result<HeaderValue, Failed> {
-    let mut value = HeaderValue::try_from(text).map_err(|_| Failed {
-        fault: Fault::Unsendable,
+fn sensitive_header(text: String) -> Result<HeaderValue, SendError> {
+    let mut value = HeaderValue::try_from(text).map_err(|_| SendError {
+        fault: SendFault::Unsendable,
         detail: "the OAuth access token is not a valid header value".to_owned(),
     })?;
     value.set_sensitive(true);
@@ -145,16 +146,16 @@ fn secret(text: String) -> Result<HeaderValue, Failed> {
 }
 
 /// Parses `expires_in`, which some providers send as a string.
-pub(crate) fn life(expires_in: &Value) -> Duration {
+pub(crate) fn parse_lifetime(expires_in: &Value) -> Duration {
     let seconds = expires_in
         .as_f64()
         .or_else(|| expires_in.as_str()?.trim().parse().ok());
-    let life = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
-    life.unwrap_or(LIFE_DEFAULT).min(LIFE_MAX)
+    let lifetime = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
+    lifetime.unwrap_or(LIFETIME_DEFAULT).min(LIFETIME_MAX)
 }
 
 /// An OAuth client and its current token.
-pub(crate) struct Client {
+pub(crate) struct OAuthClient {
     url: Url,
     id: String,
     secret: String,
@@ -162,28 +163,32 @@ pub(crate) struct Client {
     form: String,
     /// Whether the client's id and secret are sent in the form body, because the provider does not support HTTP Basic
     /// authentication.
-    logs_in_by_form: AtomicBool,
-    connections: Connections,
-    tokens: Tokens<HeaderValue>,
+    sends_secret_in_form: AtomicBool,
+    connections: HttpConnections,
+    tokens: TokenCache<HeaderValue>,
 }
 
-impl Client {
+impl OAuthClient {
     /// Creates the client, or returns `None` if the settings have no `token_url`.
-    pub(crate) fn of(given: &Given, net: &Net) -> Result<Option<Self>, Vec<Invalid>> {
-        let (settings, credential) = (&given.settings, &given.credential);
+    pub(crate) fn from_config(
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Option<Self>, Vec<InvalidField>> {
+        let (settings, credential) = (&config.settings, &config.credential);
         let Some(url) = settings.url(TOKEN_URL.name) else {
             if settings.map(TOKEN_PARAMETERS.name).is_empty() {
                 return Ok(None);
             }
-            let why = "applies only with `settings.token_url`";
-            return Err(vec![Invalid::new("settings.token_parameters", why)]);
+            let reason = "applies only with `settings.token_url`";
+            return Err(vec![InvalidField::new("settings.token_parameters", reason)]);
         };
         let missing = [CLIENT_ID.name, CLIENT_SECRET.name].into_iter();
-        let is_optional = |name: &str| name == CLIENT_SECRET.name && client_certificate::is_in(credential);
+        let is_optional =
+            |name: &str| name == CLIENT_SECRET.name && client_certificate::is_configured(credential);
         let missing = missing.filter(|name| credential.text(name).is_empty() && !is_optional(name));
         let missing = missing.map(|name| {
-            let why = "required with `settings.token_url`; set it with `destinations rotate`";
-            Invalid::new(format!("credential.{name}"), why)
+            let reason = "required with `settings.token_url`; set it with `destinations rotate`";
+            InvalidField::new(format!("credential.{name}"), reason)
         });
         let missing: Vec<_> = missing.collect();
         if !missing.is_empty() {
@@ -193,24 +198,29 @@ impl Client {
             url: url.clone(),
             id: credential.text(CLIENT_ID.name).to_owned(),
             secret: credential.text(CLIENT_SECRET.name).to_owned(),
-            form: parameters::form(settings)?,
-            logs_in_by_form: AtomicBool::new(false),
-            connections: net.connections(),
-            tokens: Tokens::default(),
+            form: parameters::build_form_body(settings)?,
+            sends_secret_in_form: AtomicBool::new(false),
+            connections: net.new_http_connections(),
+            tokens: TokenCache::default(),
         }))
     }
 
     /// Adds a bearer token to the request if the destination has an OAuth client.
-    pub(crate) async fn authorized(this: Option<&Self>, mut request: Request) -> Result<Request, Failed> {
+    pub(crate) async fn authorize(
+        this: Option<&Self>,
+        mut request: HttpRequest,
+    ) -> Result<HttpRequest, SendError> {
         if let Some(client) = this {
-            request.headers.insert(AUTHORIZATION, client.bearer().await?);
+            request
+                .headers
+                .insert(AUTHORIZATION, client.bearer_token().await?);
         }
         Ok(request)
     }
 
-    /// Returns `Bearer`, followed by a valid access token.
-    pub(crate) async fn bearer(&self) -> Result<HeaderValue, Failed> {
-        self.tokens.get(self.fetch()).await
+    /// Returns `BearerAuth`, followed by a valid access token.
+    pub(crate) async fn bearer_token(&self) -> Result<HeaderValue, SendError> {
+        self.tokens.get_or_renew(self.fetch_token()).await
     }
 
     /// Returns whether [`Self::bearer`] would return this value without renewing it.
@@ -219,34 +229,34 @@ impl Client {
     }
 
     /// Discards the token of a rejected request, and returns whether the request can be resent with a new token.
-    pub(crate) fn replaces(&self, refused: &Request) -> bool {
-        self.replaces_bearer(refused.headers.get(AUTHORIZATION))
+    pub(crate) fn invalidate(&self, rejected: &HttpRequest) -> bool {
+        self.invalidate_bearer(rejected.headers.get(AUTHORIZATION))
     }
 
     /// Discards a rejected result of [`Self::bearer`], and returns whether the next call returns a new token.
-    pub(crate) fn replaces_bearer(&self, refused: Option<&HeaderValue>) -> bool {
-        self.tokens.replaces(refused)
+    pub(crate) fn invalidate_bearer(&self, rejected: Option<&HeaderValue>) -> bool {
+        self.tokens.invalidate(rejected)
     }
 
-    async fn fetch(&self) -> Result<(HeaderValue, Duration), Failed> {
+    async fn fetch_token(&self) -> Result<(HeaderValue, Duration), SendError> {
         // A client that authenticates with its certificate sends only its id (RFC 8705, section 2).
         if self.secret.is_empty() {
             let id = Serializer::new(String::new())
                 .append_pair("client_id", &self.id)
                 .finish();
-            return token(&self.connections, &self.url, None, format!("{}&{id}", self.form)).await;
+            return request_token(&self.connections, &self.url, None, format!("{}&{id}", self.form)).await;
         }
-        let in_form = self.logs_in_by_form.load(Ordering::Relaxed);
-        let refused = match self.fetch_with(in_form).await {
-            Err(failed) if tokens::is_refusal(&failed) => failed,
+        let in_form = self.sends_secret_in_form.load(Ordering::Relaxed);
+        let rejected = match self.fetch_token_with(in_form).await {
+            Err(failed) if tokens::is_rejection(&failed) => failed,
             result => return result,
         };
-        match self.fetch_with(!in_form).await {
+        match self.fetch_token_with(!in_form).await {
             Ok(token) => {
-                self.logs_in_by_form.store(!in_form, Ordering::Relaxed);
+                self.sends_secret_in_form.store(!in_form, Ordering::Relaxed);
                 Ok(token)
             }
-            Err(failed) if tokens::is_refusal(&failed) => Err(refused),
+            Err(failed) if tokens::is_rejection(&failed) => Err(rejected),
             // The id and secret can be sent in two ways: with HTTP Basic or in the form body. The provider rejected the
             // first way, and the second failed for another reason, such as a timeout. The credential may still be
             // valid, because the provider may accept only the second way. So report the second failure.
@@ -254,7 +264,7 @@ impl Client {
         }
     }
 
-    async fn fetch_with(&self, in_form: bool) -> Result<(HeaderValue, Duration), Failed> {
+    async fn fetch_token_with(&self, in_form: bool) -> Result<(HeaderValue, Duration), SendError> {
         let (proof, form) = match in_form {
             true => {
                 let proof = Serializer::new(String::new())
@@ -264,14 +274,17 @@ impl Client {
                 (None, format!("{}&{proof}", self.form))
             }
             false => {
-                let coded = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();
-                let pair = STANDARD.encode(format!("{}:{}", coded(&self.id), coded(&self.secret)));
-                (Some(secret(format!("Basic {pair}"))?), self.form.clone())
+                let encode = |text: &str| byte_serialize(text.as_bytes()).collect::<String>();
+                let pair = STANDARD.encode(format!("{}:{}", encode(&self.id), encode(&self.secret)));
+                (
+                    Some(sensitive_header(format!("Basic {pair}"))?),
+                    self.form.clone(),
+                )
             }
         };
-        let result = token(&self.connections, &self.url, proof, form).await;
+        let result = request_token(&self.connections, &self.url, proof, form).await;
         // Mask the client secret, because some providers repeat the request in their error message.
-        result.map_err(|failed| Failed {
+        result.map_err(|failed| SendError {
             detail: failed.detail.replace(&self.secret, "***"),
             ..failed
         })
@@ -285,8 +298,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_lifetime_is_parsed_as_providers_write_it() {
-        for (given, seconds) in [
+    fn parses_expires_in_as_number_or_string() {
+        for (input, seconds) in [
             (json!(60), 60),
             (json!(60.0), 60),
             (json!("3599"), 3599),
@@ -296,7 +309,7 @@ mod tests {
             (json!("soon"), 3600),
             (json!(31_536_000), 604_800),
         ] {
-            assert_eq!(life(&given), Duration::from_secs(seconds), "{given}");
+            assert_eq!(parse_lifetime(&input), Duration::from_secs(seconds), "{input}");
         }
     }
 }

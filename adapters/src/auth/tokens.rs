@@ -10,18 +10,18 @@ use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::timeout;
 use tracing::warn;
 
-use crate::adapter::Fault;
-use crate::net::Failed;
-use crate::rules::{Class, On, Rule, rule};
+use crate::adapter::SendFault;
+use crate::net::SendError;
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
 
 /// A token is renewed after this fraction of its lifetime.
-const RENEWED_AFTER: f64 = 0.8;
+const RENEWAL_FRACTION: f64 = 0.8;
 /// After a failed renewal, the current token is used for this long before the renewal is retried.
-const TRIED_AGAIN_AFTER: Duration = Duration::from_secs(10);
+const RENEWAL_RETRY_DELAY: Duration = Duration::from_secs(10);
 /// The time limit of a renewal while the current token is still valid.
-const PATIENCE: Duration = Duration::from_secs(5);
+const RENEWAL_TIMEOUT: Duration = Duration::from_secs(5);
 
-const REFUSED: &str = "token denied";
+const REJECTED: &str = "token denied";
 /// The error code of a token request that failed transiently.
 pub(crate) const UNAVAILABLE: &str = "token unavailable";
 
@@ -30,102 +30,104 @@ pub(crate) const UNAVAILABLE: &str = "token unavailable";
 const TRANSIENT_ERRORS: [&str; 3] = ["internal_failure", "server_error", "temporarily_unavailable"];
 
 /// The rules for a failed token request.
-pub(crate) const RULES: &[Rule] = &[
+pub(crate) const RULES: &[OutcomeRule] = &[
     rule(
-        On::Code(REFUSED),
-        Class::Permanent(Cause::Auth),
+        Condition::Code(REJECTED),
+        OutcomeClass::Permanent(Cause::Auth),
         "the identity provider refused to issue an access token for this credential",
     ),
     rule(
-        On::Code(UNAVAILABLE),
-        Class::Transient(Cause::Server),
+        Condition::Code(UNAVAILABLE),
+        OutcomeClass::Transient(Cause::Server),
         "the identity provider cannot issue access tokens at the moment",
     ),
 ];
 
 /// Classifies a provider's response that contains no token. `error` is the response's error code, followed by its
 /// description, if any.
-pub(crate) fn refused(status: StatusCode, error: &str) -> Failed {
+pub(crate) fn classify_error(status: StatusCode, error: &str) -> SendError {
     let is_transient = status.is_server_error()
         || matches!(status.as_u16(), 408 | 425 | 429)
         || error.split(' ').any(|word| TRANSIENT_ERRORS.contains(&word));
-    Failed {
-        fault: Fault::Code(if is_transient { UNAVAILABLE } else { REFUSED }.to_owned()),
+    SendError {
+        fault: SendFault::Code(if is_transient { UNAVAILABLE } else { REJECTED }.to_owned()),
         detail: format!("the token request failed with {status}: {error}"),
     }
 }
 
 /// Returns whether the provider permanently refused to issue a token.
-pub(crate) fn is_refusal(failed: &Failed) -> bool {
-    matches!(&failed.fault, Fault::Code(code) if code == REFUSED)
+pub(crate) fn is_rejection(failed: &SendError) -> bool {
+    matches!(&failed.fault, SendFault::Code(code) if code == REJECTED)
 }
 
 /// The cached token.
-pub(crate) struct Tokens<T> {
-    present: Mutex<Present<T>>,
+pub(crate) struct TokenCache<T> {
+    state: Mutex<CacheState<T>>,
     /// The lock that is held during a renewal. It stores the time and the error of the last failed renewal.
-    turn: AsyncMutex<Option<(Instant, Failed)>>,
+    renewal: AsyncMutex<Option<(Instant, SendError)>>,
 }
 
-struct Present<T> {
-    token: Option<Token<T>>,
+struct CacheState<T> {
+    token: Option<CachedToken<T>>,
     /// When a rejected token was last discarded.
-    given_up: Option<Instant>,
+    invalidated_at: Option<Instant>,
 }
 
 #[derive(Clone)]
-struct Token<T> {
+struct CachedToken<T> {
     value: T,
-    renewed_from: Instant,
-    ends: Instant,
+    renew_at: Instant,
+    expires_at: Instant,
 }
 
-impl<T> Default for Tokens<T> {
+impl<T> Default for TokenCache<T> {
     fn default() -> Self {
-        let present = Present {
+        let state = CacheState {
             token: None,
-            given_up: None,
+            invalidated_at: None,
         };
         Self {
-            present: Mutex::new(present),
-            turn: AsyncMutex::default(),
+            state: Mutex::new(state),
+            renewal: AsyncMutex::default(),
         }
     }
 }
 
-impl<T: Clone> Tokens<T> {
+impl<T: Clone> TokenCache<T> {
     /// Returns a valid token. If a renewal is due, `renew` fetches a new token and its lifetime, while other callers
     /// continue to use the current token.
     ///
     /// If there is no valid token and the renewal fails, all waiting callers get that error. If each of them tried
     /// again in turn, the last caller would wait too long.
-    pub(crate) async fn get(
+    pub(crate) async fn get_or_renew(
         &self,
-        renew: impl Future<Output = Result<(T, Duration), Failed>>,
-    ) -> Result<T, Failed> {
-        let asked = Instant::now();
-        let mut turn = match self.living() {
-            Some(token) if asked < token.renewed_from => return Ok(token.value),
-            Some(token) => match self.turn.try_lock() {
-                Ok(turn) => turn,
+        renew: impl Future<Output = Result<(T, Duration), SendError>>,
+    ) -> Result<T, SendError> {
+        let requested_at = Instant::now();
+        let mut renewal = match self.valid_token() {
+            Some(token) if requested_at < token.renew_at => return Ok(token.value),
+            Some(token) => match self.renewal.try_lock() {
+                Ok(renewal) => renewal,
                 Err(_) => return Ok(token.value),
             },
-            None => self.turn.lock().await,
+            None => self.renewal.lock().await,
         };
-        let living = self.living();
-        let began = Instant::now();
-        let renewed = match (&living, &*turn) {
-            (Some(token), _) if began < token.renewed_from => return Ok(token.value.clone()),
-            (Some(_), _) => timeout(PATIENCE, renew).await.unwrap_or_else(|_| Err(late())),
-            (None, Some((at, failed))) if asked < *at => return Err(copy(failed)),
+        let valid_token = self.valid_token();
+        let started_at = Instant::now();
+        let renewed = match (&valid_token, &*renewal) {
+            (Some(token), _) if started_at < token.renew_at => return Ok(token.value.clone()),
+            (Some(_), _) => timeout(RENEWAL_TIMEOUT, renew)
+                .await
+                .unwrap_or_else(|_| Err(timeout_error())),
+            (None, Some((at, failed))) if requested_at < *at => return Err(clone_error(failed)),
             (None, _) => renew.await,
         };
         match renewed {
-            Ok((value, life)) => {
-                self.present().token = Some(Token {
+            Ok((value, lifetime)) => {
+                self.lock_state().token = Some(CachedToken {
                     value: value.clone(),
-                    renewed_from: began + life.mul_f64(RENEWED_AFTER),
-                    ends: began + life,
+                    renew_at: started_at + lifetime.mul_f64(RENEWAL_FRACTION),
+                    expires_at: started_at + lifetime,
                 });
                 Ok(value)
             }
@@ -135,7 +137,7 @@ impl<T: Clone> Tokens<T> {
                     warn!(error = ?failed.fault, "token renewal failed; the current token is still valid");
                     return Ok(value);
                 }
-                *turn = Some((Instant::now(), copy(&failed)));
+                *renewal = Some((Instant::now(), clone_error(&failed)));
                 Err(failed)
             }
         }
@@ -145,45 +147,45 @@ impl<T: Clone> Tokens<T> {
     /// discarded it during the failed renewal.
     fn postpone_renewal(&self) -> Option<T> {
         let now = Instant::now();
-        let mut cache = self.present();
-        let token = cache.token.as_mut().filter(|token| now < token.ends)?;
-        token.renewed_from = now + TRIED_AGAIN_AFTER;
+        let mut cache = self.lock_state();
+        let token = cache.token.as_mut().filter(|token| now < token.expires_at)?;
+        token.renew_at = now + RENEWAL_RETRY_DELAY;
         Some(token.value.clone())
     }
 
     /// Returns the current token, unless it has expired.
-    fn living(&self) -> Option<Token<T>> {
-        let token = self.present().token.clone();
-        token.filter(|token| Instant::now() < token.ends)
+    fn valid_token(&self) -> Option<CachedToken<T>> {
+        let token = self.lock_state().token.clone();
+        token.filter(|token| Instant::now() < token.expires_at)
     }
 
-    fn present(&self) -> MutexGuard<'_, Present<T>> {
-        self.present.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_state(&self) -> MutexGuard<'_, CacheState<T>> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl<T: PartialEq> Tokens<T> {
+impl<T: PartialEq> TokenCache<T> {
     /// Returns whether this is the cached token, and its renewal is not yet due.
     pub(crate) fn is_current(&self, value: &T) -> bool {
-        let present = self.present.lock().unwrap_or_else(PoisonError::into_inner);
-        let token = present.token.as_ref();
-        token.is_some_and(|token| token.value == *value && Instant::now() < token.renewed_from)
+        let state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let token = state.token.as_ref();
+        token.is_some_and(|token| token.value == *value && Instant::now() < token.renew_at)
     }
 
     /// Discards a token that a server rejected, and returns whether the caller can get a different token. If the server
-    /// rejects every token, a new token is requested at most once per `TRIED_AGAIN_AFTER`.
-    pub(crate) fn replaces(&self, refused: Option<&T>) -> bool {
-        let mut present = self.present.lock().unwrap_or_else(PoisonError::into_inner);
+    /// rejects every token, a new token is requested at most once per `RENEWAL_RETRY_DELAY`.
+    pub(crate) fn invalidate(&self, rejected: Option<&T>) -> bool {
+        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        match (refused, &present.token) {
+        match (rejected, &state.token) {
             (None, _) => false,
-            (Some(refused), Some(token)) if token.value == *refused => {
-                let is_soon = |at: Instant| now.duration_since(at) < TRIED_AGAIN_AFTER;
-                if now < token.renewed_from && present.given_up.is_some_and(is_soon) {
+            (Some(rejected), Some(token)) if token.value == *rejected => {
+                let is_soon = |at: Instant| now.duration_since(at) < RENEWAL_RETRY_DELAY;
+                if now < token.renew_at && state.invalidated_at.is_some_and(is_soon) {
                     return false;
                 }
-                present.token = None;
-                present.given_up = Some(now);
+                state.token = None;
+                state.invalidated_at = Some(now);
                 true
             }
             // Another caller has already discarded the rejected token.
@@ -192,15 +194,15 @@ impl<T: PartialEq> Tokens<T> {
     }
 }
 
-fn late() -> Failed {
-    Failed {
-        fault: Fault::Timeout,
+fn timeout_error() -> SendError {
+    SendError {
+        fault: SendFault::Timeout,
         detail: "the token request timed out".to_owned(),
     }
 }
 
-fn copy(failed: &Failed) -> Failed {
-    Failed {
+fn clone_error(failed: &SendError) -> SendError {
+    SendError {
         fault: failed.fault.clone(),
         detail: failed.detail.clone(),
     }
@@ -215,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_token_request_fails_permanently_only_if_the_provider_denies_it() {
+    fn only_provider_denial_is_permanent() {
         for (status, error, is_permanent) in [
             (400, "invalid_grant Invalid JWT Signature.", true),
             (401, "invalid_client", true),
@@ -227,117 +229,119 @@ mod tests {
             (401, "server_error Try again.", false),
             (400, "temporarily_unavailable", false),
         ] {
-            let failed = refused(StatusCode::from_u16(status).unwrap(), error);
+            let failed = classify_error(StatusCode::from_u16(status).unwrap(), error);
 
-            assert_eq!(is_refusal(&failed), is_permanent, "{status} {error}");
+            assert_eq!(is_rejection(&failed), is_permanent, "{status} {error}");
         }
     }
 
     #[tokio::test]
-    async fn all_who_wait_get_one_token() {
-        let (tokens, made) = (Tokens::default(), AtomicU32::new(0));
+    async fn waiters_share_one_renewal() {
+        let (tokens, issued) = (TokenCache::default(), AtomicU32::new(0));
         let get = || {
-            tokens.get(async {
+            tokens.get_or_renew(async {
                 tokio::task::yield_now().await;
-                Ok((made.fetch_add(1, Ordering::Relaxed), Duration::from_secs(60)))
+                Ok((issued.fetch_add(1, Ordering::Relaxed), Duration::from_secs(60)))
             })
         };
 
-        let got = join_all((0..10).map(|_| get())).await;
+        let results = join_all((0..10).map(|_| get())).await;
 
-        assert!(got.iter().all(|token| matches!(token, Ok(0))), "{got:?}");
+        assert!(results.iter().all(|token| matches!(token, Ok(0))), "{results:?}");
     }
 
     #[tokio::test]
-    async fn all_who_wait_in_vain_have_waited_once() {
-        let (tokens, tried) = (Tokens::<u32>::default(), AtomicU32::new(0));
+    async fn waiters_share_one_failed_renewal() {
+        let (tokens, attempts) = (TokenCache::<u32>::default(), AtomicU32::new(0));
         let get = || {
-            tokens.get(async {
+            tokens.get_or_renew(async {
                 tokio::task::yield_now().await;
-                tried.fetch_add(1, Ordering::Relaxed);
-                Err(refused(StatusCode::BAD_REQUEST, "invalid_grant"))
+                attempts.fetch_add(1, Ordering::Relaxed);
+                Err(classify_error(StatusCode::BAD_REQUEST, "invalid_grant"))
             })
         };
 
-        let got = join_all((0..10).map(|_| get())).await;
+        let results = join_all((0..10).map(|_| get())).await;
         let later = get().await;
 
-        assert!(got.iter().all(Result::is_err) && later.is_err());
-        assert_eq!(tried.load(Ordering::Relaxed), 2, "who comes later tries again");
+        assert!(results.iter().all(Result::is_err) && later.is_err());
+        assert_eq!(attempts.load(Ordering::Relaxed), 2, "who comes later tries again");
     }
 
     #[tokio::test]
-    async fn a_token_serves_to_its_end_where_no_other_can_be_had() {
-        let tokens = Tokens::default();
+    async fn uses_token_until_expiry_if_renewal_fails() {
+        let tokens = TokenCache::default();
         let failed = || async {
-            Err(Failed {
-                fault: Fault::Connect,
+            Err(SendError {
+                fault: SendFault::Connect,
                 detail: String::new(),
             })
         };
 
         // This token's lifetime is so short that the next call must renew it.
         tokens
-            .get(async { Ok((7, Duration::from_nanos(1))) })
+            .get_or_renew(async { Ok((7, Duration::from_nanos(1))) })
             .await
             .unwrap();
-        assert!(tokens.get(failed()).await.is_err());
-        tokens.present().token.as_mut().unwrap().ends = Instant::now() + Duration::from_secs(60);
-        assert_eq!(tokens.get(failed()).await.unwrap(), 7);
+        assert!(tokens.get_or_renew(failed()).await.is_err());
+        tokens.lock_state().token.as_mut().unwrap().expires_at = Instant::now() + Duration::from_secs(60);
+        assert_eq!(tokens.get_or_renew(failed()).await.unwrap(), 7);
     }
 
     #[tokio::test]
-    async fn nobody_waits_for_the_next_token_while_the_present_one_serves() {
-        let tokens = Tokens::default();
+    async fn valid_token_is_served_during_renewal() {
+        let tokens = TokenCache::default();
         tokens
-            .get(async { Ok((1, Duration::from_secs(60))) })
+            .get_or_renew(async { Ok((1, Duration::from_secs(60))) })
             .await
             .unwrap();
-        tokens.present().token.as_mut().unwrap().renewed_from = Instant::now();
-        let (give, given) = tokio::sync::oneshot::channel();
+        tokens.lock_state().token.as_mut().unwrap().renew_at = Instant::now();
+        let (sender, receiver) = tokio::sync::oneshot::channel();
 
-        let renewing = tokens.get(async { Ok((given.await.unwrap(), Duration::from_secs(60))) });
+        let renewing = tokens.get_or_renew(async { Ok((receiver.await.unwrap(), Duration::from_secs(60))) });
         let others = async {
-            let present = tokens.get(std::future::pending()).await;
-            give.send(2).unwrap();
-            present
+            let current = tokens.get_or_renew(std::future::pending()).await;
+            sender.send(2).unwrap();
+            current
         };
-        let (renewed, present) = tokio::join!(renewing, others);
+        let (renewed, current) = tokio::join!(renewing, others);
 
-        assert_eq!((renewed.unwrap(), present.unwrap()), (2, 1));
+        assert_eq!((renewed.unwrap(), current.unwrap()), (2, 1));
     }
 
     #[tokio::test]
-    async fn a_refused_token_is_replaced_for_all_but_not_all_the_time() {
-        let (tokens, made) = (Tokens::default(), AtomicU32::new(0));
-        let get =
-            || tokens.get(async { Ok((made.fetch_add(1, Ordering::Relaxed), Duration::from_secs(60))) });
+    async fn token_invalidation_is_rate_limited() {
+        let (tokens, issued) = (TokenCache::default(), AtomicU32::new(0));
+        let get = || {
+            tokens
+                .get_or_renew(async { Ok((issued.fetch_add(1, Ordering::Relaxed), Duration::from_secs(60))) })
+        };
         let first = get().await.unwrap();
 
-        assert!(tokens.replaces(Some(&first)) && tokens.replaces(Some(&first)));
+        assert!(tokens.invalidate(Some(&first)) && tokens.invalidate(Some(&first)));
         let second = get().await.unwrap();
-        assert!(tokens.replaces(Some(&first)), "there is another one already");
-        assert!(!tokens.replaces(Some(&second)), "it is as new as can be");
+        assert!(tokens.invalidate(Some(&first)), "there is another one already");
+        assert!(!tokens.invalidate(Some(&second)), "it is as new as can be");
         assert_eq!(get().await.unwrap(), second);
 
-        tokens.present().token.as_mut().unwrap().renewed_from = Instant::now();
-        assert!(tokens.replaces(Some(&second)), "it has ended on its way");
+        tokens.lock_state().token.as_mut().unwrap().renew_at = Instant::now();
+        assert!(tokens.invalidate(Some(&second)), "it has ended on its way");
     }
 
     #[tokio::test]
     async fn failed_renewal_does_not_restore_discarded_token() {
-        let tokens = Tokens::default();
+        let tokens = TokenCache::default();
         let issue = |value| async move { Ok((value, Duration::from_secs(60))) };
-        tokens.get(issue(1)).await.unwrap();
-        tokens.present().token.as_mut().unwrap().renewed_from = Instant::now();
+        tokens.get_or_renew(issue(1)).await.unwrap();
+        tokens.lock_state().token.as_mut().unwrap().renew_at = Instant::now();
 
         let renewal = async {
-            assert!(tokens.replaces(Some(&1)));
-            Err(late())
+            assert!(tokens.invalidate(Some(&1)));
+            Err(timeout_error())
         };
-        let result = tokens.get(renewal).await;
+        let result = tokens.get_or_renew(renewal).await;
 
-        assert_eq!(result.unwrap_err().fault, Fault::Timeout);
-        assert_eq!(tokens.get(issue(2)).await.unwrap(), 2);
+        assert_eq!(result.unwrap_err().fault, SendFault::Timeout);
+        assert_eq!(tokens.get_or_renew(issue(2)).await.unwrap(), 2);
     }
 }

@@ -2,16 +2,16 @@
 
 use pushrail_fuzzer::Fuzzer;
 
-use super::tests::sent;
-use super::time::Form;
+use super::tests::convert_to_json;
+use super::time::TimeFormat;
 use super::*;
 
 #[test]
-fn any_number_that_fits_keeps_its_value() {
+fn accepted_number_keeps_its_value() {
     let types = [
-        Numeric::signed(64),
-        Numeric::unsigned(256),
-        Numeric::decimal(&[38, 9]),
+        NumericType::signed_integer(64),
+        NumericType::unsigned_integer(256),
+        NumericType::decimal(&[38, 9]),
     ];
 
     Fuzzer::new(["-12.50e1", "9223372036854775807", "0.001", "1E+30"]).run_text(|text| {
@@ -34,27 +34,27 @@ fn any_number_that_fits_keeps_its_value() {
 }
 
 #[test]
-fn any_field_is_converted_within_limits() {
+fn converts_any_field_within_limits() {
     let samples = [r#"["2026-01-02T03:04:05.678+01:00",null]"#, r#"["0001-01-01"]"#];
 
     Fuzzer::new(samples).memory(1024 * 1024, 200).run_text(|text| {
         let element = ColumnType {
             declared: String::new(),
-            kind: Kind::Time(Moment::new(Form::Zoned, 9)),
+            kind: ColumnKind::Time(TimeType::new(TimeFormat::Zoned, 9)),
             is_required: false,
         };
-        if let Ok(json) = sent("evt_1", Kind::List(Box::new(element)), text) {
+        if let Ok(json) = convert_to_json("evt_1", ColumnKind::List(Box::new(element)), text) {
             assert!(serde_json::from_str::<&RawValue>(&json).is_ok(), "{json}");
         }
     });
 }
 
 #[test]
-fn any_type_is_parsed_within_limits() {
+fn parses_any_column_type_within_limits() {
     let samples = ["numeric(10,2) unsigned", r"enum('a''b','\\')"];
 
     Fuzzer::new(samples).memory(1024 * 1024, 100).run_text(|text| {
-        drop(Numeric::decimal(&split_type(text).1).convert("1e50"));
-        assert!(labels(text).len() <= text.len());
+        drop(NumericType::decimal(&split_type(text).1).convert("1e50"));
+        assert!(parse_enum_labels(text).len() <= text.len());
     });
 }

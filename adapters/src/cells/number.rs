@@ -6,7 +6,7 @@ const PRECISION_MAX: i32 = 100;
 
 /// A numeric type.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Numeric {
+pub(crate) enum NumericType {
     /// An integer whose magnitude is less than `limit`. A signed type also holds the negative of `limit`.
     Integer { limit: String, is_signed: bool },
     /// A number with at most `precision` digits, of which `scale` follow the decimal point.
@@ -27,9 +27,9 @@ struct Decimal {
     exponent: i64,
 }
 
-impl Numeric {
+impl NumericType {
     /// Returns the type of signed integers with 1 to 256 bits.
-    pub(crate) fn signed(bits: u16) -> Self {
+    pub(crate) fn signed_integer(bits: u16) -> Self {
         Self::Integer {
             limit: power_of_two(bits.saturating_sub(1)),
             is_signed: true,
@@ -37,7 +37,7 @@ impl Numeric {
     }
 
     /// Returns the type of unsigned integers with up to 256 bits.
-    pub(crate) fn unsigned(bits: u16) -> Self {
+    pub(crate) fn unsigned_integer(bits: u16) -> Self {
         Self::Integer {
             limit: power_of_two(bits),
             is_signed: false,
@@ -69,7 +69,7 @@ impl Numeric {
                 Err(RANGE.to_owned())
             }
             Self::Integer { limit, is_signed } => {
-                let plain = number.plain();
+                let plain = number.to_plain_string();
                 let magnitude = plain.trim_start_matches('-');
                 let order = (magnitude.len(), magnitude).cmp(&(limit.len(), limit.as_str()));
                 match number.is_negative {
@@ -78,14 +78,14 @@ impl Numeric {
                     true | false => Err(RANGE.to_owned()),
                 }
             }
-            Self::Decimal { .. } if number.digits.is_empty() => Ok(number.plain()),
+            Self::Decimal { .. } if number.digits.is_empty() => Ok(number.to_plain_string()),
             Self::Decimal { scale, .. } if -number.exponent > i64::from(*scale) => {
                 Err(format!("it has more than {scale} decimal places"))
             }
             Self::Decimal { precision, scale } if number.whole_digits() > i64::from(precision - scale) => {
                 Err(RANGE.to_owned())
             }
-            Self::Decimal { .. } => Ok(number.plain()),
+            Self::Decimal { .. } => Ok(number.to_plain_string()),
             Self::Float if !is_rounded(text.parse::<f32>().ok().map(f64::from)) => Err(RANGE.to_owned()),
             Self::Double if !is_rounded(text.parse().ok()) => Err(RANGE.to_owned()),
             Self::Float | Self::Double | Self::Any => Ok(text.to_owned()),
@@ -127,7 +127,7 @@ impl Decimal {
     }
 
     /// Writes the number without an exponent. The caller must have limited the exponent.
-    fn plain(&self) -> String {
+    fn to_plain_string(&self) -> String {
         let sign = if self.is_negative { "-" } else { "" };
         let zeros = "0".repeat(usize::try_from(self.exponent).unwrap_or_default());
         let places = usize::try_from(-self.exponent).unwrap_or_default();

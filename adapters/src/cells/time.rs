@@ -6,14 +6,14 @@ use jiff::civil::{self, DateTime};
 use jiff::fmt::temporal::Pieces;
 use jiff::{SignedDuration, Timestamp};
 
-use super::Cell;
+use super::CellValue;
 
 const DATE: &str = "%Y-%m-%d";
 
 /// A type that stores a time or a date.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Moment {
-    pub(crate) form: Form,
+pub(crate) struct TimeType {
+    pub(crate) form: TimeFormat,
     /// How many digits of a second's fraction the type keeps. The others are dropped here, because a server would round
     /// them, which can change the second and even the date.
     pub(crate) digits: i32,
@@ -23,7 +23,7 @@ pub(crate) struct Moment {
 
 /// How a server receives a time. Times are in UTC.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Form {
+pub(crate) enum TimeFormat {
     /// `2026-01-02`. The field must be a date too.
     Date,
     /// `2026-01-02 03:04:05.6`
@@ -34,9 +34,9 @@ pub(crate) enum Form {
     Unix,
 }
 
-impl Moment {
+impl TimeType {
     /// Returns a type that stores the years 1 to 9999.
-    pub(crate) fn new(form: Form, digits: i32) -> Self {
+    pub(crate) fn new(form: TimeFormat, digits: i32) -> Self {
         Self {
             form,
             digits,
@@ -45,13 +45,13 @@ impl Moment {
     }
 
     /// Converts a time, or explains why it does not fit. A time without an offset is in UTC.
-    pub(super) fn convert(&self, text: &str) -> Result<Cell, String> {
+    pub(super) fn convert(&self, text: &str) -> Result<CellValue, String> {
         let at = match self.form {
-            Form::Date => parse(text)
+            TimeFormat::Date => parse_utc(text)
                 .filter(|_| text.len() == "2026-01-02".len())
                 .ok_or("it is not a date such as 2026-01-02")?,
-            Form::Plain | Form::Zoned | Form::Unix => {
-                parse(text).ok_or("it is not an RFC 3339 time such as 2026-01-02T03:04:05Z")?
+            TimeFormat::Plain | TimeFormat::Zoned | TimeFormat::Unix => {
+                parse_utc(text).ok_or("it is not an RFC 3339 time such as 2026-01-02T03:04:05Z")?
             }
         };
         if !self.years.contains(&at.year()) {
@@ -64,16 +64,16 @@ impl Moment {
             0 => String::new(),
             width => format!(".{ticks:0width$}"),
         };
-        Ok(Cell::Text(match self.form {
-            Form::Date => at.strftime(DATE).to_string(),
-            Form::Plain => format!("{}{fraction}", at.strftime("%Y-%m-%d %H:%M:%S")),
-            Form::Zoned => format!("{}{fraction}Z", at.strftime("%Y-%m-%dT%H:%M:%S")),
-            Form::Unix => {
+        Ok(CellValue::Text(match self.form {
+            TimeFormat::Date => at.strftime(DATE).to_string(),
+            TimeFormat::Plain => format!("{}{fraction}", at.strftime("%Y-%m-%d %H:%M:%S")),
+            TimeFormat::Zoned => format!("{}{fraction}Z", at.strftime("%Y-%m-%dT%H:%M:%S")),
+            TimeFormat::Unix => {
                 let seconds = at
                     .duration_since(civil::date(1970, 1, 1).at(0, 0, 0, 0))
                     .as_secs();
                 if digits == 0 {
-                    return Ok(Cell::Json(seconds.to_string()));
+                    return Ok(CellValue::Json(seconds.to_string()));
                 }
                 // Pad the seconds to ten digits, because ClickHouse would read a shorter number as a date.
                 format!("{seconds:010}{fraction}")
@@ -82,16 +82,16 @@ impl Moment {
     }
 
     /// Writes a time as a field that fits this type.
-    pub(super) fn sample(&self, at: Timestamp) -> String {
+    pub(super) fn format_sample(&self, at: Timestamp) -> String {
         match self.form {
-            Form::Date => at.strftime(DATE).to_string(),
-            Form::Plain | Form::Zoned | Form::Unix => at.to_string(),
+            TimeFormat::Date => at.strftime(DATE).to_string(),
+            TimeFormat::Plain | TimeFormat::Zoned | TimeFormat::Unix => at.to_string(),
         }
     }
 }
 
 /// Returns the time in UTC. It is not a `Timestamp`, whose range ends before the common value 9999-12-31.
-fn parse(text: &str) -> Option<DateTime> {
+fn parse_utc(text: &str) -> Option<DateTime> {
     // The parser also accepts `20260102`, which is more likely a number, and the name of a zone in brackets.
     let is_extended = text.as_bytes().get(4) == Some(&b'-') && !text.contains('[');
     let pieces = Pieces::parse(text).ok().filter(|_| is_extended)?;

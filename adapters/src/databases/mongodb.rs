@@ -12,24 +12,24 @@ use pushrail_model::time::Span;
 use tokio::sync::Mutex;
 use tokio::time::timeout;
 
-use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link, Reply};
+use crate::adapter::{Adapter, DestinationClient, EventSendResult, OutgoingEvent, SendFault, SendResult};
 use crate::databases;
-use crate::databases::mongodb::connection_string::Server;
-use crate::databases::mongodb::response::failed;
-use crate::http::shown::ShownRequest;
+use crate::databases::mongodb::connection_string::MongoServerConfig;
+use crate::databases::mongodb::response::convert_driver_error;
+use crate::http::preview::RequestPreview;
 use crate::net::client_certificate::{self, alerts};
-use crate::net::records::{Records, Service};
+use crate::net::records::{DnsService, ServiceRecords};
 use crate::net::relay::calls::RelayClient;
-use crate::net::stream::{Streams, Tls};
+use crate::net::stream::{StreamConnector, TlsMode};
 use crate::net::trust;
-use crate::net::{Failed, Net};
-use crate::settings::Invalid;
-use crate::settings::columns::Columns;
-use crate::settings::form::{Form, Text};
+use crate::net::{OutboundNetwork, SendError};
+use crate::settings::InvalidField;
+use crate::settings::columns::ColumnMapping;
 use crate::settings::upsert_key::{self, UpsertKey};
-use crate::settings::values::Given;
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
 
 mod connection_string;
 mod document;
@@ -41,7 +41,7 @@ mod rules;
 mod tests;
 mod upsert;
 
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 500,
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::ZERO,
@@ -54,69 +54,69 @@ const BATCH: Batch = Batch {
 const POOL_SIZE_MAX: u32 = 16;
 const CONNECTIONS_MAX: u32 = 200;
 /// How often the SRV records are read again, as in MongoDB's specification.
-const RECORDS_FRESH_FOR: Duration = Duration::from_secs(60);
+const SRV_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 
 /// The `mongodb` destination type.
 pub struct MongoDb;
 
-const URL: Text = Text {
-    words: "a connection string such as `mongodb://host:27017/database` or `mongodb+srv://cluster.example.com/database`",
-    check: |text| match Server::parse(text) {
+const URL: TextFormat = TextFormat {
+    description: "a connection string such as `mongodb://host:27017/database` or `mongodb+srv://cluster.example.com/database`",
+    check: |text| match MongoServerConfig::parse(text) {
         Ok(_) => Ok(()),
-        Err(why) => Err(why),
+        Err(reason) => Err(reason),
     },
 };
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "mongodb",
-    family: Family::Databases,
+    family: DestinationFamily::Databases,
     summary: "Writes events as documents to a MongoDB collection.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "url",
-            form: Form::Text(URL),
-            presence: Presence::Required,
+            form: ValueType::Text(URL),
+            presence: FieldPresence::Required,
             docs: "The connection string. It names the database and one or more hosts.",
             example: "mongodb+srv://cluster0.example.mongodb.net/shop",
         },
-        Field {
+        FieldSpec {
             name: "collection",
-            form: Form::Text(template::TABLE),
-            presence: Presence::Required,
+            form: ValueType::Text(template::TABLE),
+            presence: FieldPresence::Required,
             docs: "The collection for the documents. MongoDB creates it on the first insert.",
             example: "events",
         },
-        Field {
+        FieldSpec {
             name: "payload",
-            form: Form::Choice(&["document", "text"]),
-            presence: Presence::Default("document"),
+            form: ValueType::Choice(&["document", "text"]),
+            presence: FieldPresence::Default("document"),
             docs: "`document` stores a JSON payload as BSON that you can query. `text` stores it as a string, byte for byte.",
             example: "text",
         },
         fields::FIELD,
-        Field {
+        FieldSpec {
             docs: "The fields that identify a document, such as an order's id. If this is set, the collection keeps \
                  only the latest event for each key. Each name must be in `fields`, or be `tenant`, `type` or \
                  `ordering_key`. The collection needs a unique index on exactly these fields.",
             ..upsert_key::FIELD
         },
         trust::CA_CERTIFICATE,
-        batch::field(r#"{"events":"500","bytes":"4MiB","wait":"0s"}"#),
+        batch::field_spec(r#"{"events":"500","bytes":"4MiB","wait":"0s"}"#),
     ],
-    neutral: &["collection", "payload", "fields", "upsert_key", "batch"],
+    neutral_settings: &["collection", "payload", "fields", "upsert_key", "batch"],
     credential: &[
-        Field {
+        FieldSpec {
             name: "user",
-            form: Form::Text(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Text(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The database user, who needs the `insert` privilege on the collection. With `upsert_key`, the \
                  user also needs `update`, `find` and `listIndexes`. The role `readWrite` includes all of them.",
             example: "pushrail",
         },
-        Field {
+        FieldSpec {
             name: "password",
-            form: Form::Secret(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Secret(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The user's password.",
             example: "correct horse",
         },
@@ -125,7 +125,7 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "`_id` is the event's id, and an existing document is not changed",
+    deduplication: "`_id` is the event's id, and an existing document is not changed",
     own_rules: &[
         alerts::RULES,
         databases::upsert::RULES,
@@ -136,41 +136,45 @@ static SPEC: Spec = Spec {
 };
 
 impl Adapter for MongoDb {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let settings = &given.settings;
-        let wrong = |why| vec![Invalid::new("settings.url", why)];
-        let server = Server::parse(settings.text("url")).map_err(wrong)?;
-        let is_encrypted = server.tls != Tls::Off;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let settings = &config.settings;
+        let invalid = |reason| vec![InvalidField::new("settings.url", reason)];
+        let server = MongoServerConfig::parse(settings.text("url")).map_err(invalid)?;
+        let is_encrypted = server.tls != TlsMode::Off;
         client_certificate::require_tls(
-            &given.credential,
+            &config.credential,
             is_encrypted,
             "add `tls=true` to the options of `url`",
         )
         .map_err(|invalid| vec![invalid])?;
-        if server.logs_in_by_certificate() && !client_certificate::is_in(&given.credential) {
-            let why = "required with `authMechanism=MONGODB-X509`";
-            return Err(vec![Invalid::new("credential.client_certificate", why)]);
+        if server.uses_certificate_auth() && !client_certificate::is_configured(&config.credential) {
+            let reason = "required with `authMechanism=MONGODB-X509`";
+            return Err(vec![InvalidField::new("credential.client_certificate", reason)]);
         }
-        let fields = fields::read(&settings.map("fields"))?;
-        let (key, columns) = UpsertKey::read_for_documents(settings.text("upsert_key"), &fields)?.unzip();
-        let collection = Arc::new(Collection {
+        let fields = fields::parse_setting(&settings.map("fields"))?;
+        let (key, columns) = UpsertKey::parse_for_documents(settings.text("upsert_key"), &fields)?.unzip();
+        let collection = Arc::new(CollectionClient {
             server,
-            user: given.credential.text("user").to_owned(),
-            password: given.credential.text("password").to_owned(),
+            user: config.credential.text("user").to_owned(),
+            password: config.credential.text("password").to_owned(),
             relay: net.relay(),
-            streams: net.streams(),
+            streams: net.stream_connector(),
             name: settings.text("collection").to_owned(),
             as_text: settings.text("payload") == "text",
             fields,
             key: key.clone(),
-            batch: batch::of(settings, BATCH),
+            batch: batch::from_settings(settings, BATCH),
             client: Mutex::default(),
         });
-        Ok(databases::upsert::link(
+        Ok(databases::upsert::wrap_client(
             collection,
             key.as_ref(),
             &columns.unwrap_or_default(),
@@ -183,79 +187,82 @@ impl Adapter for MongoDb {
 }
 
 /// A configured collection.
-struct Collection {
-    server: Server,
+struct CollectionClient {
+    server: MongoServerConfig,
     user: String,
     password: String,
-    streams: Streams,
+    streams: StreamConnector,
     relay: RelayClient,
     name: String,
     as_text: bool,
-    fields: Columns,
+    fields: ColumnMapping,
     key: Option<UpsertKey>,
-    batch: Batch,
-    client: Mutex<Option<Cached>>,
+    batch: BatchLimits,
+    client: Mutex<Option<CachedClient>>,
 }
 
 /// A cached MongoDB client. For a `mongodb+srv` URL, it includes the DNS records from which the client was created.
-struct Cached {
+struct CachedClient {
     client: Client,
-    records: Records,
+    records: ServiceRecords,
     fresh_until: Instant,
 }
 
-impl Collection {
-    async fn client(&self) -> Result<Client, Failed> {
+impl CollectionClient {
+    async fn client(&self) -> Result<Client, SendError> {
         let mut cached = self.client.lock().await;
         let (records, server) = match (&self.server.service, cached.as_mut()) {
             (None, Some(cached)) => return Ok(cached.client.clone()),
             (Some(_), Some(cached)) if Instant::now() < cached.fresh_until => {
                 return Ok(cached.client.clone());
             }
-            (None, None) => (Records::default(), self.server.clone()),
-            (Some(service), cached) => match (self.discover(service).await, cached) {
+            (None, None) => (ServiceRecords::default(), self.server.clone()),
+            (Some(service), cached) => match (self.discover_servers(service).await, cached) {
                 (Ok(found), None) => found,
                 (Ok(found), Some(cached)) if found.0 != cached.records => found,
                 (Err(failed), None) => return Err(failed),
                 // The DNS records are unchanged or the lookup failed, so keep using the known servers.
                 (Ok(_) | Err(_), Some(cached)) => {
-                    cached.fresh_until = Instant::now() + RECORDS_FRESH_FOR;
+                    cached.fresh_until = Instant::now() + SRV_REFRESH_INTERVAL;
                     return Ok(cached.client.clone());
                 }
             },
         };
         let client = self.new_client(&server).await?;
-        *cached = Some(Cached {
+        *cached = Some(CachedClient {
             client: client.clone(),
             records,
-            fresh_until: Instant::now() + RECORDS_FRESH_FOR,
+            fresh_until: Instant::now() + SRV_REFRESH_INTERVAL,
         });
         Ok(client)
     }
 
-    async fn discover(&self, service: &Service) -> Result<(Records, Server), Failed> {
-        let records = self.relay.discover(service.clone()).await?;
+    async fn discover_servers(
+        &self,
+        service: &DnsService,
+    ) -> Result<(ServiceRecords, MongoServerConfig), SendError> {
+        let records = self.relay.discover_service(service.clone()).await?;
         match self.server.with_records(service, records.clone()) {
             Ok(server) => Ok((records, server)),
-            Err(detail) => Err(Failed {
-                fault: Fault::Dns,
+            Err(detail) => Err(SendError {
+                fault: SendFault::Dns,
                 detail,
             }),
         }
     }
 
-    async fn new_client(&self, server: &Server) -> Result<Client, Failed> {
-        let options = ClientOptions::parse(server.for_driver(&self.user, &self.password)).await;
-        let mut options = options.map_err(|error| failed(&error))?;
+    async fn new_client(&self, server: &MongoServerConfig) -> Result<Client, SendError> {
+        let options = ClientOptions::parse(server.to_driver_uri(&self.user, &self.password)).await;
+        let mut options = options.map_err(|error| convert_driver_error(&error))?;
         options.app_name = Some("pushrail".to_owned());
         options.retry_writes = Some(false);
         options.max_pool_size = Some(pool_size(options.hosts.len()));
         // Monitor the servers by polling, because the streaming mode would need a second connection to each server.
         options.server_monitoring_mode = Some(ServerMonitoringMode::Poll);
         options.server_selection_timeout = Some(self.streams.total_timeout / 2);
-        options.connect_timeout = Some(self.streams.dialler.limit);
+        options.connect_timeout = Some(self.streams.tcp_connector.limit);
         // The driver connects through the node's relay, a local SOCKS proxy, which also adds TLS.
-        let proxy = self.relay.socks(server.tls).await?;
+        let proxy = self.relay.open_socks_proxy(server.tls).await?;
         options.socks5_proxy = Some(
             Socks5Proxy::builder()
                 .host(proxy.address().ip().to_string())
@@ -263,45 +270,49 @@ impl Collection {
                 .authentication((proxy.user, proxy.password))
                 .build(),
         );
-        Client::with_options(options).map_err(|error| failed(&error))
+        Client::with_options(options).map_err(|error| convert_driver_error(&error))
     }
 
-    async fn run(&self, command: RawDocumentBuf) -> Result<Document, Failed> {
+    async fn run_command(&self, command: RawDocumentBuf) -> Result<Document, SendError> {
         let running = async {
             let database = self.client().await?.database(&self.server.database);
             let response = database.run_raw_command(command).await;
-            response.map_err(|error| failed(&error))
+            response.map_err(|error| convert_driver_error(&error))
         };
-        self.in_time(Box::pin(running)).await
+        self.with_timeout(Box::pin(running)).await
     }
 
     /// Applies the attempt's time limit.
-    async fn in_time<T>(&self, running: impl Future<Output = Result<T, Failed>>) -> Result<T, Failed> {
-        let within = self.streams.total_timeout;
-        timeout(within, running).await.unwrap_or_else(|_| {
-            Err(Failed {
-                fault: Fault::Timeout,
-                detail: format!("no response within {within:?}"),
+    async fn with_timeout<T>(
+        &self,
+        running: impl Future<Output = Result<T, SendError>>,
+    ) -> Result<T, SendError> {
+        let time_limit = self.streams.total_timeout;
+        timeout(time_limit, running).await.unwrap_or_else(|_| {
+            Err(SendError {
+                fault: SendFault::Timeout,
+                detail: format!("no response within {time_limit:?}"),
             })
         })
     }
 
     /// Inserts a batch, and returns a result for each event. The list is empty if all of them were inserted.
-    async fn insert(&self, batch: &[Dispatch<'_>]) -> Result<Vec<EventReply>, Failed> {
-        let response = self.run(self.command(batch)?).await?;
-        response::events(&response, batch.len())
+    async fn insert(&self, batch: &[OutgoingEvent<'_>]) -> Result<Vec<EventSendResult>, SendError> {
+        let response = self.run_command(self.insert_command(batch)?).await?;
+        response::parse_event_results(&response, batch.len())
     }
 
     /// Builds the `insert` command for a batch. Events are encoded one at a time, because a parsed payload can be fifty
     /// times the size of its text.
-    fn command(&self, batch: &[Dispatch<'_>]) -> Result<RawDocumentBuf, Failed> {
+    fn insert_command(&self, batch: &[OutgoingEvent<'_>]) -> Result<RawDocumentBuf, SendError> {
         let mut documents = RawArrayBuf::new();
         for dispatch in batch {
-            let document = RawDocumentBuf::try_from(&document::of(dispatch, self.as_text, &self.fields)?);
-            documents.push(document.map_err(|_| unsendable(Fault::Unsendable))?);
+            let document =
+                RawDocumentBuf::try_from(&document::from_event(dispatch, self.as_text, &self.fields)?);
+            documents.push(document.map_err(|_| unsendable_error(SendFault::Unsendable))?);
         }
         Ok(rawdoc! {
-            "insert": template::table(&self.name, batch),
+            "insert": template::expand_table_name(&self.name, batch),
             "documents": documents,
             "ordered": false,
             "writeConcern": self.write_concern(),
@@ -324,8 +335,8 @@ impl Collection {
     }
 }
 
-fn unsendable(fault: Fault) -> Failed {
-    Failed {
+fn unsendable_error(fault: SendFault) -> SendError {
+    SendError {
         fault,
         detail: "the event cannot be encoded as a document".to_owned(),
     }
@@ -341,35 +352,35 @@ fn pool_size(hosts: usize) -> u32 {
 }
 
 #[async_trait]
-impl Link for Collection {
-    fn batch(&self) -> Batch {
+impl DestinationClient for CollectionClient {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
-        let began = Instant::now();
+    async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
+        let started_at = Instant::now();
         let events = match &self.key {
-            Some(key) => self.in_time(Box::pin(self.upsert(key, batch))).await,
+            Some(key) => self.with_timeout(Box::pin(self.upsert(key, batch))).await,
             None => self.insert(batch).await,
         };
         let mut reply = match events {
-            Ok(events) if !events.is_empty() => Reply {
-                took: Span::from_duration(began.elapsed()),
+            Ok(events) if !events.is_empty() => SendResult {
+                duration: Span::from_duration(started_at.elapsed()),
                 events,
-                ..Reply::default()
+                ..SendResult::default()
             },
-            outcome => databases::reply(began, String::new(), outcome.map(drop)),
+            outcome => databases::to_send_result(started_at, String::new(), outcome.map(drop)),
         };
-        self.relay.0.explain(&mut reply);
+        self.relay.0.add_connection_details(&mut reply);
         reply
     }
 
-    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
+    fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
         let (method, command) = match &self.key {
-            Some(key) => ("update", self.usual_update(key, batch)),
-            None => ("insert", self.command(batch)),
+            Some(key) => ("update", self.preview_update_command(key, batch)),
+            None => ("insert", self.insert_command(batch)),
         };
-        Some(ShownRequest {
+        Some(RequestPreview {
             method: method.to_owned(),
             url: self.server.text.clone(),
             headers: Vec::new(),
@@ -377,9 +388,11 @@ impl Link for Collection {
         })
     }
 
-    async fn probe(&self) -> Reply {
-        let began = Instant::now();
-        let outcome = self.run(rawdoc! { "find": self.name.as_str(), "limit": 1 }).await;
-        databases::reply(began, String::new(), outcome.map(drop))
+    async fn probe(&self) -> SendResult {
+        let started_at = Instant::now();
+        let outcome = self
+            .run_command(rawdoc! { "find": self.name.as_str(), "limit": 1 })
+            .await;
+        databases::to_send_result(started_at, String::new(), outcome.map(drop))
     }
 }

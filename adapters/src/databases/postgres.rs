@@ -9,22 +9,24 @@ use tokio_postgres::Error;
 use tokio_postgres::error::{Severity, SqlState};
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, EXISTED, EventReply, Link, Reply};
-use crate::cells::Types;
+use crate::adapter::{
+    ALREADY_EXISTED_DETAIL, Adapter, DestinationClient, EventSendResult, OutgoingEvent, SendResult,
+};
+use crate::cells::ColumnTypes;
 use crate::databases;
-use crate::databases::postgres::hosts::{Connection, Hosts};
-use crate::databases::postgres::table::{Insert, Stored};
-use crate::http::shown::ShownRequest;
+use crate::databases::postgres::hosts::{Connection, PostgresHosts};
+use crate::databases::postgres::table::{BatchInsert, RowOutcome};
+use crate::http::preview::RequestPreview;
 use crate::net::client_certificate::{self, alerts};
-use crate::net::idle::Idle;
-use crate::net::{Failed, Net, trust};
-use crate::settings::Invalid;
-use crate::settings::columns::Columns;
-use crate::settings::form::Form;
+use crate::net::idle::IdlePool;
+use crate::net::{OutboundNetwork, SendError, trust};
+use crate::settings::InvalidField;
+use crate::settings::columns::ColumnMapping;
 use crate::settings::upsert_key::{self, UpsertKey};
-use crate::settings::values::Given;
+use crate::settings::value_type::ValueType;
+use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
 
 mod cancel;
 mod hosts;
@@ -36,7 +38,7 @@ mod tests;
 mod types;
 
 const PORT: u16 = 5432;
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 500,
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::ZERO,
@@ -47,27 +49,27 @@ const BATCH: Batch = Batch {
 /// The destination type `postgres`.
 pub struct Postgres;
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "postgres",
-    family: Family::Databases,
+    family: DestinationFamily::Databases,
     summary: "Writes events as rows to a PostgreSQL table.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "url",
-            form: Form::Servers {
+            form: ValueType::Servers {
                 schemes: &["postgres", "postgresql"],
                 port: PORT,
             },
-            presence: Presence::Required,
+            presence: FieldPresence::Required,
             docs: "The hosts and the database. By default, the connection uses TLS and the server's certificate is \
                  verified. Add `?sslmode=require` to use TLS without verifying the certificate, or \
                  `?sslmode=disable` to connect without TLS.",
             example: "postgres://db.example.com:5432/shop",
         },
-        Field {
+        FieldSpec {
             name: "table",
-            form: Form::Text(template::TABLE),
-            presence: Presence::Required,
+            form: ValueType::Text(template::TABLE),
+            presence: FieldPresence::Required,
             docs: "The table to write to. It must already exist. Include the schema name if the schema is not on the \
                  user's search path.",
             example: "events",
@@ -75,23 +77,23 @@ static SPEC: Spec = Spec {
         columns::FIELD,
         upsert_key::FIELD,
         trust::CA_CERTIFICATE,
-        batch::field(r#"{"events":"500","bytes":"4MiB","wait":"0s"}"#),
+        batch::field_spec(r#"{"events":"500","bytes":"4MiB","wait":"0s"}"#),
     ],
-    neutral: &["table", "columns", "upsert_key", "batch"],
+    neutral_settings: &["table", "columns", "upsert_key", "batch"],
     credential: &[
-        Field {
+        FieldSpec {
             name: "user",
-            form: Form::Text(Form::PHRASE),
-            presence: Presence::Required,
+            form: ValueType::Text(ValueType::FREE_TEXT),
+            presence: FieldPresence::Required,
             docs: "The database user, who needs the `INSERT` privilege on the table and the `SELECT` privilege on the \
                  column that stores the event's id. With `upsert_key`, the user needs `SELECT`, `INSERT` and `UPDATE` \
                  on the table.",
             example: "pushrail",
         },
-        Field {
+        FieldSpec {
             name: "password",
-            form: Form::Secret(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Secret(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The user's password.",
             example: "correct horse",
         },
@@ -100,7 +102,7 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "you must create a primary key or unique key on the column that stores the event's id; an event \
+    deduplication: "you must create a primary key or unique key on the column that stores the event's id; an event \
              that already has a row is then skipped",
     own_rules: &[
         alerts::RULES,
@@ -112,80 +114,92 @@ static SPEC: Spec = Spec {
 };
 
 impl Adapter for Postgres {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let settings = &given.settings;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let settings = &config.settings;
         let urls = settings.servers("url");
         let url = urls
             .first()
-            .ok_or_else(|| vec![Invalid::new("settings.url", "required")])?;
-        let hosts = Hosts::new(url, urls, &given.credential, net).map_err(|invalid| vec![invalid])?;
-        let columns = columns::read(&settings.map("columns"))?;
-        let key = UpsertKey::read(settings.text("upsert_key"), &columns)?;
-        let table = Arc::new(Table {
+            .ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?;
+        let hosts =
+            PostgresHosts::new(url, urls, &config.credential, net).map_err(|invalid| vec![invalid])?;
+        let columns = columns::parse_setting(&settings.map("columns"))?;
+        let key = UpsertKey::parse(settings.text("upsert_key"), &columns)?;
+        let table = Arc::new(PostgresTable {
             url: url.clone(),
             hosts: Arc::new(hosts),
-            limit: net.streams().total_timeout,
+            limit: net.stream_connector().total_timeout,
             name: settings.text("table").to_owned(),
             columns: columns.clone(),
             key: key.clone(),
-            batch: batch::of(settings, BATCH),
+            batch: batch::from_settings(settings, BATCH),
             idle: Arc::default(),
         });
-        Ok(databases::upsert::link(table, key.as_ref(), &columns))
+        Ok(databases::upsert::wrap_client(table, key.as_ref(), &columns))
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
         &["settings.upsert_key"]
     }
 
-    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
-        (given.settings.servers("url").len() > 1).then_some("settings.url")
+    fn field_requiring_format_3(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        (config.settings.servers("url").len() > 1).then_some("settings.url")
     }
 }
 
 /// A configured destination.
-struct Table {
+struct PostgresTable {
     /// The destination's URL, with only the first of its hosts.
     url: Url,
-    hosts: Arc<Hosts>,
+    hosts: Arc<PostgresHosts>,
     /// The time limit of an attempt.
     limit: Duration,
     name: String,
-    columns: Columns,
+    columns: ColumnMapping,
     key: Option<UpsertKey>,
-    batch: Batch,
-    idle: Arc<Idle<Connection>>,
+    batch: BatchLimits,
+    idle: Arc<IdlePool<Connection>>,
 }
 
-impl Table {
+impl PostgresTable {
     /// Inserts a batch. If the batch is empty, this only checks that the table exists.
-    async fn reply(&self, batch: &[Dispatch<'_>]) -> Reply {
-        let began = std::time::Instant::now();
-        let (remote, result) = self.exchange(batch).await;
-        let event = |stored: &Stored| EventReply {
+    async fn insert_batch(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
+        let started_at = std::time::Instant::now();
+        let (remote, result) = self.execute_on_connection(batch).await;
+        let event = |stored: &RowOutcome| EventSendResult {
             fault: None,
             detail: match stored {
-                Stored::Inserted => String::new(),
-                Stored::Existed => format!("the row {EXISTED}"),
-                Stored::Superseded => databases::upsert::SUPERSEDED.to_owned(),
-                Stored::Skipped => "the row is not in the table: a trigger discarded or moved it".to_owned(),
+                RowOutcome::Inserted => String::new(),
+                RowOutcome::Existed => format!("the row {ALREADY_EXISTED_DETAIL}"),
+                RowOutcome::Superseded => databases::upsert::SUPERSEDED.to_owned(),
+                RowOutcome::Skipped => {
+                    "the row is not in the table: a trigger discarded or moved it".to_owned()
+                }
             },
         };
         let events = match &result {
-            Ok(rows) if rows.iter().any(|row| *row != Stored::Inserted) => rows.iter().map(event).collect(),
+            Ok(rows) if rows.iter().any(|row| *row != RowOutcome::Inserted) => {
+                rows.iter().map(event).collect()
+            }
             Ok(_) | Err(_) => Vec::new(),
         };
-        Reply {
+        SendResult {
             events,
-            ..databases::reply(began, remote, result.map(drop))
+            ..databases::to_send_result(started_at, remote, result.map(drop))
         }
     }
 
-    async fn exchange(&self, batch: &[Dispatch<'_>]) -> (String, Result<Vec<Stored>, Failed>) {
+    async fn execute_on_connection(
+        &self,
+        batch: &[OutgoingEvent<'_>],
+    ) -> (String, Result<Vec<RowOutcome>, SendError>) {
         let until = Instant::now() + self.limit;
         let mut idle = self.idle.take(|connection| !connection.client.is_closed());
         loop {
@@ -198,15 +212,15 @@ impl Table {
                 },
             };
             let (server, remote) = (connection.server.clone(), connection.remote.clone());
-            let Ok(result) = timeout_at(until, self.run(&mut connection, batch)).await else {
+            let Ok(result) = timeout_at(until, self.run_statement(&mut connection, batch)).await else {
                 let (hosts, until) = (Arc::clone(&self.hosts), Instant::now() + self.limit);
-                let cancellation = async move { hosts.cancel(connection, until).await };
+                let cancellation = async move { hosts.cancel_statement(connection, until).await };
                 return (
                     remote,
-                    Err(databases::cancelled(&server, self.limit, cancellation).await),
+                    Err(databases::cancel_after_timeout(&server, self.limit, cancellation).await),
                 );
             };
-            if !result.as_ref().is_err_and(ends_connection) {
+            if !result.as_ref().is_err_and(is_fatal_to_connection) {
                 self.idle.put(connection);
             } else if was_idle {
                 // The server closed the idle connection or has become a standby. A new connection may succeed.
@@ -214,37 +228,39 @@ impl Table {
             }
             return (
                 remote,
-                result.unwrap_or_else(|error| Err(hosts::failed(&server, &error))),
+                result.unwrap_or_else(|error| Err(hosts::convert_driver_error(&server, &error))),
             );
         }
     }
 
     /// Runs the statement for a batch. The inner error is a field that does not fit its column.
-    async fn run(
+    async fn run_statement(
         &self,
         connection: &mut Connection,
-        batch: &[Dispatch<'_>],
-    ) -> Result<Result<Vec<Stored>, Failed>, Error> {
-        let table = table::quoted_path(&template::table(&self.name, batch));
+        batch: &[OutgoingEvent<'_>],
+    ) -> Result<Result<Vec<RowOutcome>, SendError>, Error> {
+        let table = table::quoted_path(&template::expand_table_name(&self.name, batch));
         if batch.is_empty() {
             let query = format!("SELECT 1 FROM {table} LIMIT 0");
             connection.client.execute_typed(&query, &[]).await?;
             return Ok(Ok(Vec::new()));
         }
-        let types = types::read(&connection.client, &table, &self.columns).await?;
-        let insert = match Insert::new(&self.name, &self.columns, self.key.as_ref(), batch, &types) {
+        let types = types::query_column_types(&connection.client, &table, &self.columns).await?;
+        let insert = match BatchInsert::new(&self.name, &self.columns, self.key.as_ref(), batch, &types) {
             Ok(insert) => insert,
             Err(failed) => return Ok(Err(failed)),
         };
-        match insert.run(&connection.client, &mut connection.shapes).await {
+        match insert.run(&connection.client, &mut connection.schemas).await {
             Ok(stored) => Ok(Ok(stored)),
-            Err(error) => types::rejected_field(&self.columns, &error).map(Err).ok_or(error),
+            Err(error) => types::rejected_field_error(&self.columns, &error)
+                .map(Err)
+                .ok_or(error),
         }
     }
 }
 
 /// Returns whether this error leaves the connection unusable.
-fn ends_connection(error: &Error) -> bool {
+fn is_fatal_to_connection(error: &Error) -> bool {
     error.as_db_error().is_none_or(|error| {
         *error.code() == SqlState::READ_ONLY_SQL_TRANSACTION
             || error
@@ -256,29 +272,29 @@ fn ends_connection(error: &Error) -> bool {
 }
 
 #[async_trait]
-impl Link for Table {
-    fn batch(&self) -> Batch {
+impl DestinationClient for PostgresTable {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
-        self.reply(batch).await
+    async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
+        self.insert_batch(batch).await
     }
 
-    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
-        let types = Types::new();
-        let insert = Insert::new(&self.name, &self.columns, self.key.as_ref(), batch, &types).ok()?;
+    fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
+        let types = ColumnTypes::new();
+        let insert = BatchInsert::new(&self.name, &self.columns, self.key.as_ref(), batch, &types).ok()?;
         let values = insert.rows.iter().flatten();
         let values: Vec<&str> = values.map(|value| value.as_deref().unwrap_or_default()).collect();
-        Some(ShownRequest {
+        Some(RequestPreview {
             method: "INSERT".to_owned(),
             url: self.url.to_string(),
             headers: Vec::new(),
-            body: format!("{}\n{}", insert.usual_statement(), values.join("\n")).into(),
+            body: format!("{}\n{}", insert.default_statement(), values.join("\n")).into(),
         })
     }
 
-    async fn probe(&self) -> Reply {
-        self.reply(&[]).await
+    async fn probe(&self) -> SendResult {
+        self.insert_batch(&[]).await
     }
 }

@@ -10,14 +10,16 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use pushrail_model::outcome::Cause;
 
-use crate::adapter::{Dispatch, EventReply, Fault, Link, Reply, detail_of};
-use crate::http::shown::ShownRequest;
-use crate::net::Failed;
-use crate::rules::{Class, On, Rule, permanent, rule};
-use crate::settings::columns::{self, Columns};
-use crate::settings::path::Found;
+use crate::adapter::{
+    DestinationClient, EventSendResult, OutgoingEvent, SendFault, SendResult, format_detail,
+};
+use crate::http::preview::RequestPreview;
+use crate::net::SendError;
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, permanent_rule, rule};
+use crate::settings::columns::{self, ColumnMapping};
+use crate::settings::path::PayloadValue;
 use crate::settings::upsert_key::UpsertKey;
-use crate::spec::Batch;
+use crate::spec::BatchLimits;
 
 #[cfg(test)]
 mod tests;
@@ -33,47 +35,51 @@ pub(super) const SUPERSEDED: &str = "superseded by a later event with the same k
 const TEST_NOT_STORED: &str = "a destination with `upsert_key` does not store test events";
 
 /// The rules for the codes that Pushrail itself reports.
-pub(super) const RULES: &[Rule] = &[
-    permanent(
+pub(super) const RULES: &[OutcomeRule] = &[
+    permanent_rule(
         NO_KEY,
         Cause::Rejected,
         "the event has no value for a name in `upsert_key`, or the value is an object or an array",
     ),
-    permanent(
+    permanent_rule(
         NO_INDEX,
         Cause::Missing,
         "there is no unique index on exactly the names in `upsert_key`",
     ),
     rule(
-        On::Code(LATER_FAILED),
-        Class::Transient(Cause::FailedWithBatch),
+        Condition::Code(LATER_FAILED),
+        OutcomeClass::Transient(Cause::FailedWithBatch),
         "the event was skipped in favor of a later event with the same key, but the server rejected that event",
     ),
 ];
 
 /// Wraps a link that upserts by `key`. The link then receives only batches with complete, distinct and sorted keys, or
 /// a single test event, which it must check without storing it. Without a key, the link is returned unchanged.
-pub(super) fn link(table: Arc<dyn Link>, key: Option<&UpsertKey>, columns: &Columns) -> Arc<dyn Link> {
+pub(super) fn wrap_client(
+    table: Arc<dyn DestinationClient>,
+    key: Option<&UpsertKey>,
+    columns: &ColumnMapping,
+) -> Arc<dyn DestinationClient> {
     let Some(key) = key else {
         return table;
     };
     let mut columns = columns.clone();
-    columns.retain(|name, _| key.has(name));
-    Arc::new(Upserts { table, key: columns })
+    columns.retain(|name, _| key.has_column(name));
+    Arc::new(UpsertClient { table, key: columns })
 }
 
 /// Returns the result of an event that the server accepted. `is_stored` is whether the event's row has its id.
-pub(super) fn accepted(is_stored: bool) -> EventReply {
-    EventReply {
+pub(super) fn accepted_result(is_stored: bool) -> EventSendResult {
+    EventSendResult {
         fault: None,
         detail: if is_stored { "" } else { SUPERSEDED }.to_owned(),
     }
 }
 
 /// Returns the failure for a missing index.
-pub(super) fn no_index(key: &UpsertKey) -> Failed {
-    Failed {
-        fault: Fault::Code(NO_INDEX.to_owned()),
+pub(super) fn missing_index_error(key: &UpsertKey) -> SendError {
+    SendError {
+        fault: SendFault::Code(NO_INDEX.to_owned()),
         detail: format!(
             "nothing was written, because there is no unique index on exactly ({})",
             key.columns.join(", ")
@@ -81,55 +87,55 @@ pub(super) fn no_index(key: &UpsertKey) -> Failed {
     }
 }
 
-struct Upserts {
-    table: Arc<dyn Link>,
+struct UpsertClient {
+    table: Arc<dyn DestinationClient>,
     /// The columns of the key.
-    key: Columns,
+    key: ColumnMapping,
 }
 
 /// The value of one column of a key: its text, and whether it is a string. In BSON and `jsonb`, `1` and `"1"` differ.
 type KeyValue = (String, bool);
 
 #[async_trait]
-impl Link for Upserts {
-    fn batch(&self) -> Batch {
-        self.table.batch()
+impl DestinationClient for UpsertClient {
+    fn batch_limits(&self) -> BatchLimits {
+        self.table.batch_limits()
     }
 
-    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
+    async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
         match batch {
-            [event] if event.is_test() => self.test(event).await,
-            _ => self.write(batch).await,
+            [event] if event.is_test() => self.send_test_event(event).await,
+            _ => self.write_latest_per_key(batch).await,
         }
     }
 
-    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
-        self.table.show(batch)
+    fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
+        self.table.preview_request(batch)
     }
 
-    async fn probe(&self) -> Reply {
+    async fn probe(&self) -> SendResult {
         self.table.probe().await
     }
 }
 
-impl Upserts {
+impl UpsertClient {
     /// Checks the table. A missing key is only mentioned, because the default test event has no key.
-    async fn test(&self, event: &Dispatch<'_>) -> Reply {
-        let mut reply = self.table.send(std::slice::from_ref(event)).await.of(0);
+    async fn send_test_event(&self, event: &OutgoingEvent<'_>) -> SendResult {
+        let mut reply = self.table.send(std::slice::from_ref(event)).await.for_event(0);
         if reply.fault.is_none() {
-            let detail = match self.key_of(event) {
+            let detail = match self.event_key(event) {
                 Ok(_) => TEST_NOT_STORED.to_owned(),
-                Err(why) => format!("{TEST_NOT_STORED}; a real event would be a dead letter if {why}"),
+                Err(reason) => format!("{TEST_NOT_STORED}; a real event would be a dead letter if {reason}"),
             };
-            reply.observed.detail = detail_of(&detail);
+            reply.observed.detail = format_detail(&detail);
         }
         reply
     }
 
-    async fn write(&self, batch: &[Dispatch<'_>]) -> Reply {
-        let keys: Vec<_> = batch.iter().map(|event| self.key_of(event)).collect();
+    async fn write_latest_per_key(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
+        let keys: Vec<_> = batch.iter().map(|event| self.event_key(event)).collect();
         // Order: write the keys in sorted order, so that concurrent batches lock rows in the same order.
-        let mut latest: BTreeMap<&[KeyValue], &Dispatch<'_>> = BTreeMap::new();
+        let mut latest: BTreeMap<&[KeyValue], &OutgoingEvent<'_>> = BTreeMap::new();
         for (event, key) in batch.iter().zip(&keys) {
             match key {
                 Ok(key) => {
@@ -139,15 +145,15 @@ impl Upserts {
                     }
                 }
                 // Later events may have to wait behind this dead letter, so fail the batch. The node then splits it.
-                Err(why) if shares_ordering_key(event, batch) => {
-                    return Reply::failed(Fault::Code(NO_KEY.to_owned()), why);
+                Err(reason) if shares_ordering_key(event, batch) => {
+                    return SendResult::from_fault(SendFault::Code(NO_KEY.to_owned()), reason);
                 }
                 Err(_) => {}
             }
         }
-        let rows: Vec<Dispatch<'_>> = latest.values().map(|event| Dispatch::clone(event)).collect();
+        let rows: Vec<OutgoingEvent<'_>> = latest.values().map(|event| OutgoingEvent::clone(event)).collect();
         let reply = match rows.is_empty() {
-            true => Reply::default(),
+            true => SendResult::default(),
             false => self.table.send(&rows).await,
         };
         if reply.fault.is_some() && reply.events.is_empty() {
@@ -161,30 +167,33 @@ impl Upserts {
                 let is_written = rows.get(index).is_some_and(|row| row.event_id == event.event_id);
                 match (is_written, result.fault.is_some()) {
                     (true, _) => result,
-                    (false, false) => accepted(false),
-                    (false, true) => failed(LATER_FAILED, "a later event with the same key failed"),
+                    (false, false) => accepted_result(false),
+                    (false, true) => failed_result(LATER_FAILED, "a later event with the same key failed"),
                 }
             }
-            Err(why) => failed(NO_KEY, why),
+            Err(reason) => failed_result(NO_KEY, reason),
         });
         let events = events.collect();
-        Reply { events, ..reply }
+        SendResult { events, ..reply }
     }
 
     /// Returns an event's key, or the reason why it has none.
-    fn key_of(&self, event: &Dispatch<'_>) -> Result<Vec<KeyValue>, String> {
-        let columns = self.key.iter().zip(columns::fields(&self.key, event));
+    fn event_key(&self, event: &OutgoingEvent<'_>) -> Result<Vec<KeyValue>, String> {
+        let columns = self
+            .key
+            .iter()
+            .zip(columns::find_payload_fields(&self.key, event));
         let values = columns.map(|((name, part), found)| {
             let value = match found {
-                Some(Found::Json(_)) => {
+                Some(PayloadValue::Json(_)) => {
                     return Err(format!(
                         "the key `{name}` is an object, an array or invalid Unicode"
                     ));
                 }
-                Some(found) => Some((found.text().to_owned(), matches!(found, Found::Text(_)))),
+                Some(found) => Some((found.as_text().to_owned(), matches!(found, PayloadValue::Text(_)))),
                 None if part.path().is_some() => None,
                 None => {
-                    let text = columns::value(part, event, |at| at.to_string());
+                    let text = columns::event_part_text(part, event, |at| at.to_string());
                     text.ok().flatten().map(|text| (text, true))
                 }
             };
@@ -194,15 +203,15 @@ impl Upserts {
     }
 }
 
-fn shares_ordering_key(event: &Dispatch<'_>, batch: &[Dispatch<'_>]) -> bool {
+fn shares_ordering_key(event: &OutgoingEvent<'_>, batch: &[OutgoingEvent<'_>]) -> bool {
     let key = &event.details.ordering_key;
     let mut sharing = batch.iter().filter(|other| other.details.ordering_key == *key);
     !key.is_empty() && sharing.nth(1).is_some()
 }
 
-fn failed(code: &str, detail: &str) -> EventReply {
-    EventReply {
-        fault: Some(Fault::EventCode(code.to_owned())),
+fn failed_result(code: &str, detail: &str) -> EventSendResult {
+    EventSendResult {
+        fault: Some(SendFault::EventCode(code.to_owned())),
         detail: detail.to_owned(),
     }
 }

@@ -21,12 +21,15 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 use super::confinement::OUT_OF_MEMORY;
 use super::limits::{RELAY_CALLS_MAX, REPLY_BYTES_MAX, SILENCE_MAX, START_TIMEOUT};
-use super::messages::{Event, Events, Failure, FromChild, Open, Order, Report, ToChild, frame};
+use super::messages::{
+    DriverCommand, MessageFromChild, MessageToChild, OpenSession, WireBatch, WireEvent, WireFailure,
+    WireSendResult, encode_frame,
+};
 use super::placement::DestinationKey;
-use crate::adapter::{Dispatch, Reply};
-use crate::net::relay::calls::{Call, Gateway as _, loopback_failed};
-use crate::net::relay::{Relay, SOCKS_CONNECTIONS_MAX};
-use crate::net::stream::Streams;
+use crate::adapter::{OutgoingEvent, SendResult};
+use crate::net::relay::calls::{RelayRequest, RelayService as _, loopback_error};
+use crate::net::relay::{DriverRelay, SOCKS_CONNECTIONS_MAX};
+use crate::net::stream::StreamConnector;
 
 /// The first command-line argument that makes the binary run as a driver process instead of a node.
 pub const WORKER_ARGUMENT: &str = "run-drivers";
@@ -38,7 +41,7 @@ const INVALID_MESSAGE: &str = "it sent an invalid message";
 
 /// Why a child no longer runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Exit {
+pub(super) enum ExitReason {
     /// The child crashed, hung or exceeded a limit. A destination's server can cause this.
     Crashed(String),
     /// The child failed before it read the first message.
@@ -48,40 +51,40 @@ pub(super) enum Exit {
 }
 
 /// A driver process, which is killed when this is dropped.
-pub(super) struct Child {
-    shared: Arc<Shared>,
+pub(super) struct DriverProcess {
+    shared: Arc<ProcessShared>,
     _kill_on_drop: DropGuard,
 }
 
-struct Shared {
+struct ProcessShared {
     outbox: mpsc::UnboundedSender<(Vec<u8>, Option<OwnedSemaphorePermit>)>,
     /// Sending a reason on this channel makes the node kill the child.
     kill: mpsc::Sender<String>,
-    exit: watch::Sender<Option<Exit>>,
-    state: Mutex<State>,
+    exit: watch::Sender<Option<ExitReason>>,
+    state: Mutex<ProcessState>,
 }
 
 #[derive(Default)]
-struct State {
+struct ProcessState {
     last_id: u64,
-    sessions: HashMap<u64, (DestinationKey, Arc<Relay>)>,
+    sessions: HashMap<u64, (DestinationKey, Arc<DriverRelay>)>,
     calls: HashMap<u64, oneshot::Sender<Bytes>>,
 }
 
 /// A destination that is open in a child process. Dropping the session closes the destination's connections.
-pub(super) struct Session {
-    child: Arc<Child>,
+pub(super) struct DriverSession {
+    child: Arc<DriverProcess>,
     id: u64,
-    relay: Arc<Relay>,
+    relay: Arc<DriverRelay>,
 }
 
-impl Child {
+impl DriverProcess {
     /// Starts a child process. When the child exits, `on_exit` is called with the destinations that were open in it.
     /// `on_exit` runs before the pending requests of those destinations fail.
     pub(super) fn start(
         program: &Path,
         memory_bytes_max: u64,
-        on_exit: impl FnOnce(&Exit, Vec<DestinationKey>) + Send + 'static,
+        on_exit: impl FnOnce(&ExitReason, Vec<DestinationKey>) + Send + 'static,
     ) -> io::Result<Arc<Self>> {
         let process = Command::new(program)
             .arg0("pushrail")
@@ -97,7 +100,7 @@ impl Child {
             .spawn()?;
         let (outbox, frames) = mpsc::unbounded_channel();
         let (kill, kill_reason) = mpsc::channel(1);
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ProcessShared {
             outbox,
             kill,
             exit: watch::Sender::new(None),
@@ -106,7 +109,7 @@ impl Child {
         let (dropped, supervised) = (CancellationToken::new(), Arc::clone(&shared));
         tokio::spawn(dropped.clone().run_until_cancelled_owned(async move {
             let exit = supervise(&supervised, process, frames, kill_reason).await;
-            let sessions = std::mem::take(&mut supervised.state().sessions);
+            let sessions = std::mem::take(&mut supervised.lock_state().sessions);
             on_exit(&exit, sessions.into_values().map(|(key, _)| key).collect());
             supervised.exit.send_replace(Some(exit));
         }));
@@ -121,22 +124,27 @@ impl Child {
     }
 
     /// Opens a destination in this child.
-    pub(super) fn open(self: Arc<Self>, key: &DestinationKey, open: Open, streams: Streams) -> Session {
+    pub(super) fn open_session(
+        self: Arc<Self>,
+        key: &DestinationKey,
+        open: OpenSession,
+        streams: StreamConnector,
+    ) -> DriverSession {
         let kill = self.shared.kill.clone();
-        let relay = Arc::new(Relay::new(streams, &key.tenant, move || {
+        let relay = Arc::new(DriverRelay::new(streams, &key.tenant, move || {
             let reason =
                 format!("it opened more than {SOCKS_CONNECTIONS_MAX} connections for one destination");
             // If the channel is full, the child is already being killed for an earlier reason.
             drop(kill.try_send(reason));
         }));
         let id = {
-            let mut state = self.shared.state();
+            let mut state = self.shared.lock_state();
             let id = state.next_id();
             state.sessions.insert(id, (key.clone(), Arc::clone(&relay)));
             id
         };
-        self.shared.order(id, 0, Order::Open(open));
-        Session {
+        self.shared.send_command(id, 0, DriverCommand::Open(open));
+        DriverSession {
             child: self,
             id,
             relay,
@@ -144,50 +152,52 @@ impl Child {
     }
 }
 
-impl Session {
-    pub(super) fn is_in(&self, child: &Arc<Child>) -> bool {
+impl DriverSession {
+    pub(super) fn belongs_to(&self, child: &Arc<DriverProcess>) -> bool {
         Arc::ptr_eq(&self.child, child)
     }
 
     /// Sends a batch, and waits for the reply or for the child's exit.
-    pub(super) async fn send(&self, batch: &[Dispatch<'_>]) -> Result<Reply, Exit> {
+    pub(super) async fn send(&self, batch: &[OutgoingEvent<'_>]) -> Result<SendResult, ExitReason> {
         let shared = &self.child.shared;
-        let began = std::time::Instant::now();
+        let started_at = std::time::Instant::now();
         let (sender, report) = oneshot::channel();
         let call = {
-            let mut state = shared.state();
+            let mut state = shared.lock_state();
             let call = state.next_id();
             state.calls.insert(call, sender);
             call
         };
-        let events = batch.iter().map(Event::of).collect();
-        shared.order(self.id, call, Order::Send(Events { events }));
+        let events = batch.iter().map(WireEvent::from_outgoing_event).collect();
+        shared.send_command(self.id, call, DriverCommand::Send(WireBatch { events }));
         let mut exit = shared.exit.subscribe();
         let report = tokio::select! {
             biased;
             Ok(report) = report => report,
-            Ok(exit) = exit.wait_for(Option::is_some) => return Err(exit.clone().unwrap_or(Exit::Terminated)),
+            Ok(exit) = exit.wait_for(Option::is_some) => return Err(exit.clone().unwrap_or(ExitReason::Terminated)),
         };
-        let Some(mut reply) = Report::read(report, batch.len()) else {
+        let Some(mut reply) = WireSendResult::decode_result(report, batch.len()) else {
             drop(shared.kill.try_send(INVALID_MESSAGE.to_owned()));
-            return Err(Exit::Crashed(INVALID_MESSAGE.to_owned()));
+            return Err(ExitReason::Crashed(INVALID_MESSAGE.to_owned()));
         };
-        self.relay.explain(&mut reply);
-        reply.took = Span::from_duration(began.elapsed());
+        self.relay.add_connection_details(&mut reply);
+        reply.duration = Span::from_duration(started_at.elapsed());
         Ok(reply)
     }
 }
 
-impl Drop for Session {
+impl Drop for DriverSession {
     fn drop(&mut self) {
-        self.child.shared.state().sessions.remove(&self.id);
-        self.child.shared.order(self.id, 0, Order::Close(true));
+        self.child.shared.lock_state().sessions.remove(&self.id);
+        self.child
+            .shared
+            .send_command(self.id, 0, DriverCommand::Close(true));
     }
 }
 
-impl Shared {
-    fn order(&self, session: u64, call: u64, order: Order) {
-        let message = ToChild {
+impl ProcessShared {
+    fn send_command(&self, session: u64, call: u64, order: DriverCommand) {
+        let message = MessageToChild {
             session,
             call,
             order: Some(order),
@@ -195,30 +205,36 @@ impl Shared {
         };
         // Sending fails only after the child has exited. Ignore that error, because the caller learns of the exit
         // separately.
-        drop(self.outbox.send((frame(&message), None)));
+        drop(self.outbox.send((encode_frame(&message), None)));
     }
 
-    async fn call_relay(self: Arc<Self>, session: u64, call: u64, request: Call, slot: OwnedSemaphorePermit) {
+    async fn call_relay(
+        self: Arc<Self>,
+        session: u64,
+        call: u64,
+        request: RelayRequest,
+        slot: OwnedSemaphorePermit,
+    ) {
         let relay = self
-            .state()
+            .lock_state()
             .sessions
             .get(&session)
             .map(|(_, relay)| Arc::clone(relay));
         let result = match relay {
             Some(relay) => relay.call(request).await,
-            None => Err(loopback_failed(
+            None => Err(loopback_error(
                 "the node has closed the driver's session for this destination",
             )),
         };
-        let mut message = ToChild {
+        let mut message = MessageToChild {
             session,
             call,
-            ..ToChild::default()
+            ..MessageToChild::default()
         };
         match result {
             Ok(response) => message.relay_response = Some(response),
             Err(failed) => {
-                message.order = Some(Order::RelayFailed(Failure::of(
+                message.order = Some(DriverCommand::RelayFailed(WireFailure::new(
                     Some(&failed.fault),
                     &failed.detail,
                 )));
@@ -226,15 +242,15 @@ impl Shared {
         }
         // Hold the semaphore permit until the response is written to the child, so that the outbox cannot grow without
         // limit.
-        drop(self.outbox.send((frame(&message), Some(slot))));
+        drop(self.outbox.send((encode_frame(&message), Some(slot))));
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, ProcessState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl ProcessState {
     fn next_id(&mut self) -> u64 {
         self.last_id += 1;
         self.last_id
@@ -243,35 +259,35 @@ impl State {
 
 /// Exchanges messages with the child until it exits or must be killed.
 async fn supervise(
-    shared: &Arc<Shared>,
+    shared: &Arc<ProcessShared>,
     mut process: tokio::process::Child,
     frames: mpsc::UnboundedReceiver<(Vec<u8>, Option<OwnedSemaphorePermit>)>,
     mut kill_reason: mpsc::Receiver<String>,
-) -> Exit {
+) -> ExitReason {
     let stdin = process.stdin.take().expect("it is piped");
     let stdout = BufReader::new(process.stdout.take().expect("it is piped"));
-    let stderr = tokio::spawn(tail(process.stderr.take().expect("it is piped")));
+    let stderr = tokio::spawn(read_stderr_tail(process.stderr.take().expect("it is piped")));
     let mut has_started = false;
     let violation = tokio::select! {
-        violation = read(shared, stdout, &mut has_started) => violation,
+        violation = handle_child_messages(shared, stdout, &mut has_started) => violation,
         reason = kill_reason.recv() => reason,
-        () = write(stdin, frames) => None,
+        () = write_frames(stdin, frames) => None,
     };
     let reason = match violation {
         Some(reason) => reason,
         None => match timeout(EXIT_TIMEOUT, process.wait()).await {
-            Ok(Ok(status)) if is_termination(status) => return Exit::Terminated,
-            Ok(Ok(status)) => describe(status, &stderr.await.unwrap_or_default(), has_started),
+            Ok(Ok(status)) if is_termination(status) => return ExitReason::Terminated,
+            Ok(Ok(status)) => describe_exit(status, &stderr.await.unwrap_or_default(), has_started),
             Ok(Err(_)) | Err(_) => "it closed its pipe to the node".to_owned(),
         },
     };
     match has_started {
-        true => Exit::Crashed(reason),
-        false => Exit::NotStarted(reason),
+        true => ExitReason::Crashed(reason),
+        false => ExitReason::NotStarted(reason),
     }
 }
 
-async fn write(
+async fn write_frames(
     mut stdin: ChildStdin,
     mut frames: mpsc::UnboundedReceiver<(Vec<u8>, Option<OwnedSemaphorePermit>)>,
 ) {
@@ -285,23 +301,23 @@ async fn write(
 }
 
 /// Handles the child's messages. Returns `None` when the pipe closes, or the reason to kill the child.
-async fn read(
-    shared: &Arc<Shared>,
+async fn handle_child_messages(
+    shared: &Arc<ProcessShared>,
     mut stdout: BufReader<ChildStdout>,
     has_started: &mut bool,
 ) -> Option<String> {
     let relay_slots = Arc::new(Semaphore::new(RELAY_CALLS_MAX));
     loop {
-        let within = if *has_started { SILENCE_MAX } else { START_TIMEOUT };
-        let message = match timeout(within, read_message(&mut stdout)).await {
+        let time_limit = if *has_started { SILENCE_MAX } else { START_TIMEOUT };
+        let message = match timeout(time_limit, read_message(&mut stdout)).await {
             Ok(Ok(Some(message))) => message,
             Ok(Ok(None)) => return Some(INVALID_MESSAGE.to_owned()),
             Ok(Err(_)) => return None,
-            Err(_) => return Some(format!("it did not respond for {within:?}")),
+            Err(_) => return Some(format!("it did not respond for {time_limit:?}")),
         };
         *has_started = true;
         if let Some(report) = message.report
-            && let Some(caller) = shared.state().calls.remove(&message.call)
+            && let Some(caller) = shared.lock_state().calls.remove(&message.call)
         {
             // Sending fails if the caller has abandoned the attempt, which is harmless.
             drop(caller.send(report));
@@ -317,17 +333,17 @@ async fn read(
     }
 }
 
-async fn read_message(stdout: &mut BufReader<ChildStdout>) -> io::Result<Option<FromChild>> {
+async fn read_message(stdout: &mut BufReader<ChildStdout>) -> io::Result<Option<MessageFromChild>> {
     let length = stdout.read_u32().await? as usize;
     if length > REPLY_BYTES_MAX {
         return Ok(None);
     }
     let mut bytes = vec![0; length];
     stdout.read_exact(&mut bytes).await?;
-    Ok(FromChild::decode(Bytes::from(bytes)).ok())
+    Ok(MessageFromChild::decode(Bytes::from(bytes)).ok())
 }
 
-async fn tail(mut stderr: ChildStderr) -> String {
+async fn read_stderr_tail(mut stderr: ChildStderr) -> String {
     let (mut tail, mut chunk) = (Vec::new(), [0; STDERR_BYTES_MAX]);
     while let Ok(length @ 1..) = stderr.read(&mut chunk).await {
         tail.extend(&chunk[..length]);
@@ -344,7 +360,7 @@ fn is_termination(status: ExitStatus) -> bool {
 
 /// Describes why a child exited. Its standard error is quoted only if it failed to start, because later output may
 /// contain other tenants' data.
-fn describe(status: ExitStatus, stderr: &str, has_started: bool) -> String {
+fn describe_exit(status: ExitStatus, stderr: &str, has_started: bool) -> String {
     if !has_started {
         format!("{status}: {}", stderr.trim())
     } else if stderr.contains("stack overflow") {

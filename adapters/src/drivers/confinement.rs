@@ -75,7 +75,7 @@ const ALLOWED: &[libc::c_long] = &[
 
 /// Permanently confines all threads of this process. From then on, the process exits if it uses more than
 /// `memory_bytes_max`.
-pub(super) fn confine(memory_bytes_max: u64) -> Result<(), Box<dyn Error>> {
+pub(super) fn confine_process(memory_bytes_max: u64) -> Result<(), Box<dyn Error>> {
     // Ask the kernel to kill this child rather than the node when memory runs out. Ignore a failure, because some
     // containers do not allow this setting.
     drop(fs::write("/proc/self/oom_score_adj", "1000"));
@@ -93,7 +93,7 @@ pub(super) fn confine(memory_bytes_max: u64) -> Result<(), Box<dyn Error>> {
         };
         setrlimit(resource, both)?;
     }
-    seccompiler::apply_filter_all_threads(&allow_list()?)?;
+    seccompiler::apply_filter_all_threads(&build_seccomp_filter()?)?;
     if fs::metadata("/").is_ok() {
         return Err("the seccomp filter was installed but has no effect".into());
     }
@@ -116,7 +116,7 @@ fn resident_bytes(status: &File) -> Option<u64> {
     Some(kib.parse::<u64>().ok()? * 1024)
 }
 
-fn allow_list() -> Result<BpfProgram, seccompiler::BackendError> {
+fn build_seccomp_filter() -> Result<BpfProgram, seccompiler::BackendError> {
     let bits = |value: i32| u64::from(value.cast_unsigned());
     let argument = |index, operator: SeccompCmpOp, value| {
         SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, bits(value))
@@ -154,9 +154,9 @@ fn allow_list() -> Result<BpfProgram, seccompiler::BackendError> {
     }
     // Reject all other system calls with `ENOSYS`. This includes `clone3`, whose arguments a seccomp filter cannot
     // read. The error makes the C library fall back to `clone`.
-    let refuse = SeccompAction::Errno(libc::ENOSYS.cast_unsigned());
+    let deny = SeccompAction::Errno(libc::ENOSYS.cast_unsigned());
     let architecture = std::env::consts::ARCH.try_into()?;
-    SeccompFilter::new(rules, refuse, SeccompAction::Allow, architecture)?.try_into()
+    SeccompFilter::new(rules, deny, SeccompAction::Allow, architecture)?.try_into()
 }
 
 #[cfg(test)]
@@ -168,17 +168,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_filter_allows_threads_and_tcp_connections_and_nothing_else() {
+    fn seccomp_allows_only_threads_and_tcp() {
         let server = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = server.local_addr().unwrap();
-        let (filter, open_files) = (allow_list().unwrap(), getrlimit(Resource::Nofile));
+        let (filter, open_files) = (build_seccomp_filter().unwrap(), getrlimit(Resource::Nofile));
 
         // The filter applies to this thread and the threads that it starts.
         let confined = std::thread::spawn(move || {
             seccompiler::apply_filter(&filter).unwrap();
             let connected = std::thread::spawn(move || std::net::TcpStream::connect(address).map(drop));
             assert_eq!(getrlimit(Resource::Nofile), open_files);
-            let refused = [
+            let rejected = [
                 setrlimit(Resource::Nofile, open_files).map_err(std::io::Error::from),
                 File::open("/proc/self/environ").map(drop),
                 UdpSocket::bind("127.0.0.1:0").map(drop),
@@ -187,12 +187,12 @@ mod tests {
                 TcpListener::bind("127.0.0.1:0").map(drop),
                 Command::new("/bin/true").status().map(drop),
             ];
-            (connected.join().unwrap(), refused)
+            (connected.join().unwrap(), rejected)
         });
 
-        let (connected, refused) = confined.join().unwrap();
+        let (connected, rejected) = confined.join().unwrap();
         connected.unwrap();
-        for result in refused {
+        for result in rejected {
             assert_eq!(result.unwrap_err().raw_os_error(), Some(libc::ENOSYS));
         }
     }

@@ -46,12 +46,12 @@ pub(super) const SPARES_MAX: usize = 6;
 ///
 /// Both groups can hang until their attempts time out. The limit leaves the other spare processes for destinations that
 /// were healthy.
-pub(super) const DOUBTFUL_SPARES_MAX: usize = 2;
+pub(super) const SPARES_PER_GROUP_MAX: usize = 2;
 /// How long a spare driver process accepts requests for its one destination. It then exits, so that another destination
 /// can get a spare process.
-pub(super) const SPARE_TURN: Duration = Duration::from_secs(1);
+pub(super) const SPARE_TIME_SLICE: Duration = Duration::from_secs(1);
 /// How long a request that needs a driver process of its own waits for one before the request is requeued.
 pub(super) const SPARE_WAIT: Duration = Duration::from_secs(1);
 /// How long after a destination's last request the node still remembers that the destination caused a driver crash or
 /// is suspected of one. This is longer than any retry window.
-pub(super) const STANDING_KEPT: Duration = Duration::from_secs(8 * 24 * 3600);
+pub(super) const QUARANTINE_TTL: Duration = Duration::from_secs(8 * 24 * 3600);

@@ -15,29 +15,29 @@ use pushrail_model::outcome::Observed;
 use pushrail_model::time::Timestamp;
 use pushrail_model::trace::TraceContext;
 
-use crate::adapter::{Dispatch, EventReply, Fault, Reply, detail_of};
-use crate::net::Failed;
-use crate::net::relay::calls::{Call, Response};
+use crate::adapter::{EventSendResult, OutgoingEvent, SendFault, SendResult, format_detail};
+use crate::net::SendError;
+use crate::net::relay::calls::{RelayRequest, RelayResponse};
 
 /// The longest error code that is kept.
 const CODE_CHARACTERS_MAX: usize = 64;
 /// The faults that a driver can report, apart from a server's error code. A report encodes a fault as its index in this
 /// list.
-const FAULTS: [Fault; 10] = [
-    Fault::Unsendable,
-    Fault::AddressRefused,
-    Fault::Dns,
-    Fault::Connect,
-    Fault::ConnectTimeout,
-    Fault::Tls,
-    Fault::Timeout,
-    Fault::Broken,
-    Fault::Unopened,
-    Fault::Panicked,
+const FAULTS: [SendFault; 10] = [
+    SendFault::Unsendable,
+    SendFault::AddressRefused,
+    SendFault::Dns,
+    SendFault::Connect,
+    SendFault::ConnectTimeout,
+    SendFault::Tls,
+    SendFault::Timeout,
+    SendFault::Broken,
+    SendFault::Unopened,
+    SendFault::Panicked,
 ];
 
 /// Encodes a message with its length.
-pub(super) fn frame(message: &impl Message) -> Vec<u8> {
+pub(super) fn encode_frame(message: &impl Message) -> Vec<u8> {
     let length = message.encoded_len();
     let mut frame = Vec::with_capacity(4 + length);
     frame.extend(
@@ -53,49 +53,49 @@ pub(super) fn frame(message: &impl Message) -> Vec<u8> {
 
 /// A message from the node.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct ToChild {
+pub(super) struct MessageToChild {
     /// The session of the destination that the message concerns.
     #[prost(uint64, tag = "1")]
     pub(super) session: u64,
     /// Matches a response with its request.
     #[prost(uint64, tag = "2")]
     pub(super) call: u64,
-    #[prost(oneof = "Order", tags = "3, 4, 5, 6")]
-    pub(super) order: Option<Order>,
-    #[prost(oneof = "Response", tags = "10, 11")]
-    pub(super) relay_response: Option<Response>,
+    #[prost(oneof = "DriverCommand", tags = "3, 4, 5, 6")]
+    pub(super) order: Option<DriverCommand>,
+    #[prost(oneof = "RelayResponse", tags = "10, 11")]
+    pub(super) relay_response: Option<RelayResponse>,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub(super) enum Order {
+pub(super) enum DriverCommand {
     #[prost(message, tag = "3")]
-    Open(Open),
+    Open(OpenSession),
     #[prost(message, tag = "4")]
-    Send(Events),
+    Send(WireBatch),
     #[prost(bool, tag = "5")]
     Close(bool),
     #[prost(message, tag = "6")]
-    RelayFailed(Failure),
+    RelayFailed(WireFailure),
 }
 
 /// A message from the driver process to the node. An empty message is a heartbeat.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct FromChild {
+pub(super) struct MessageFromChild {
     #[prost(uint64, tag = "1")]
     pub(super) session: u64,
     #[prost(uint64, tag = "2")]
     pub(super) call: u64,
-    /// An encoded [`Report`].
+    /// An encoded [`WireSendResult`].
     #[prost(bytes = "bytes", optional, tag = "3")]
     pub(super) report: Option<Bytes>,
-    #[prost(oneof = "Call", tags = "10, 11, 12")]
-    pub(super) relay_call: Option<Call>,
+    #[prost(oneof = "RelayRequest", tags = "10, 11, 12")]
+    pub(super) relay_call: Option<RelayRequest>,
 }
 
 /// Everything that the child knows about a destination.
 #[derive(Clone, PartialEq, Message)]
 #[prost(skip_debug)]
-pub(super) struct Open {
+pub(super) struct OpenSession {
     #[prost(string, tag = "1")]
     pub(super) kind: String,
     #[prost(bytes = "bytes", tag = "2")]
@@ -111,7 +111,7 @@ pub(super) struct Open {
     pub(super) total_timeout_micros: u64,
 }
 
-impl std::fmt::Debug for Open {
+impl std::fmt::Debug for OpenSession {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_tuple("Open").field(&self.kind).finish()
     }
@@ -119,14 +119,14 @@ impl std::fmt::Debug for Open {
 
 /// A batch of events to send. An empty batch tells the driver to probe the destination instead.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Events {
+pub(super) struct WireBatch {
     #[prost(message, repeated, tag = "1")]
-    pub(super) events: Vec<Event>,
+    pub(super) events: Vec<WireEvent>,
 }
 
-/// The protobuf form of a [`Dispatch`]: one event to send.
+/// The protobuf form of a [`OutgoingEvent`]: one event to send.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Event {
+pub(super) struct WireEvent {
     #[prost(string, tag = "1")]
     id: String,
     #[prost(string, tag = "2")]
@@ -156,12 +156,12 @@ pub(super) struct Event {
     #[prost(uint64, tag = "14")]
     now: u64,
     #[prost(message, optional, tag = "15")]
-    trace: Option<Trace>,
+    trace: Option<WireTraceContext>,
 }
 
 /// The protobuf form of a [`TraceContext`].
 #[derive(Clone, PartialEq, Message)]
-struct Trace {
+struct WireTraceContext {
     #[prost(bytes = "vec", tag = "1")]
     trace_id: Vec<u8>,
     #[prost(fixed64, tag = "2")]
@@ -172,8 +172,8 @@ struct Trace {
     state: String,
 }
 
-impl Trace {
-    fn of(trace: &TraceContext) -> Self {
+impl WireTraceContext {
+    fn from_context(trace: &TraceContext) -> Self {
         Self {
             trace_id: trace.trace_id.to_be_bytes().to_vec(),
             span_id: trace.span_id,
@@ -192,8 +192,8 @@ impl Trace {
     }
 }
 
-impl Event {
-    pub(super) fn of(dispatch: &Dispatch<'_>) -> Self {
+impl WireEvent {
+    pub(super) fn from_outgoing_event(dispatch: &OutgoingEvent<'_>) -> Self {
         let EventDetails {
             attributes,
             ordering_key,
@@ -217,7 +217,7 @@ impl Event {
             expires_at: expires_at.map(|at| at.0),
             created: dispatch.created.0,
             now: dispatch.now.0,
-            trace: trace.as_deref().map(Trace::of),
+            trace: trace.as_deref().map(WireTraceContext::from_context),
         }
     }
 
@@ -228,12 +228,12 @@ impl Event {
             time: self.time.map(Timestamp),
             deliver_at: self.deliver_at.map(Timestamp),
             expires_at: self.expires_at.map(Timestamp),
-            trace: self.trace.take().and_then(Trace::into_context),
+            trace: self.trace.take().and_then(WireTraceContext::into_context),
         }
     }
 
-    pub(super) fn dispatch<'a>(&'a self, details: &'a EventDetails) -> Dispatch<'a> {
-        Dispatch {
+    pub(super) fn to_outgoing_event<'a>(&'a self, details: &'a EventDetails) -> OutgoingEvent<'a> {
+        OutgoingEvent {
             event_id: self.id.clone(),
             delivery: self.delivery.parse().expect("the node sends valid delivery ids"),
             number: AttemptNumber(self.number),
@@ -250,29 +250,29 @@ impl Event {
     }
 }
 
-/// The protobuf form of a [`Reply`]: the result of a request.
+/// The protobuf form of a [`SendResult`]: the result of a request.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Report {
+pub(super) struct WireSendResult {
     #[prost(message, required, tag = "1")]
-    failure: Failure,
+    failure: WireFailure,
     #[prost(bytes = "bytes", tag = "2")]
     excerpt: Bytes,
     #[prost(bool, tag = "3")]
     excerpt_cut: bool,
     #[prost(string, tag = "4")]
     remote: String,
-    /// One length-delimited [`Failure`] for each event. The node stops decoding once it has one for each event in the
+    /// One length-delimited [`WireFailure`] for each event. The node stops decoding once it has one for each event in the
     /// batch.
     #[prost(bytes = "bytes", tag = "5")]
     events: Bytes,
 }
 
-impl Report {
-    pub(super) fn of(reply: Reply) -> Self {
+impl WireSendResult {
+    pub(super) fn from_result(reply: SendResult) -> Self {
         let events = reply.events.iter();
-        let events = events.map(|event| Failure::of(event.fault.as_ref(), &event.detail));
+        let events = events.map(|event| WireFailure::new(event.fault.as_ref(), &event.detail));
         Self {
-            failure: Failure::of(reply.fault.as_ref(), &reply.observed.detail),
+            failure: WireFailure::new(reply.fault.as_ref(), &reply.observed.detail),
             excerpt: reply.observed.excerpt,
             excerpt_cut: reply.observed.excerpt_cut,
             remote: reply.observed.remote,
@@ -282,44 +282,44 @@ impl Report {
         }
     }
 
-    /// Decodes a report into the `Reply` for a batch of `batch_size` events. Returns `None` if the report is malformed.
-    pub(super) fn read(encoded: Bytes, batch_size: usize) -> Option<Reply> {
+    /// Decodes a report into the `SendResult` for a batch of `batch_size` events. Returns `None` if the report is malformed.
+    pub(super) fn decode_result(encoded: Bytes, batch_size: usize) -> Option<SendResult> {
         let mut report = Self::decode(encoded).ok()?;
         let mut events = Vec::new();
         for _ in 0..if report.events.is_empty() { 0 } else { batch_size } {
-            let event = Failure::decode_length_delimited(&mut report.events).ok()?;
-            events.push(EventReply {
+            let event = WireFailure::decode_length_delimited(&mut report.events).ok()?;
+            events.push(EventSendResult {
                 fault: event.fault(),
-                detail: detail_of(&event.detail),
+                detail: format_detail(&event.detail),
             });
         }
         let kept = report.excerpt.len().min(EXCERPT_FAILED_BYTES_MAX);
-        Some(Reply {
+        Some(SendResult {
             observed: Observed {
-                detail: detail_of(&report.failure.detail),
+                detail: format_detail(&report.failure.detail),
                 excerpt: Bytes::copy_from_slice(&report.excerpt[..kept]),
                 excerpt_cut: report.excerpt_cut || kept < report.excerpt.len(),
-                remote: detail_of(&report.remote),
+                remote: format_detail(&report.remote),
                 ..Observed::default()
             },
             fault: report.failure.fault(),
             events,
-            ..Reply::default()
+            ..SendResult::default()
         })
     }
 }
 
-/// An optional [`Fault`] and its description.
+/// An optional [`SendFault`] and its description.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct Failure {
-    #[prost(oneof = "Reason", tags = "1, 2, 3")]
-    reason: Option<Reason>,
+pub(super) struct WireFailure {
+    #[prost(oneof = "WireFault", tags = "1, 2, 3")]
+    reason: Option<WireFault>,
     #[prost(string, tag = "4")]
     detail: String,
 }
 
 #[derive(Clone, PartialEq, prost::Oneof)]
-enum Reason {
+enum WireFault {
     #[prost(string, tag = "1")]
     Code(String),
     #[prost(string, tag = "2")]
@@ -329,44 +329,44 @@ enum Reason {
     Other(u64),
 }
 
-impl Failure {
-    pub(super) fn of(fault: Option<&Fault>, detail: &str) -> Self {
+impl WireFailure {
+    pub(super) fn new(fault: Option<&SendFault>, detail: &str) -> Self {
         let reason = fault.map(|fault| {
-            if let Fault::Code(code) = fault {
-                Reason::Code(short(code))
-            } else if let Fault::EventCode(code) = fault {
-                Reason::EventCode(short(code))
+            if let SendFault::Code(code) = fault {
+                WireFault::Code(truncate_code(code))
+            } else if let SendFault::EventCode(code) = fault {
+                WireFault::EventCode(truncate_code(code))
             } else {
                 let position = FAULTS.iter().position(|known| known == fault);
-                Reason::Other(position.unwrap_or(FAULTS.len()) as u64)
+                WireFault::Other(position.unwrap_or(FAULTS.len()) as u64)
             }
         });
         Self {
             reason,
-            detail: detail_of(detail),
+            detail: format_detail(detail),
         }
     }
 
-    pub(super) fn into_failed(self) -> Failed {
-        Failed {
-            fault: self.fault().unwrap_or(Fault::Broken),
+    pub(super) fn into_send_error(self) -> SendError {
+        SendError {
+            fault: self.fault().unwrap_or(SendFault::Broken),
             detail: self.detail,
         }
     }
 
-    fn fault(&self) -> Option<Fault> {
+    fn fault(&self) -> Option<SendFault> {
         Some(match self.reason.as_ref()? {
-            Reason::Code(code) => Fault::Code(short(code)),
-            Reason::EventCode(code) => Fault::EventCode(short(code)),
-            Reason::Other(position) => {
+            WireFault::Code(code) => SendFault::Code(truncate_code(code)),
+            WireFault::EventCode(code) => SendFault::EventCode(truncate_code(code)),
+            WireFault::Other(position) => {
                 let known = usize::try_from(*position).ok().and_then(|at| FAULTS.get(at));
-                known.cloned().unwrap_or(Fault::Broken)
+                known.cloned().unwrap_or(SendFault::Broken)
             }
         })
     }
 }
 
-fn short(code: &str) -> String {
+fn truncate_code(code: &str) -> String {
     code.chars().take(CODE_CHARACTERS_MAX).collect()
 }
 
@@ -374,49 +374,52 @@ fn short(code: &str) -> String {
 mod tests {
     use super::*;
 
-    fn carried(reply: &Reply, batch_size: usize) -> Option<Reply> {
-        Report::read(Report::of(reply.clone()).encode_to_vec().into(), batch_size)
+    fn round_trip(reply: &SendResult, batch_size: usize) -> Option<SendResult> {
+        WireSendResult::decode_result(
+            WireSendResult::from_result(reply.clone()).encode_to_vec().into(),
+            batch_size,
+        )
     }
 
     #[test]
-    fn a_reply_arrives_unchanged() {
-        let refused = EventReply {
-            fault: Some(Fault::EventCode("11000".to_owned())),
+    fn send_result_round_trips() {
+        let rejected = EventSendResult {
+            fault: Some(SendFault::EventCode("11000".to_owned())),
             detail: "duplicate".to_owned(),
         };
-        let by_event = Reply {
-            events: vec![EventReply::default(), refused],
-            ..Reply::default()
+        let by_event = SendResult {
+            events: vec![EventSendResult::default(), rejected],
+            ..SendResult::default()
         };
-        let failures = FAULTS.map(|fault| Reply::failed(fault, "why"));
+        let failures = FAULTS.map(|fault| SendResult::from_fault(fault, "why"));
 
-        for reply in failures.iter().chain([&by_event, &Reply::default()]) {
-            assert_eq!(carried(reply, 2).as_ref(), Some(reply));
+        for reply in failures.iter().chain([&by_event, &SendResult::default()]) {
+            assert_eq!(round_trip(reply, 2).as_ref(), Some(reply));
         }
         assert_eq!(
-            carried(&by_event, 3),
+            round_trip(&by_event, 3),
             None,
             "the third event must not count as delivered"
         );
     }
 
     #[test]
-    fn fuzz_any_report_gives_a_reply_within_limits() {
-        let mut reply = Reply::failed(Fault::Code("23505".to_owned()), "why");
-        reply.events = vec![EventReply::default(); 2];
+    fn fuzz_decodes_any_result_within_limits() {
+        let mut reply = SendResult::from_fault(SendFault::Code("23505".to_owned()), "why");
+        reply.events = vec![EventSendResult::default(); 2];
 
-        pushrail_fuzzer::Fuzzer::new([Report::of(reply).encode_to_vec()]).run(|report| {
-            if let Some(reply) = Report::read(Bytes::copy_from_slice(report), 2) {
-                assert!(matches!(reply.events.len(), 0 | 2) && reply.fault != Some(Fault::Interrupted));
+        pushrail_fuzzer::Fuzzer::new([WireSendResult::from_result(reply).encode_to_vec()]).run(|report| {
+            if let Some(reply) = WireSendResult::decode_result(Bytes::copy_from_slice(report), 2) {
+                assert!(matches!(reply.events.len(), 0 | 2) && reply.fault != Some(SendFault::Interrupted));
                 assert!(reply.observed.excerpt.len() <= EXCERPT_FAILED_BYTES_MAX);
             }
         });
     }
 
     #[test]
-    fn a_child_cannot_have_its_batch_requeued_for_ever() {
-        let reply = carried(&Reply::failed(Fault::Interrupted, ""), 1).unwrap();
+    fn child_cannot_requeue_batch_forever() {
+        let reply = round_trip(&SendResult::from_fault(SendFault::Interrupted, ""), 1).unwrap();
 
-        assert_eq!(reply.fault, Some(Fault::Broken));
+        assert_eq!(reply.fault, Some(SendFault::Broken));
     }
 }

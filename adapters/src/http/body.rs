@@ -14,16 +14,16 @@ use hyper::body::{Frame, SizeHint};
 
 /// A request body that yields all its bytes in one frame. It fails instead if the caller has already abandoned the
 /// request.
-pub(crate) struct Body {
+pub(crate) struct RequestBody {
     /// `None` if the request has no body, or if the body has already been returned.
     bytes: Option<Bytes>,
     exchange: Weak<()>,
 }
 
-impl Body {
+impl RequestBody {
     /// Creates a request body that is sent only while `exchange` is alive. The caller must keep `exchange` until the
     /// response has arrived or the request is abandoned.
-    pub(crate) fn of(exchange: &Arc<()>, bytes: Option<Bytes>) -> Self {
+    pub(crate) fn new(exchange: &Arc<()>, bytes: Option<Bytes>) -> Self {
         Self {
             bytes,
             exchange: Arc::downgrade(exchange),
@@ -31,7 +31,7 @@ impl Body {
     }
 }
 
-impl hyper::body::Body for Body {
+impl hyper::body::Body for RequestBody {
     type Data = Bytes;
     type Error = h2::Error;
 

@@ -1,5 +1,5 @@
-//! Parses and validates destination URLs. [`parse`] validates a URL when the destination is created, and [`uri`]
-//! converts it to the request URI. Validation also calls `uri`, so a request can be built for every accepted URL.
+//! Parses and validates destination URLs. [`parse`] validates a URL when the destination is created, and [`to_uri`]
+//! converts it to the request URI. Validation also calls `to_uri`, so a request can be built for every accepted URL.
 
 use http::Uri;
 use rustls::pki_types::ServerName;
@@ -25,7 +25,7 @@ pub(crate) fn parse(text: &str) -> Result<Url, String> {
             format!("not a URL: {error}")
         }
     })?;
-    let why = if !matches!(url.scheme(), "http" | "https") {
+    let reason = if !matches!(url.scheme(), "http" | "https") {
         "must begin with http:// or https://"
     } else if url.port() == Some(0) {
         "must not use port 0"
@@ -33,20 +33,20 @@ pub(crate) fn parse(text: &str) -> Result<Url, String> {
         "must not contain a user name or password, because anyone who can view the destination can see the URL"
     } else if url.fragment().is_some() {
         "must not have a fragment (#…), because fragments are never sent"
-    } else if is_path_for_host(text, &url) {
+    } else if is_host_missing(text, &url) {
         "has no host between // and the path"
     } else if matches!(url.host_str(), Some("http" | "https")) && url.path().starts_with("//") {
         "must not begin with http:// or https:// twice"
     } else {
         let host = url.host_str().unwrap_or_default();
-        uri(&url).map_err(|why| format!("`{host}` is not a valid host: {why}"))?;
+        to_uri(&url).map_err(|reason| format!("`{host}` is not a valid host: {reason}"))?;
         return Ok(url);
     };
-    Err(why.to_owned())
+    Err(reason.to_owned())
 }
 
 /// Appends a path to a base URL. A base with a query is rejected, because the path would become part of the query.
-pub(crate) fn below(base: &str, path: &str) -> Result<Url, String> {
+pub(crate) fn join_path(base: &str, path: &str) -> Result<Url, String> {
     if base.contains('?') {
         return Err("must not have a query (?…), because Pushrail appends a path to this URL".to_owned());
     }
@@ -54,7 +54,7 @@ pub(crate) fn below(base: &str, path: &str) -> Result<Url, String> {
 }
 
 /// Parses and validates the URL of a server that uses a protocol other than HTTP.
-pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, String> {
+pub(crate) fn parse_server_url(text: &str, schemes: &[&str], port: u16) -> Result<Url, String> {
     if text.len() > URL_BYTES_MAX {
         return Err(format!("must not be longer than {URL_BYTES_MAX} bytes"));
     }
@@ -64,12 +64,15 @@ pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, Str
             schemes.first().unwrap_or(&"")
         )
     };
-    let place = text.split_once("://").map_or(text, |(_, place)| place);
-    let path = place.split('?').next().and_then(|place| place.split_once('/'));
+    let location = text.split_once("://").map_or(text, |(_, location)| location);
+    let path = location
+        .split('?')
+        .next()
+        .and_then(|location| location.split_once('/'));
     if path.is_some_and(|(_, path)| path.contains('@')) {
-        let why = "has an `@` after the host; if the URL contains a password, encode the password's `/`, `?`, `#` and \
+        let reason = "has an `@` after the host; if the URL contains a password, encode the password's `/`, `?`, `#` and \
              `@` as %2F, %3F, %23 and %40";
-        return Err(why.to_owned());
+        return Err(reason.to_owned());
     }
     let url = Url::parse(text).map_err(|_| form())?;
     if !schemes.contains(&url.scheme()) {
@@ -86,15 +89,15 @@ pub(crate) fn server(text: &str, schemes: &[&str], port: u16) -> Result<Url, Str
     let host = url.host_str().filter(|host| !host.is_empty()).ok_or_else(form)?;
     match host.starts_with('[') {
         true => Ok(url),
-        false => check_name(host).map(|()| url),
+        false => check_dns_name(host).map(|()| url),
     }
 }
 
 /// Parses a list of equivalent servers: `nats://a:4222,b:4222`, or `nats://a:4222,nats://b:4222` as NATS clients write
 /// it.
-pub(crate) fn servers(text: &str, schemes: &[&str], port: u16) -> Result<Vec<Url>, String> {
+pub(crate) fn parse_server_urls(text: &str, schemes: &[&str], port: u16) -> Result<Vec<Url>, String> {
     let Some((scheme, rest)) = text.split_once("://") else {
-        return server(text, schemes, port).map(|url| vec![url]);
+        return parse_server_url(text, schemes, port).map(|url| vec![url]);
     };
     let rest = rest.replace(&format!(",{scheme}://"), ",");
     let (hosts, path) = rest.split_at(rest.find(['/', '?']).unwrap_or(rest.len()));
@@ -108,7 +111,7 @@ pub(crate) fn servers(text: &str, schemes: &[&str], port: u16) -> Result<Vec<Url
         return Err(format!("must list at most {SERVERS_MAX} servers"));
     }
     let urls = hosts.into_iter().map(|host| format!("{scheme}://{host}{path}"));
-    urls.map(|url| server(&url, schemes, port)).collect()
+    urls.map(|url| parse_server_url(&url, schemes, port)).collect()
 }
 
 /// Rejects URL options that name files, such as `sslrootcert`. Clients such as `psql` accept these options, but the
@@ -144,9 +147,9 @@ pub(crate) fn check_options(query: &str) -> Result<(), String> {
 }
 
 /// Converts a URL to the URI of a request.
-pub(crate) fn uri(url: &Url) -> Result<Uri, String> {
+pub(crate) fn to_uri(url: &Url) -> Result<Uri, String> {
     if let Some(Host::Domain(name)) = url.host() {
-        check_name(name)?;
+        check_dns_name(name)?;
         // TLS has stricter rules for names than DNS.
         if url.scheme() == "https" && ServerName::try_from(name).is_err() {
             return Err("with https, no part of a host name may begin or end with a hyphen".to_owned());
@@ -156,7 +159,7 @@ pub(crate) fn uri(url: &Url) -> Result<Uri, String> {
 }
 
 /// Checks that this is a valid DNS name.
-pub(crate) fn check_name(name: &str) -> Result<(), String> {
+pub(crate) fn check_dns_name(name: &str) -> Result<(), String> {
     let name = name.strip_suffix('.').unwrap_or(name);
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
     let is_label =
@@ -173,7 +176,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), String> {
 /// Detects a URL whose host is missing. If `HOST` is unset, `http://$HOST/hook` becomes `http:///hook`, and the parser
 /// treats `hook` as the host, as browsers and curl do. `http:///example.com` is still accepted, because a name with a
 /// dot works as a host.
-fn is_path_for_host(text: &str, url: &Url) -> bool {
+fn is_host_missing(text: &str, url: &Url) -> bool {
     let (_, rest) = text.split_once("://").unwrap_or_default();
     rest.starts_with('/') && matches!(url.host(), Some(Host::Domain(name)) if !name.contains('.'))
 }
@@ -183,7 +186,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_url_that_is_accepted_has_a_request() {
+    fn accepted_url_converts_to_uri() {
         for (good, sent) in [
             ("http://example.com", "http://example.com/"),
             (
@@ -212,28 +215,28 @@ mod tests {
             ("http:///example.com/hooks", "http://example.com/hooks"),
             ("http://hooks/?next=app:///x", "http://hooks/?next=app:///x"),
         ] {
-            let url = parse(good).unwrap_or_else(|why| panic!("{good}: {why}"));
+            let url = parse(good).unwrap_or_else(|reason| panic!("{good}: {reason}"));
 
-            assert_eq!(uri(&url).unwrap().to_string(), sent);
+            assert_eq!(to_uri(&url).unwrap().to_string(), sent);
         }
         let long = format!("http://example.com/{}", "ä".repeat(1000));
-        assert!(uri(&parse(&long).unwrap()).is_ok());
+        assert!(to_uri(&parse(&long).unwrap()).is_ok());
     }
 
     #[test]
-    fn several_servers_have_all_else_in_common() {
-        let read = |text| servers(text, &["tls", "nats"], 4222);
-        for (given, meant) in [
+    fn server_list_shares_scheme_and_path() {
+        let read = |text| parse_server_urls(text, &["tls", "nats"], 4222);
+        for (input, expected) in [
             ("nats://a", "nats://a"),
             ("nats://a:1,b,[::1]:2", "nats://a:1 nats://b nats://[::1]:2"),
             ("nats://a:1, b:2", "nats://a:1 nats://b:2"),
             ("nats://a:1,nats://b:2", "nats://a:1 nats://b:2"),
             ("tls://a,b/x,y?z", "tls://a/x,y?z tls://b/x,y?z"),
         ] {
-            let urls: Vec<String> = read(given).unwrap().iter().map(Url::to_string).collect();
-            assert_eq!(urls.join(" "), meant);
+            let urls: Vec<String> = read(input).unwrap().iter().map(Url::to_string).collect();
+            assert_eq!(urls.join(" "), expected);
         }
-        for (wrong, why) in [
+        for (invalid, reason) in [
             ("a,b", "such as tls://host:4222"),
             ("nats://a,tls://b", "nats:// before every server"),
             ("nats://a,", "such as tls://host:4222"),
@@ -241,16 +244,19 @@ mod tests {
             ("nats://a,ann:hunter2@b", "user name"),
             (&format!("nats://a{}", ",a".repeat(20)), "at most 20"),
         ] {
-            let said = read(wrong).unwrap_err();
-            assert!(said.contains(why) && !said.contains("hunter2"), "{wrong}: {said}");
+            let error = read(invalid).unwrap_err();
+            assert!(
+                error.contains(reason) && !error.contains("hunter2"),
+                "{invalid}: {error}"
+            );
         }
     }
 
     #[test]
-    fn a_url_that_cannot_work_is_refused_by_what_is_wrong_with_it() {
+    fn rejects_invalid_url_with_reason() {
         let label = "x".repeat(64);
         let name = "x.".repeat(127);
-        for (wrong, why) in [
+        for (invalid, reason) in [
             ("http://${HOOK_HOST}/hook", "`${hook_host}` is not a valid host"),
             ("http://$HOOK_HOST/@me", "`$hook_host` is not a valid host"),
             ("http://{{host}}:8080/", "`{{host}}` is not a valid host"),
@@ -290,10 +296,10 @@ mod tests {
             ("https://1.2.3.4.5/", "not a URL"),
             (&format!("https://example.com/{}", "x".repeat(2048)), "2048"),
         ] {
-            let said = parse(wrong).unwrap_err();
+            let error = parse(invalid).unwrap_err();
 
-            assert!(said.contains(why), "{wrong}: {said}");
-            assert!(!said.contains("hunter2"), "{said}");
+            assert!(error.contains(reason), "{invalid}: {error}");
+            assert!(!error.contains("hunter2"), "{error}");
         }
     }
 }

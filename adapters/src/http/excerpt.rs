@@ -9,7 +9,7 @@ use http::StatusCode;
 use http::header::CONTENT_ENCODING;
 use pushrail_model::limits;
 
-use crate::net::Answer;
+use crate::net::HttpResponse;
 
 /// Returns how many bytes of a body are kept, whether or not it is compressed.
 pub(crate) fn bytes_max(status: StatusCode) -> usize {
@@ -21,51 +21,51 @@ pub(crate) fn bytes_max(status: StatusCode) -> usize {
 }
 
 /// Truncates the excerpt to its limit, dropping the bytes that were only read to interpret the response.
-pub(crate) fn shorten(answer: &mut Answer) {
-    let max = bytes_max(answer.status);
-    if answer.excerpt.len() > max {
-        answer.excerpt.truncate(max);
-        answer.excerpt_cut = true;
+pub(crate) fn truncate(response: &mut HttpResponse) {
+    let max = bytes_max(response.status);
+    if response.excerpt.len() > max {
+        response.excerpt.truncate(max);
+        response.excerpt_cut = true;
     }
 }
 
 /// Decompresses the response's excerpt, up to `needed` bytes or the usual limit, whichever is larger. A body that is
 /// binary or cannot be decompressed is replaced with `(not text)`.
-pub(crate) fn make_readable(answer: &mut Answer, needed: usize) {
-    let max = bytes_max(answer.status).max(needed);
-    let packed = &answer.excerpt;
-    let coding = answer.headers.get(CONTENT_ENCODING);
+pub(crate) fn make_readable(response: &mut HttpResponse, needed: usize) {
+    let max = bytes_max(response.status).max(needed);
+    let packed = &response.excerpt;
+    let coding = response.headers.get(CONTENT_ENCODING);
     let coding = coding.map(|coding| coding.as_bytes().to_ascii_lowercase());
     let plain = match coding.as_deref().unwrap_or_default() {
         b"" | b"identity" => Some((packed.clone(), false)),
         // Some receivers declare an encoding that they did not apply.
         _ if str::from_utf8(packed).is_ok() => Some((packed.clone(), false)),
-        b"gzip" | b"x-gzip" => beginning(MultiGzDecoder::new(&packed[..]), max),
+        b"gzip" | b"x-gzip" => read_prefix(MultiGzDecoder::new(&packed[..]), max),
         // The standard requires a zlib header, but many servers omit it.
-        b"deflate" => beginning(ZlibDecoder::new(&packed[..]), max)
-            .or_else(|| beginning(DeflateDecoder::new(&packed[..]), max)),
+        b"deflate" => read_prefix(ZlibDecoder::new(&packed[..]), max)
+            .or_else(|| read_prefix(DeflateDecoder::new(&packed[..]), max)),
         _ => None,
     };
     match plain.filter(|(plain, _)| is_text(plain)) {
-        Some((text, cut)) => {
-            answer.excerpt = text;
-            answer.excerpt_cut |= cut;
+        Some((text, truncated)) => {
+            response.excerpt = text;
+            response.excerpt_cut |= truncated;
         }
         None => {
-            answer.excerpt = Bytes::from_static(b"(not text)");
-            answer.excerpt_cut = false;
+            response.excerpt = Bytes::from_static(b"(not text)");
+            response.excerpt_cut = false;
         }
     }
 }
 
 /// Reads up to `max` bytes, and returns them with a flag that is set if they are not the whole body. If the body is
 /// truncated, returns the part that could be read. Returns `None` if nothing can be read.
-fn beginning(plain: impl Read, max: usize) -> Option<(Bytes, bool)> {
+fn read_prefix(plain: impl Read, max: usize) -> Option<(Bytes, bool)> {
     let mut bytes = Vec::new();
     let is_whole = plain.take(max as u64 + 1).read_to_end(&mut bytes).is_ok();
-    let cut = !is_whole || bytes.len() > max;
+    let truncated = !is_whole || bytes.len() > max;
     bytes.truncate(max);
-    (is_whole || !bytes.is_empty()).then(|| (bytes.into(), cut))
+    (is_whole || !bytes.is_empty()).then(|| (bytes.into(), truncated))
 }
 
 /// Returns whether the bytes look like text. They may use a charset other than UTF-8, or end within a character.
@@ -91,10 +91,10 @@ mod tests {
     }
 
     /// Returns the excerpt of a 500 response with this body, and whether it was truncated.
-    fn kept(coding: &str, body: &[u8]) -> (Bytes, bool) {
+    fn error_excerpt(coding: &str, body: &[u8]) -> (Bytes, bool) {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_ENCODING, coding.parse().unwrap());
-        let mut answer = Answer {
+        let mut response = HttpResponse {
             status: StatusCode::INTERNAL_SERVER_ERROR,
             version: Version::HTTP_11,
             headers,
@@ -102,36 +102,43 @@ mod tests {
             excerpt_cut: false,
             remote: String::new(),
         };
-        make_readable(&mut answer, 0);
-        (answer.excerpt, answer.excerpt_cut)
+        make_readable(&mut response, 0);
+        (response.excerpt, response.excerpt_cut)
     }
 
     #[test]
-    fn a_compressed_body_is_kept_as_its_text() {
-        let said = "no such order, señor".as_bytes();
+    fn decompresses_body_for_excerpt() {
+        let message = "no such order, señor".as_bytes();
         let mut zlib = ZlibEncoder::new(Vec::new(), Compression::default());
-        zlib.write_all(said).unwrap();
+        zlib.write_all(message).unwrap();
         let mut deflate = DeflateEncoder::new(Vec::new(), Compression::default());
-        deflate.write_all(said).unwrap();
+        deflate.write_all(message).unwrap();
         for (coding, body) in [
-            ("gzip", gzip(said)),
-            ("X-GZip", gzip(said)),
+            ("gzip", gzip(message)),
+            ("X-GZip", gzip(message)),
             ("deflate", zlib.finish().unwrap()),
             ("deflate", deflate.finish().unwrap()),
-            ("identity", said.to_vec()),
+            ("identity", message.to_vec()),
             // These bodies do not have the declared encoding.
-            ("gzip", said.to_vec()),
-            ("br", said.to_vec()),
+            ("gzip", message.to_vec()),
+            ("br", message.to_vec()),
         ] {
-            assert_eq!(kept(coding, &body), (Bytes::from_static(said), false), "{coding}");
+            assert_eq!(
+                error_excerpt(coding, &body),
+                (Bytes::from_static(message), false),
+                "{coding}"
+            );
         }
-        assert_eq!(kept("gzip", &gzip(b"")), (Bytes::new(), false));
-        assert_eq!(kept("gzip", b""), (Bytes::new(), false));
-        assert_eq!(kept("", b"se\xf1or"), (Bytes::from_static(b"se\xf1or"), false));
+        assert_eq!(error_excerpt("gzip", &gzip(b"")), (Bytes::new(), false));
+        assert_eq!(error_excerpt("gzip", b""), (Bytes::new(), false));
+        assert_eq!(
+            error_excerpt("", b"se\xf1or"),
+            (Bytes::from_static(b"se\xf1or"), false)
+        );
     }
 
     #[test]
-    fn of_what_cannot_be_read_it_says_so() {
+    fn reports_unreadable_body() {
         for (coding, body) in [
             ("br", &b"\x0b\x02\x80hello\x03"[..]),
             ("zstd", b"\x28\xb5\x2f\xfd\x04\x00"),
@@ -140,9 +147,9 @@ mod tests {
             ("gzip", &gzip(b"\x89PNG\r\n\x1a\n\0")),
             ("", b"\x89PNG\r\n\x1a\n\0"),
         ] {
-            let (text, cut) = kept(coding, body);
+            let (text, truncated) = error_excerpt(coding, body);
             assert_eq!(
-                (text, cut),
+                (text, truncated),
                 (Bytes::from_static(b"(not text)"), false),
                 "{coding}"
             );
@@ -150,16 +157,16 @@ mod tests {
     }
 
     #[test]
-    fn of_a_body_that_unpacks_to_more_than_is_kept_or_is_cut_the_beginning_stays() {
+    fn keeps_prefix_of_large_or_truncated_body() {
         let bomb = gzip(&vec![b'x'; 8 * 1024 * 1024]);
-        let (text, cut) = kept("gzip", &bomb);
-        assert!(cut && text == vec![b'x'; limits::EXCERPT_FAILED_BYTES_MAX]);
+        let (text, truncated) = error_excerpt("gzip", &bomb);
+        assert!(truncated && text == vec![b'x'; limits::EXCERPT_FAILED_BYTES_MAX]);
 
         let lines: String = (0..1000).map(|line| format!("line {line}\n")).collect();
         let packed = gzip(lines.as_bytes());
-        let (text, cut) = kept("gzip", &packed[..packed.len() / 2]);
+        let (text, truncated) = error_excerpt("gzip", &packed[..packed.len() / 2]);
         assert!(
-            cut && text.len() > 100 && lines.as_bytes().starts_with(&text),
+            truncated && text.len() > 100 && lines.as_bytes().starts_with(&text),
             "{text:?}"
         );
     }

@@ -19,15 +19,15 @@ use hyper_util::client::legacy::connect::capture_connection;
 use hyper_util::client::legacy::{Client, Error as ClientError};
 use hyper_util::rt::{TokioExecutor, TokioTimer};
 
-use crate::http::body::Body;
+use crate::http::body::RequestBody;
 use crate::http::lenient;
-use crate::net::connector::{Connector, poll_for};
-use crate::net::wire::Turn;
+use crate::net::connection_monitor::ConnectionUsage;
+use crate::net::connector::{HttpConnector, poll_with_served_flag};
 
 /// How long an unused connection can be reused. Most destinations receive only a few events a minute, and with a
 /// shorter time they would need a TLS handshake for many of them.
 const IDLE_TIME_MAX: Duration = Duration::from_secs(90);
-/// The maximum number of idle connections for one `Link` (a configured destination). [`crate::net::connector`] limits
+/// The maximum number of idle connections for one `DestinationClient` (a configured destination). [`crate::net::connector`] limits
 /// the total for all destinations.
 const IDLE_PER_LINK_MAX: usize = 32;
 /// The HTTP/2 flow control windows for responses, per stream and per connection.
@@ -43,33 +43,33 @@ const PING_AFTER: Duration = Duration::from_secs(10);
 const PING_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// A request. The body is `None` if the method has no body.
-pub(crate) type Wanted = http::Request<Option<Bytes>>;
+pub(crate) type RawRequest = http::Request<Option<Bytes>>;
 /// A response. Its body is normally streamed. If the HTTP client could not parse the response and the lenient parser
 /// read it instead, the body is already in memory.
-pub(crate) type Answered = Response<Either<Incoming, Full<Bytes>>>;
-type Pooling = Client<Connector, Body>;
+pub(crate) type RawResponse = Response<Either<Incoming, Full<Bytes>>>;
+type HyperClient = Client<HttpConnector, RequestBody>;
 
-/// The HTTP client of one `Link` (a configured destination), with its connection pool.
-pub(crate) struct Asking {
-    connector: Connector,
-    kept: Pooling,
+/// The HTTP client of one `DestinationClient` (a configured destination), with its connection pool.
+pub(crate) struct PooledHttpClient {
+    connector: HttpConnector,
+    pooled: HyperClient,
     /// A client without a pool, so each of its exchanges uses a new connection.
-    once: Pooling,
+    unpooled: HyperClient,
 }
 
-impl Asking {
+impl PooledHttpClient {
     /// Creates the client without connecting.
-    pub(crate) fn over(connector: Connector) -> Self {
+    pub(crate) fn new(connector: HttpConnector) -> Self {
         Self {
-            kept: pooling(connector.clone(), IDLE_PER_LINK_MAX),
-            once: pooling(connector.for_one_exchange(), 0),
+            pooled: build_client(connector.clone(), IDLE_PER_LINK_MAX),
+            unpooled: build_client(connector.without_pooling(), 0),
             connector,
         }
     }
 
-    /// Returns the last TLS alert that the receiver sent after a handshake, unless it arrived before `began`.
-    pub(crate) fn alert_since(&self, began: Instant) -> Option<rustls::Error> {
-        self.connector.last_alert().since(began)
+    /// Returns the last TLS alert that the receiver sent after a handshake, unless it arrived before `started_at`.
+    pub(crate) fn tls_alert_since(&self, started_at: Instant) -> Option<rustls::Error> {
+        self.connector.last_alert().received_since(started_at)
     }
 
     /// Sends a request, and retries it once if a connection problem prevented the response.
@@ -79,42 +79,42 @@ impl Asking {
     /// first request, and belongs to the same attempt.
     ///
     /// Invariant: a request is never sent a third time.
-    pub(crate) async fn ask(&self, request: Wanted) -> Result<Answered, ClientError> {
-        let client = if self.connector.keeps() {
-            &self.kept
+    pub(crate) async fn send(&self, request: RawRequest) -> Result<RawResponse, ClientError> {
+        let client = if self.connector.should_pool() {
+            &self.pooled
         } else {
-            &self.once
+            &self.unpooled
         };
-        let (error, flaw) = match ask_once(client, request.clone()).await {
+        let (error, problem) = match send_once(client, request.clone()).await {
             Ok(response) => return Ok(response),
             Err(failed) => failed,
         };
-        let again = match flaw {
-            Flaw::None => return Err(error),
+        let again = match problem {
+            ConnectionProblem::None => return Err(error),
             // Bypass the pool, because its other connections may be stale too.
-            Flaw::Stale => &self.once,
+            ConnectionProblem::Stale => &self.unpooled,
             // All requests share the pool's single HTTP/2 connection. Remove that connection from the pool and retry
             // through the pool, so that the requests also share the new connection.
-            Flaw::SharedAndStale => {
-                leave(&error);
-                &self.kept
+            ConnectionProblem::SharedAndStale => {
+                poison_connection(&error);
+                &self.pooled
             }
-            Flaw::Http2 => {
-                let over_http1 = pooling(self.connector.for_one_over_http1(), 0);
-                let answer = ask_once(&over_http1, request).await;
+            ConnectionProblem::Http2 => {
+                let over_http1 = build_client(self.connector.for_single_http1_request(), 0);
+                let response = send_once(&over_http1, request).await;
                 // Switch this destination to HTTP/1.1 only if the retry over HTTP/1.1 got a response.
-                if answer.is_ok() {
-                    self.connector.speak_http1();
-                    leave(&error);
+                if response.is_ok() {
+                    self.connector.force_http1();
+                    poison_connection(&error);
                 }
-                return answer.map_err(|(error, _)| error);
+                return response.map_err(|(error, _)| error);
             }
         };
-        ask_once(again, request).await.map_err(|(error, _)| error)
+        send_once(again, request).await.map_err(|(error, _)| error)
     }
 }
 
-fn pooling(connector: Connector, idle_max: usize) -> Pooling {
+fn build_client(connector: HttpConnector, idle_max: usize) -> HyperClient {
     Client::builder(TokioExecutor::new())
         .timer(TokioTimer::new())
         .pool_timer(TokioTimer::new())
@@ -134,7 +134,7 @@ fn pooling(connector: Connector, idle_max: usize) -> Pooling {
 }
 
 /// Prevents the pool from reusing the connection on which this error occurred.
-fn leave(failed: &ClientError) {
+fn poison_connection(failed: &ClientError) {
     if let Some(connected) = failed.connect_info() {
         connected.poison();
     }
@@ -142,7 +142,7 @@ fn leave(failed: &ClientError) {
 
 /// The connection problem that caused an exchange to fail.
 #[derive(Clone, Copy)]
-enum Flaw {
+enum ConnectionProblem {
     /// The failure was not caused by a known connection problem, so the request is not resent.
     None,
     /// A reused connection was closed. Receivers can close a keep-alive connection at any time, even while a request is
@@ -155,65 +155,68 @@ enum Flaw {
 }
 
 /// Sends a request once. An error includes the connection problem that caused it, if any.
-async fn ask_once(client: &Pooling, request: Wanted) -> Result<Answered, (ClientError, Flaw)> {
+async fn send_once(
+    client: &HyperClient,
+    request: RawRequest,
+) -> Result<RawResponse, (ClientError, ConnectionProblem)> {
     // The request's body holds a weak reference to `exchange`, which is dropped when this function returns or is
     // cancelled. After that, the body is no longer sent.
     let exchange = Arc::new(());
-    let mut request = request.map(|bytes| Body::of(&exchange, bytes));
+    let mut request = request.map(|bytes| RequestBody::new(&exchange, bytes));
     let captured = capture_connection(&mut request);
-    let mut asking = pin!(client.request(request));
-    let began = Instant::now();
+    let mut sending = pin!(client.request(request));
+    let started_at = Instant::now();
     let served = Arc::<AtomicBool>::default();
-    let mut turn: Option<Turn> = None;
-    let answer = poll_fn(|cx| {
-        let polled = poll_for(&served, || asking.as_mut().poll(cx));
+    let mut usage: Option<ConnectionUsage> = None;
+    let response = poll_fn(|cx| {
+        let polled = poll_with_served_flag(&served, || sending.as_mut().poll(cx));
         // Check on every poll which connection the request uses. The client moves a request to another connection if it
         // could not write any of it to the first one.
         if let Some(connected) = &*captured.connection_metadata() {
             served.store(true, Ordering::Relaxed);
-            turn = turn
+            usage = usage
                 .take()
-                .filter(|turn| turn.is_on(connected))
-                .or_else(|| Turn::begin(connected, began));
+                .filter(|usage| usage.is_on_connection(connected))
+                .or_else(|| ConnectionUsage::begin(connected, started_at));
         }
         polled
     });
-    let error = match answer.await {
+    let error = match response.await {
         Ok(response) => {
-            if let Some(turn) = turn {
-                turn.answered();
+            if let Some(usage) = usage {
+                usage.mark_responded();
             }
             return Ok(response.map(Either::Left));
         }
         Err(error) => error,
     };
-    if http2_failed(&error) {
-        return Err((error, Flaw::Http2));
+    if requires_http1_fallback(&error) {
+        return Err((error, ConnectionProblem::Http2));
     }
-    // `turn` tracks the connection that the request uses. Ignore it if the client failed to open a replacement
+    // `usage` tracks the connection that the request uses. Ignore it if the client failed to open a replacement
     // connection, because it then still describes the previous connection.
-    let Some(turn) = turn.filter(|_| !error.is_connect()) else {
-        return Err((error, Flaw::None));
+    let Some(usage) = usage.filter(|_| !error.is_connect()) else {
+        return Err((error, ConnectionProblem::None));
     };
-    let is_flood = turn.bytes_read() >= u64::from(HEADERS_BYTES_MAX);
-    if !is_flood && let Some(mut response) = lenient::read(&turn.answer()) {
+    let is_flood = usage.bytes_read() >= u64::from(HEADERS_BYTES_MAX);
+    if !is_flood && let Some(mut response) = lenient::parse_response(&usage.unparsed_response()) {
         if let Some(connected) = error.connect_info() {
             connected.get_extras(response.extensions_mut());
         }
         return Ok(response.map(|body| Either::Right(Full::new(body))));
     }
-    let flaw = match turn.was_on_a_used_connection_in_vain() && cut_off(&error) {
-        true if turn.shares() => Flaw::SharedAndStale,
-        true => Flaw::Stale,
-        false => Flaw::None,
+    let problem = match usage.is_reused_without_response() && is_closed_before_response(&error) {
+        true if usage.is_multiplexed() => ConnectionProblem::SharedAndStale,
+        true => ConnectionProblem::Stale,
+        false => ConnectionProblem::None,
     };
-    Err((error, flaw))
+    Err((error, problem))
 }
 
 /// Returns whether the receiver requires HTTP/1.1, or sent a response with connection-specific headers. HTTP/2 forbids
 /// such headers (RFC 9113, section 8.2.2), but some HTTP/2 proxies pass them on from their backends.
-fn http2_failed(error: &ClientError) -> bool {
-    find::<h2::Error>(error).is_some_and(|error| {
+fn requires_http1_fallback(error: &ClientError) -> bool {
+    find_source::<h2::Error>(error).is_some_and(|error| {
         let reset_by_us = error.is_reset() && error.is_library();
         error.reason() == Some(h2::Reason::HTTP_1_1_REQUIRED)
             || (reset_by_us && error.reason() == Some(h2::Reason::PROTOCOL_ERROR))
@@ -222,10 +225,10 @@ fn http2_failed(error: &ClientError) -> bool {
 
 /// Returns whether the connection closed during the request without a response. A timeout does not count, because the
 /// receiver may still be processing the request and should not get it twice concurrently.
-fn cut_off(error: &ClientError) -> bool {
-    let unfinished = find::<hyper::Error>(error)
+fn is_closed_before_response(error: &ClientError) -> bool {
+    let unfinished = find_source::<hyper::Error>(error)
         .is_some_and(|error| error.is_incomplete_message() || error.is_canceled() || error.is_closed());
-    let broken = find::<io::Error>(error).is_some_and(|error| {
+    let broken = find_source::<io::Error>(error).is_some_and(|error| {
         matches!(
             error.kind(),
             io::ErrorKind::BrokenPipe
@@ -237,13 +240,13 @@ fn cut_off(error: &ClientError) -> bool {
     });
     // Over HTTP/2, retry only after GOAWAY or REFUSED_STREAM. Any other stream reset means that the receiver saw the
     // request.
-    let gone_away = find::<h2::Error>(error)
+    let gone_away = find_source::<h2::Error>(error)
         .is_some_and(|error| error.is_go_away() || error.reason() == Some(h2::Reason::REFUSED_STREAM));
     unfinished || broken || gone_away
 }
 
 /// Finds an error of type `E` in an error's chain of sources, including the TLS errors that I/O errors wrap.
-pub(crate) fn find<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a E> {
+pub(crate) fn find_source<'a, E: Error + 'static>(error: &'a (dyn Error + 'static)) -> Option<&'a E> {
     let mut next = Some(error);
     while let Some(error) = next {
         if let Some(found) = error.downcast_ref::<E>() {

@@ -13,8 +13,8 @@ use pushrail_model::limits;
 
 use super::*;
 
-fn response(headers: HeaderMap, body: &[u8]) -> Answer {
-    Answer {
+fn response(headers: HeaderMap, body: &[u8]) -> HttpResponse {
+    HttpResponse {
         status: StatusCode::BAD_REQUEST,
         version: Version::HTTP_11,
         headers,
@@ -25,16 +25,17 @@ fn response(headers: HeaderMap, body: &[u8]) -> Answer {
 }
 
 /// Returns the body as it is stored after a request with this `authorization` header.
-fn redacted(authorization: &[u8], body: &[u8]) -> Option<Bytes> {
+fn redact_body(authorization: &[u8], body: &[u8]) -> Option<Bytes> {
     let mut value = HeaderValue::from_bytes(authorization).ok()?;
     value.set_sensitive(true);
     let mut response = response(HeaderMap::new(), body);
-    Echo::of(&[(AUTHORIZATION, value)].into_iter().collect()).hide(&mut response);
+    SecretRedactor::from_headers(&[(AUTHORIZATION, value)].into_iter().collect())
+        .redact_response(&mut response);
     Some(response.excerpt)
 }
 
 #[test]
-fn any_rejected_response_is_parsed_within_limits() {
+fn parses_any_malformed_response_in_limits() {
     let samples = [
         "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 200 OK\r\ncontent-length: many\r\n\r\n",
         "http/2  503\tBusy\nno header\nRetry-After : 7 \nx: a\nx: b\n\nlater\n",
@@ -44,26 +45,26 @@ fn any_rejected_response_is_parsed_within_limits() {
         .bytes_max(16 * 1024)
         .memory(64 * 1024, 100)
         .run(|input| {
-            if let Some(response) = lenient::read(input) {
+            if let Some(response) = lenient::parse_response(input) {
                 assert!(!response.status().is_informational() && input.ends_with(response.body()));
             }
         });
 }
 
 #[test]
-fn no_response_keeps_the_secret_or_grows() {
+fn redaction_removes_secret_without_growth() {
     let samples = [r#"sent Bearer 3f/0a9c1be7, {"a":"3f\/0a9c1be7","b":"\u0033f/0a9c1be7\ud83d\\"} 3f/0a9"#];
 
     let fuzzer = Fuzzer::new(samples).cases(600).bytes_max(16 * 1024);
     fuzzer.memory(64 * 1024, 48).run(|body| {
-        let kept = redacted(b"Bearer 3f/0a9c1be7", body).unwrap();
+        let kept = redact_body(b"Bearer 3f/0a9c1be7", body).unwrap();
         assert!(kept.len() <= body.len());
         assert_eq!(memmem::find(&kept, b"3f/0a9c1be7"), None);
     });
 }
 
 #[test]
-fn any_secret_is_redacted_within_limits() {
+fn redacts_any_secret_within_limits() {
     let samples = [
         r#"session="5580a1c2"; pin=a23456; key=aaaaaa,x=y"#,
         "Basic c3ZjOmh1bnRlcjI=",
@@ -73,12 +74,12 @@ fn any_secret_is_redacted_within_limits() {
         .cases(400)
         .bytes_max(limits::CREDENTIAL_BYTES_MAX);
     fuzzer.memory(64 * 1024, 100).run(|secret| {
-        assert!(redacted(secret, secret).is_none_or(|kept| kept.len() <= secret.len()));
+        assert!(redact_body(secret, secret).is_none_or(|kept| kept.len() <= secret.len()));
     });
 }
 
 #[test]
-fn no_retry_after_is_longer_than_a_year() {
+fn retry_after_never_exceeds_one_year() {
     let samples = [
         "120\n1.5",
         "Sun, 06 Nov 1994 08:49:37 GMT\nFri, 31 Dec 9999 23:59:59 GMT",
@@ -92,12 +93,12 @@ fn no_retry_after_is_longer_than_a_year() {
             headers.entry(DATE).or_insert(value.clone());
             headers.append(RETRY_AFTER, value);
         }
-        assert!(retry_after::read(&headers, Some(Timestamp(1))) <= Some(Span(366 * Span::DAY.0)));
+        assert!(retry_after::parse(&headers, Some(Timestamp(1))) <= Some(Span(366 * Span::DAY.0)));
     });
 }
 
 #[test]
-fn any_compressed_body_gives_a_short_excerpt() {
+fn compressed_body_excerpt_is_bounded() {
     let gzip = |plain: &[u8]| {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::default());
         encoder.write_all(plain).unwrap();
@@ -120,7 +121,7 @@ fn any_compressed_body_gives_a_short_excerpt() {
 }
 
 #[test]
-fn any_url_that_is_accepted_has_a_host_and_no_password() {
+fn accepted_url_has_host_and_no_password() {
     let samples = [
         "https://bücher.example:8443/a%20b?c=d",
         "http://[2606:4700::1111]/",
@@ -132,8 +133,8 @@ fn any_url_that_is_accepted_has_a_host_and_no_password() {
         .bytes_max(limits::SETTINGS_BYTES_MAX)
         .memory(256 * 1024, 64)
         .run_text(|text| {
-            let http = endpoint::parse(text).inspect(|url| assert!(endpoint::uri(url).is_ok()));
-            let servers = endpoint::servers(text, &["nats"], 4222).unwrap_or_default();
+            let http = endpoint::parse(text).inspect(|url| assert!(endpoint::to_uri(url).is_ok()));
+            let servers = endpoint::parse_server_urls(text, &["nats"], 4222).unwrap_or_default();
             for url in servers.iter().chain(&http) {
                 assert!(url.has_host() && url.username().is_empty() && url.password().is_none());
             }

@@ -7,14 +7,14 @@ use http::{HeaderName, HeaderValue, Response, StatusCode};
 use memchr::memchr;
 
 /// Parses the response at the start of `bytes`, with as much of its headers and body as has arrived.
-pub(crate) fn read(bytes: &[u8]) -> Option<Response<Bytes>> {
+pub(crate) fn parse_response(bytes: &[u8]) -> Option<Response<Bytes>> {
     let mut rest = bytes;
     loop {
-        let status = status(next_line(&mut rest)?)?;
+        let status = parse_status_line(next_line(&mut rest)?)?;
         let mut response = Response::new(Bytes::new());
         *response.status_mut() = status;
         while let Some(line) = next_line(&mut rest).filter(|line| !line.is_empty()) {
-            if let Some((name, value)) = header(line) {
+            if let Some((name, value)) = parse_header(line) {
                 response.headers_mut().append(name, value);
             }
         }
@@ -39,7 +39,7 @@ fn next_line<'a>(rest: &mut &'a [u8]) -> Option<&'a [u8]> {
 }
 
 /// Parses a status line such as `HTTP/1.1 200 OK`. Case and extra spaces are ignored, and the reason is optional.
-fn status(line: &[u8]) -> Option<StatusCode> {
+fn parse_status_line(line: &[u8]) -> Option<StatusCode> {
     let mut words = line
         .split(u8::is_ascii_whitespace)
         .filter(|word| !word.is_empty());
@@ -50,7 +50,7 @@ fn status(line: &[u8]) -> Option<StatusCode> {
     StatusCode::from_bytes(words.next()?).ok()
 }
 
-fn header(line: &[u8]) -> Option<(HeaderName, HeaderValue)> {
+fn parse_header(line: &[u8]) -> Option<(HeaderName, HeaderValue)> {
     let (name, value) = line.split_at(memchr(b':', line)?);
     let name = HeaderName::from_bytes(name.trim_ascii()).ok()?;
     let value = HeaderValue::from_bytes(value.get(1..)?.trim_ascii()).ok()?;
@@ -61,8 +61,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_status_line_that_can_be_read_counts_whatever_follows() {
-        for said in [
+    fn accepts_any_response_with_status_line() {
+        for input in [
             "HTTP/1.1 200 OK\r\n\r\n",
             "HTTP/1.1 200\n",
             "http/1.1  200\tfine\r\r\nx: y",
@@ -70,14 +70,14 @@ mod tests {
             "HTTP/1.1 200 OK\r\nx\0: y\r\n\r\n",
             "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.0 200 OK\r\ncontent-length: many\r\n\r\n",
         ] {
-            let read = read(said.as_bytes()).unwrap();
-            assert_eq!(read.status(), StatusCode::OK, "{said:?}");
+            let read = parse_response(input.as_bytes()).unwrap();
+            assert_eq!(read.status(), StatusCode::OK, "{input:?}");
         }
     }
 
     #[test]
-    fn what_says_no_status_is_no_answer() {
-        for said in [
+    fn rejects_response_without_status() {
+        for input in [
             "",
             "HTTP/1.1 2",
             "HTTP/1.1 200",
@@ -88,15 +88,15 @@ mod tests {
             "HTTP/1.1 100 Continue\r\n\r\n",
             "<p>200 OK</p>\n",
         ] {
-            assert!(read(said.as_bytes()).is_none(), "{said:?}");
+            assert!(parse_response(input.as_bytes()).is_none(), "{input:?}");
         }
     }
 
     #[test]
-    fn headers_and_body_are_kept_where_they_can_be_read() {
-        let said = b"HTTP/1.1 503 Busy\r\nno header\r\nRetry-After : 7 \r\nx: a\0b\r\n\r\nlater\n";
+    fn keeps_readable_headers_and_body() {
+        let input = b"HTTP/1.1 503 Busy\r\nno header\r\nRetry-After : 7 \r\nx: a\0b\r\n\r\nlater\n";
 
-        let read = read(said).unwrap();
+        let read = parse_response(input).unwrap();
 
         assert_eq!(read.headers().len(), 1);
         assert_eq!(read.headers()["retry-after"], "7");

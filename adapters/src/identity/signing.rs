@@ -6,7 +6,7 @@ use rsa::pkcs8::EncodePrivateKey as _;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use crate::auth::sign::jwt::Key;
+use crate::auth::sign::jwt::RsaSigningKey;
 
 /// The size of a key. All supported clouds accept it.
 const KEY_BITS: usize = 2048;
@@ -14,7 +14,7 @@ const KEY_BITS: usize = 2048;
 const EXPONENT: &str = "AQAB";
 
 /// A new signing key. It does not implement `Debug`, so that it cannot be logged.
-pub struct NewKey {
+pub struct GeneratedKey {
     /// The key's id, which is its thumbprint (RFC 7638).
     pub id: String,
     /// The public modulus, in big-endian order.
@@ -24,12 +24,12 @@ pub struct NewKey {
 }
 
 /// Generates a key. This can take seconds, so call it on a thread that may block.
-pub fn generate() -> Result<NewKey, String> {
+pub fn generate() -> Result<GeneratedKey, String> {
     let key = rsa::PrivateKey::new(&mut rand::rng(), KEY_BITS).map_err(|error| error.to_string())?;
     let private = key.to_pkcs8_der().map_err(|error| error.to_string())?;
     let private = private.as_bytes().to_vec();
-    let modulus = Key::from_pkcs8(&private)?.modulus();
-    Ok(NewKey {
+    let modulus = RsaSigningKey::from_pkcs8(&private)?.modulus();
+    Ok(GeneratedKey {
         id: thumbprint(&modulus),
         modulus,
         private,
@@ -38,12 +38,12 @@ pub fn generate() -> Result<NewKey, String> {
 
 /// Returns a token with these claims, signed with a private key from [`generate`].
 pub fn sign(key_id: &str, private: &[u8], claims: &Value) -> Result<String, String> {
-    let token = Key::from_pkcs8(private)?.token(Some(key_id), claims);
+    let token = RsaSigningKey::from_pkcs8(private)?.sign_token(Some(key_id), claims);
     token.ok_or_else(|| "signing failed".to_owned())
 }
 
 /// Returns a public key as a JSON Web Key (RFC 7517).
-pub fn public_key(key_id: &str, modulus: &[u8]) -> Value {
+pub fn public_jwk(key_id: &str, modulus: &[u8]) -> Value {
     let modulus = URL_SAFE_NO_PAD.encode(modulus);
     json!({ "kty": "RSA", "use": "sig", "alg": "RS256", "kid": key_id, "n": modulus, "e": EXPONENT })
 }

@@ -1,4 +1,4 @@
-//! Creates the HTTP connections of a `Link` (a configured destination). All links share the TLS configuration,
+//! Creates the HTTP connections of a `DestinationClient` (a configured destination). All links share the TLS configuration,
 //! resolver, address guard and timeout, but each link tracks its own receiver's HTTP version and TLS session. This
 //! module also limits the number of pooled connections across all links.
 
@@ -16,9 +16,9 @@ use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
 use tower_service::Service;
 
-use crate::net::dial::{DialError, Dialler, TcpConnection};
-use crate::net::resumption::LatestSession;
-use crate::net::wire::{LastAlert, Life, Watched};
+use crate::net::connect::{ConnectError, TcpConnection, TcpConnector};
+use crate::net::connection_monitor::{LastTlsAlert, MonitoredStream, ReuseState};
+use crate::net::resumption::TlsSessionCache;
 
 tokio::task_local! {
     /// Whether the request that is being polled has been given a connection.
@@ -27,56 +27,61 @@ tokio::task_local! {
 
 /// Polls a request's future. If the poll starts opening a connection, that connection can read `served`, which says
 /// whether the request has already been given a connection.
-pub(crate) fn poll_for<T>(served: &Arc<AtomicBool>, poll: impl FnOnce() -> T) -> T {
+pub(crate) fn poll_with_served_flag<T>(served: &Arc<AtomicBool>, poll: impl FnOnce() -> T) -> T {
     SERVED.sync_scope(Arc::clone(served), poll)
 }
 
-/// Opens HTTP connections for one `Link` (a configured destination). Clones serve the same destination.
+/// Opens HTTP connections for one `DestinationClient` (a configured destination). Clones serve the same destination.
 #[derive(Clone)]
-pub(crate) struct Connector {
-    shared: Arc<Shared>,
-    link: Arc<Known>,
-    life: Life,
+pub(crate) struct HttpConnector {
+    shared: Arc<SharedConnectorState>,
+    link: Arc<ReceiverState>,
+    reuse: ReuseState,
 }
 
 /// The state that all links share.
-struct Shared {
+struct SharedConnectorState {
     tls: rustls::ClientConfig,
     offers_http2: bool,
-    dialler: Dialler,
+    tcp_connector: TcpConnector,
     /// The limit for pooling: once this many connections are open, new connections are not pooled.
-    kept_max: usize,
+    pooled_max: usize,
     /// Counts the open connections through its reference count. Each connection holds a clone of this `Arc`.
     open: Arc<()>,
 }
 
 /// What the connector has learned about one destination's receiver.
 #[derive(Default)]
-struct Known {
-    speaks_http1: AtomicBool,
-    session: Arc<LatestSession>,
-    last_alert: Arc<LastAlert>,
+struct ReceiverState {
+    requires_http1: AtomicBool,
+    session: Arc<TlsSessionCache>,
+    last_alert: Arc<LastTlsAlert>,
     /// Counts the link's open connections that may be pooled. Each of them holds a clone of this `Arc`.
     open: Arc<()>,
 }
 
-impl Connector {
-    pub(crate) fn new(dialler: Dialler, tls: &rustls::ClientConfig, kept_max: usize) -> Self {
-        Self::counting(dialler, tls, kept_max, Arc::default())
+impl HttpConnector {
+    pub(crate) fn new(tcp_connector: TcpConnector, tls: &rustls::ClientConfig, pooled_max: usize) -> Self {
+        Self::with_connection_counter(tcp_connector, tls, pooled_max, Arc::default())
     }
 
     /// Returns a connector with another TLS configuration, which shares this one's connection limit.
-    pub(crate) fn with_tls(&self, dialler: Dialler, tls: &rustls::ClientConfig) -> Self {
-        Self::counting(dialler, tls, self.shared.kept_max, Arc::clone(&self.shared.open))
+    pub(crate) fn with_tls(&self, tcp_connector: TcpConnector, tls: &rustls::ClientConfig) -> Self {
+        Self::with_connection_counter(
+            tcp_connector,
+            tls,
+            self.shared.pooled_max,
+            Arc::clone(&self.shared.open),
+        )
     }
 
     /// Returns a connector that never offers HTTP/2.
     pub(crate) fn without_http2(&self) -> Self {
-        let shared = Shared {
+        let shared = SharedConnectorState {
             tls: self.shared.tls.clone(),
             offers_http2: false,
-            dialler: self.shared.dialler.clone(),
-            kept_max: self.shared.kept_max,
+            tcp_connector: self.shared.tcp_connector.clone(),
+            pooled_max: self.shared.pooled_max,
             open: Arc::clone(&self.shared.open),
         };
         Self {
@@ -85,24 +90,29 @@ impl Connector {
         }
     }
 
-    fn counting(dialler: Dialler, tls: &rustls::ClientConfig, kept_max: usize, open: Arc<()>) -> Self {
-        let shared = Shared {
+    fn with_connection_counter(
+        tcp_connector: TcpConnector,
+        tls: &rustls::ClientConfig,
+        pooled_max: usize,
+        open: Arc<()>,
+    ) -> Self {
+        let shared = SharedConnectorState {
             tls: tls.clone(),
             offers_http2: true,
-            dialler,
-            kept_max,
+            tcp_connector,
+            pooled_max,
             open,
         };
         Self {
             shared: Arc::new(shared),
             link: Arc::default(),
-            life: Life::Kept,
+            reuse: ReuseState::Pooled,
         }
     }
 
-    /// Returns a connector for a new `Link` (a configured destination). The connector knows nothing about the receiver
+    /// Returns a connector for a new `DestinationClient` (a configured destination). The connector knows nothing about the receiver
     /// yet.
-    pub(crate) fn for_a_link(&self) -> Self {
+    pub(crate) fn for_new_destination(&self) -> Self {
         Self {
             link: Arc::default(),
             ..self.clone()
@@ -110,46 +120,46 @@ impl Connector {
     }
 
     /// Returns a connector for the same destination that does not pool its connections.
-    pub(crate) fn for_one_exchange(&self) -> Self {
+    pub(crate) fn without_pooling(&self) -> Self {
         Self {
-            life: Life::Once,
+            reuse: ReuseState::SingleUse,
             ..self.clone()
         }
     }
 
     /// Returns a connector for a single request over HTTP/1.1, regardless of which HTTP version the destination
     /// normally uses.
-    pub(crate) fn for_one_over_http1(&self) -> Self {
-        let one = self.for_a_link().for_one_exchange();
-        one.speak_http1();
-        one
+    pub(crate) fn for_single_http1_request(&self) -> Self {
+        let connector = self.for_new_destination().without_pooling();
+        connector.force_http1();
+        connector
     }
 
     /// Returns the last TLS alert on any of this link's connections.
-    pub(crate) fn last_alert(&self) -> &LastAlert {
+    pub(crate) fn last_alert(&self) -> &LastTlsAlert {
         &self.link.last_alert
     }
 
     /// Makes this link's future connections use HTTP/1.1.
-    pub(crate) fn speak_http1(&self) {
-        self.link.speaks_http1.store(true, Ordering::Relaxed);
+    pub(crate) fn force_http1(&self) {
+        self.link.requires_http1.store(true, Ordering::Relaxed);
     }
 
     /// Returns whether this destination should use its connection pool. It should if it already has a pooled
     /// connection, or if the shared limit allows another one.
-    pub(crate) fn keeps(&self) -> bool {
-        Arc::strong_count(&self.link.open) > 1 || self.shared.has_room()
+    pub(crate) fn should_pool(&self) -> bool {
+        Arc::strong_count(&self.link.open) > 1 || self.shared.has_pool_capacity()
     }
 }
 
-impl Shared {
+impl SharedConnectorState {
     /// Returns the TLS connector for a destination's next connection. The connector resumes the destination's TLS
     /// session. It lets the receiver choose between HTTP/2 and HTTP/1.1 through ALPN, unless the destination has
     /// switched to HTTP/1.1.
-    fn tls_for(&self, link: &Known) -> TlsConnector {
+    fn tls_connector(&self, link: &ReceiverState) -> TlsConnector {
         let mut tls = self.tls.clone();
-        tls.resumption = Resumption::store(Arc::<LatestSession>::clone(&link.session));
-        tls.alpn_protocols = match !self.offers_http2 || link.speaks_http1.load(Ordering::Relaxed) {
+        tls.resumption = Resumption::store(Arc::<TlsSessionCache>::clone(&link.session));
+        tls.alpn_protocols = match !self.offers_http2 || link.requires_http1.load(Ordering::Relaxed) {
             true => vec![b"http/1.1".to_vec()],
             false => vec![b"h2".to_vec(), b"http/1.1".to_vec()],
         };
@@ -157,7 +167,11 @@ impl Shared {
     }
 
     /// Connects to a URL's host within the connect timeout, with TLS if its scheme is `https`.
-    async fn open(&self, uri: &Uri, link: &Known) -> Result<MaybeHttpsStream<TcpConnection>, BoxError> {
+    async fn open(
+        &self,
+        uri: &Uri,
+        link: &ReceiverState,
+    ) -> Result<MaybeHttpsStream<TcpConnection>, BoxError> {
         let is_https = uri.scheme_str() == Some("https");
         let host = uri.host().unwrap_or_default();
         let port = uri.port_u16().unwrap_or(if is_https { 443 } else { 80 });
@@ -169,32 +183,32 @@ impl Shared {
                 match name {
                     None => Ok(MaybeHttpsStream::Http(plain)),
                     Some(name) => self
-                        .tls_for(link)
+                        .tls_connector(link)
                         .connect(name, TokioIo::new(plain))
                         .await
                         .map(MaybeHttpsStream::from),
                 }
             }
         };
-        let limit = self.dialler.limit;
+        let limit = self.tcp_connector.limit;
         let deadline = Instant::now() + limit;
-        let opened = timeout_at(deadline, self.dialler.open(host, port, deadline, handshake)).await;
-        Ok(opened.unwrap_or(Err(DialError::TimedOut(limit)))??)
+        let opened = timeout_at(deadline, self.tcp_connector.open(host, port, deadline, handshake)).await;
+        Ok(opened.unwrap_or(Err(ConnectError::TimedOut(limit)))??)
     }
 
-    fn has_room(&self) -> bool {
+    fn has_pool_capacity(&self) -> bool {
         // The reference count is one more than the number of open connections, because `self` holds a reference too.
-        Arc::strong_count(&self.open) <= self.kept_max
+        Arc::strong_count(&self.open) <= self.pooled_max
     }
 }
 
 type BoxError = Box<dyn std::error::Error + Send + Sync>;
-type Connected = TokioIo<Watched<MaybeHttpsStream<TcpConnection>>>;
+type ConnectedStream = TokioIo<MonitoredStream<MaybeHttpsStream<TcpConnection>>>;
 
-impl Service<Uri> for Connector {
-    type Response = Connected;
+impl Service<Uri> for HttpConnector {
+    type Response = ConnectedStream;
     type Error = BoxError;
-    type Future = BoxFuture<'static, Result<Connected, BoxError>>;
+    type Future = BoxFuture<'static, Result<ConnectedStream, BoxError>>;
 
     /// The connector is always ready, because connecting is never queued.
     fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), BoxError>> {
@@ -202,22 +216,31 @@ impl Service<Uri> for Connector {
     }
 
     fn call(&mut self, uri: Uri) -> Self::Future {
-        let Self { shared, link, life } = self.clone();
+        let Self { shared, link, reuse } = self.clone();
         let served = SERVED.try_with(Arc::clone).unwrap_or_default();
         Box::pin(async move {
             let stream = shared.open(&uri, &link).await?;
             // Order: check the limit before counting this connection.
-            let has_room = shared.has_room();
+            let has_room = shared.has_pool_capacity();
             let mut counted = vec![Arc::clone(&shared.open)];
-            if life == Life::Kept {
+            if reuse == ReuseState::Pooled {
                 counted.push(Arc::clone(&link.open));
             }
             // The client finishes opening this connection even if the request has since been sent on another one. Do
             // not pool such an unused connection, because it may not work. No response has ever arrived on it, and a
             // receiver whose accept queue was full does not even know that it exists.
-            let is_wanted = !served.load(Ordering::Relaxed);
-            let life = if has_room && is_wanted { life } else { Life::Once };
-            Ok(Watched::over(stream, life, counted, Arc::clone(&link.last_alert)))
+            let is_needed = !served.load(Ordering::Relaxed);
+            let reuse = if has_room && is_needed {
+                reuse
+            } else {
+                ReuseState::SingleUse
+            };
+            Ok(MonitoredStream::new(
+                stream,
+                reuse,
+                counted,
+                Arc::clone(&link.last_alert),
+            ))
         })
     }
 }

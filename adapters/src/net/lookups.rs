@@ -14,10 +14,10 @@ use tokio::sync::{AcquireError, OwnedSemaphorePermit, Semaphore, watch};
 /// The limits for concurrent DNS lookups. Names whose last lookup was slow use the smaller limit, and all other names
 /// use the larger one. The total is only 64, because each lookup occupies one of the runtime's few hundred blocking
 /// threads, which the node also needs to read its stored state.
-const PROMPT_LOOKUPS_MAX: usize = 48;
+const FAST_LOOKUPS_MAX: usize = 48;
 const SLOW_LOOKUPS_MAX: usize = 16;
 /// The maximum number of concurrent lookups in one zone, which here means the last two labels of a name. Without this
-/// limit, a zone's owner could use up `PROMPT_LOOKUPS_MAX` with new names that are not yet known to be slow. Unrelated
+/// limit, a zone's owner could use up `FAST_LOOKUPS_MAX` with new names that are not yet known to be slow. Unrelated
 /// domains under a suffix such as `co.uk` share this limit, but a name that is known to be slow does not count against
 /// it.
 const ZONE_LOOKUPS_MAX: usize = 12;
@@ -25,7 +25,7 @@ const ZONE_LOOKUPS_MAX: usize = 12;
 const SLOW_AFTER: Duration = Duration::from_secs(1);
 /// How long a slow name is remembered. This is short, because name servers recover and one slow lookup may be an
 /// outlier.
-const SLOW_FOR: Duration = Duration::from_secs(120);
+const SLOW_NAME_TTL: Duration = Duration::from_secs(120);
 /// The maximum number of slow names that are remembered. They use at most a megabyte, because a name has up to 255
 /// bytes. A name that is forgotten no longer counts as slow.
 const SLOW_NAMES_MAX: usize = 4096;
@@ -35,19 +35,19 @@ pub(crate) type LookupResult = Result<Arc<[IpAddr]>, Arc<str>>;
 
 /// Looks names up. Clones share the limits.
 #[derive(Clone)]
-pub(crate) struct Lookups(Arc<Inner>);
+pub(crate) struct DnsLookups(Arc<LookupsInner>);
 
-struct Inner {
-    how: Box<dyn Fn(&str) -> LookupResult + Send + Sync>,
+struct LookupsInner {
+    resolve: Box<dyn Fn(&str) -> LookupResult + Send + Sync>,
     slow_after: Duration,
-    prompt: Arc<Semaphore>,
+    fast: Arc<Semaphore>,
     slow: Arc<Semaphore>,
-    state: Mutex<State>,
+    state: Mutex<LookupState>,
 }
 
 #[derive(Default)]
-struct State {
-    under_way: HashMap<String, watch::Sender<Option<LookupResult>>>,
+struct LookupState {
+    in_flight: HashMap<String, watch::Sender<Option<LookupResult>>>,
     /// The semaphore that limits the lookups in each DNS zone. It exists only while the zone has a lookup in progress.
     zones: HashMap<String, Weak<Semaphore>>,
     /// Until when each name counts as slow.
@@ -56,105 +56,105 @@ struct State {
 
 /// The global permit and the zone's permit of one lookup. They are held until the lookup's thread finishes, even if no
 /// caller is waiting any more.
-type Permits = (
+type LookupPermits = (
     Result<OwnedSemaphorePermit, AcquireError>,
     Option<Result<OwnedSemaphorePermit, AcquireError>>,
 );
 
-impl Lookups {
+impl DnsLookups {
     /// Uses the system's resolver.
-    pub(crate) fn of_the_system() -> Self {
-        Self::of(system_lookup, SLOW_AFTER)
+    pub(crate) fn with_system_resolver() -> Self {
+        Self::new(system_lookup, SLOW_AFTER)
     }
 
-    fn of(how: impl Fn(&str) -> LookupResult + Send + Sync + 'static, slow_after: Duration) -> Self {
-        Self(Arc::new(Inner {
-            how: Box::new(how),
+    fn new(resolve: impl Fn(&str) -> LookupResult + Send + Sync + 'static, slow_after: Duration) -> Self {
+        Self(Arc::new(LookupsInner {
+            resolve: Box::new(resolve),
             slow_after,
-            prompt: Arc::new(Semaphore::new(PROMPT_LOOKUPS_MAX)),
+            fast: Arc::new(Semaphore::new(FAST_LOOKUPS_MAX)),
             slow: Arc::new(Semaphore::new(SLOW_LOOKUPS_MAX)),
             state: Mutex::default(),
         }))
     }
 
     /// Looks a name up.
-    pub(crate) async fn find(&self, host: &str) -> LookupResult {
-        let mut waiting = self.join(host);
+    pub(crate) async fn resolve(&self, host: &str) -> LookupResult {
+        let mut waiting = self.join_or_start_lookup(host);
         let found = waiting.wait_for(Option::is_some).await;
         let found = found.ok().and_then(|found| found.clone());
         found.unwrap_or_else(|| Err("the DNS lookup ended without a result".into()))
     }
 
-    fn join(&self, host: &str) -> watch::Receiver<Option<LookupResult>> {
-        let mut state = self.0.state();
-        if let Some(under_way) = state.under_way.get(host) {
-            return under_way.subscribe();
+    fn join_or_start_lookup(&self, host: &str) -> watch::Receiver<Option<LookupResult>> {
+        let mut state = self.0.lock_state();
+        if let Some(in_flight) = state.in_flight.get(host) {
+            return in_flight.subscribe();
         }
         let (sender, waiting) = watch::channel(None);
-        state.under_way.insert(host.to_owned(), sender.clone());
+        state.in_flight.insert(host.to_owned(), sender.clone());
         // Run the lookup in its own task, so that it completes and removes its entry even if all callers have given up.
-        tokio::spawn(Arc::clone(&self.0).look_up(host.to_owned(), sender));
+        tokio::spawn(Arc::clone(&self.0).run_lookup(host.to_owned(), sender));
         waiting
     }
 }
 
-impl Inner {
-    fn state(&self) -> MutexGuard<'_, State> {
+impl LookupsInner {
+    fn lock_state(&self) -> MutexGuard<'_, LookupState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn look_up(self: Arc<Self>, host: String, sender: watch::Sender<Option<LookupResult>>) {
+    async fn run_lookup(self: Arc<Self>, host: String, sender: watch::Sender<Option<LookupResult>>) {
         let permits = tokio::select! {
-            permits = self.permits(&host) => permits,
+            permits = self.acquire_permits(&host) => permits,
             // No caller is waiting any more. Stop here, so that other lookups can have the permits.
-            () = self.abandoned(&host, &sender) => return,
+            () = self.wait_until_abandoned(&host, &sender) => return,
         };
         let (this, name) = (Arc::clone(&self), host.clone());
-        let looked = tokio::task::spawn_blocking(move || {
+        let lookup = tokio::task::spawn_blocking(move || {
             let _permits = permits;
-            let began = Instant::now();
-            ((this.how)(&name), began.elapsed())
+            let started_at = Instant::now();
+            ((this.resolve)(&name), started_at.elapsed())
         });
-        let (found, took) = looked
+        let (found, elapsed) = lookup
             .await
             .unwrap_or_else(|error| (Err(error.to_string().into()), Duration::ZERO));
-        let mut state = self.state();
-        state.note(&host, took > self.slow_after, Instant::now());
-        state.under_way.remove(&host);
+        let mut state = self.lock_state();
+        state.record_lookup_speed(&host, elapsed > self.slow_after, Instant::now());
+        state.in_flight.remove(&host);
         sender.send_replace(Some(found));
     }
 
-    async fn permits(&self, host: &str) -> Permits {
-        if self.state().is_slow(host, Instant::now()) {
+    async fn acquire_permits(&self, host: &str) -> LookupPermits {
+        if self.lock_state().is_slow(host, Instant::now()) {
             return (Arc::clone(&self.slow).acquire_owned().await, None);
         }
-        let zone = self.state().zone(host);
+        let zone = self.lock_state().zone_semaphore(host);
         // Order: acquire the zone's permit first, so that a lookup does not hold a global permit while it waits for its
         // zone.
         let in_zone = zone.acquire_owned().await;
-        (Arc::clone(&self.prompt).acquire_owned().await, Some(in_zone))
+        (Arc::clone(&self.fast).acquire_owned().await, Some(in_zone))
     }
 
     /// Completes when no caller is waiting for this lookup any more, and removes the lookup from those in progress.
-    async fn abandoned(&self, host: &str, sender: &watch::Sender<Option<LookupResult>>) {
+    async fn wait_until_abandoned(&self, host: &str, sender: &watch::Sender<Option<LookupResult>>) {
         loop {
             sender.closed().await;
             // Check again while holding the lock, because another caller may have joined this lookup in the meantime.
-            let mut state = self.state();
+            let mut state = self.lock_state();
             if sender.receiver_count() == 0 {
-                state.under_way.remove(host);
+                state.in_flight.remove(host);
                 return;
             }
         }
     }
 }
 
-impl State {
+impl LookupState {
     fn is_slow(&self, host: &str, now: Instant) -> bool {
         self.slow_names.get(host).is_some_and(|until| now < *until)
     }
 
-    fn note(&mut self, host: &str, slow: bool, now: Instant) {
+    fn record_lookup_speed(&mut self, host: &str, slow: bool, now: Instant) {
         if !slow {
             self.slow_names.remove(host);
             return;
@@ -168,11 +168,11 @@ impl State {
                 self.slow_names.remove(&oldest);
             }
         }
-        self.slow_names.insert(host.to_owned(), now + SLOW_FOR);
+        self.slow_names.insert(host.to_owned(), now + SLOW_NAME_TTL);
     }
 
-    fn zone(&mut self, host: &str) -> Arc<Semaphore> {
-        let zone = zone_of(host);
+    fn zone_semaphore(&mut self, host: &str) -> Arc<Semaphore> {
+        let zone = dns_zone(host);
         if let Some(permits) = self.zones.get(zone).and_then(Weak::upgrade) {
             return permits;
         }
@@ -183,7 +183,7 @@ impl State {
     }
 }
 
-fn zone_of(host: &str) -> &str {
+fn dns_zone(host: &str) -> &str {
     let host = host.trim_end_matches('.');
     let mut dots = host.rmatch_indices('.').map(|(at, _)| at);
     dots.nth(1).and_then(|at| host.get(at + 1..)).unwrap_or(host)

@@ -12,22 +12,26 @@ const PEERS_MAX: usize = 512;
 /// TLS handshake, so these connections get all of the file descriptors that no other limit claims.
 pub(super) fn idle_http_max() -> usize {
     // The two client ports each accept connections up to an eighth of the limit.
-    let claimed = limit() / 4 + PEERS_MAX + 2 * relayed_max() + idle_streams_max() + RESERVED;
-    limit().saturating_sub(claimed).max(limit() / 8).min(8192)
+    let claimed =
+        open_files_limit() / 4 + PEERS_MAX + 2 * relayed_connections_max() + idle_streams_max() + RESERVED;
+    open_files_limit()
+        .saturating_sub(claimed)
+        .max(open_files_limit() / 8)
+        .min(8192)
 }
 
 /// Returns the maximum number of idle non-HTTP connections to keep for reuse.
 pub(super) fn idle_streams_max() -> usize {
-    (limit() / 32).min(4096)
+    (open_files_limit() / 32).min(4096)
 }
 
 /// Returns the maximum number of connections that drivers may open through the node's relay. Each connection uses two
 /// file descriptors.
-pub(super) fn relayed_max() -> usize {
-    (limit() / 8).min(16_384)
+pub(super) fn relayed_connections_max() -> usize {
+    (open_files_limit() / 8).min(16_384)
 }
 
-fn limit() -> usize {
+fn open_files_limit() -> usize {
     let limit = getrlimit(Resource::Nofile).current;
     limit
         .and_then(|limit| limit.try_into().ok())

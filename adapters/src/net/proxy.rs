@@ -11,26 +11,26 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use url::{Host, Url};
 
-use crate::http::endpoint::check_name;
+use crate::http::endpoint::check_dns_name;
 
 /// The maximum size of the status line and headers in a proxy's response.
 const HEAD_BYTES_MAX: usize = 16 * 1024;
 
 /// The proxy's address, and this node's credentials for it.
 #[derive(Clone, PartialEq, Eq)]
-pub struct Proxy {
+pub struct EgressProxy {
     host: String,
     port: u16,
     authorization: Option<String>,
 }
 
-impl fmt::Debug for Proxy {
+impl fmt::Debug for EgressProxy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Proxy({self})")
     }
 }
 
-impl fmt::Display for Proxy {
+impl fmt::Display for EgressProxy {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{}", self.host, self.port)
     }
@@ -42,7 +42,7 @@ pub const PROXY_FORM: &str = "http://host:port without a user name, password, pa
 /// The required format of a proxy's credentials, for error messages.
 pub const CREDENTIALS_FORM: &str = "one line of the form user:password, up to 1,024 bytes";
 
-impl Proxy {
+impl EgressProxy {
     /// Parses `http://host:port`. Returns `None` if the text does not match [`PROXY_FORM`].
     pub fn parse(text: &str) -> Option<Self> {
         let url = Url::parse(text).ok()?;
@@ -55,7 +55,7 @@ impl Proxy {
             return None;
         }
         let host = match url.host()? {
-            Host::Domain(name) => check_name(name).ok().map(|()| name.to_owned())?,
+            Host::Domain(name) => check_dns_name(name).ok().map(|()| name.to_owned())?,
             Host::Ipv4(address) => address.to_string(),
             Host::Ipv6(address) => format!("[{address}]"),
         };
@@ -72,32 +72,36 @@ impl Proxy {
     #[must_use]
     pub fn with_credentials(mut self, text: &str) -> Option<Self> {
         let line = text.trim_end_matches(['\r', '\n']);
-        let fits = (3..=1024).contains(&line.len())
+        let is_valid = (3..=1024).contains(&line.len())
             && !line.chars().any(char::is_control)
             && line.split_once(':').is_some_and(|(user, _)| !user.is_empty());
-        if !fits {
+        if !is_valid {
             return None;
         }
         self.authorization = Some(format!("Basic {}", STANDARD.encode(line)));
         Some(self)
     }
 
-    pub(crate) fn host(&self) -> (&str, u16) {
+    pub(crate) fn host_and_port(&self) -> (&str, u16) {
         (self.host.trim_matches(['[', ']']), self.port)
     }
 
     /// Requests a tunnel to this address. On success, the stream is connected to the destination.
-    pub(crate) async fn tunnel(&self, stream: &mut TcpStream, to: SocketAddr) -> Result<(), TunnelError> {
+    pub(crate) async fn open_tunnel(
+        &self,
+        stream: &mut TcpStream,
+        to: SocketAddr,
+    ) -> Result<(), TunnelError> {
         let mut request = format!("CONNECT {to} HTTP/1.1\r\nhost: {to}\r\n");
         if let Some(authorization) = &self.authorization {
             request.push_str(&format!("proxy-authorization: {authorization}\r\n"));
         }
         request.push_str("\r\n");
         stream.write_all(request.as_bytes()).await?;
-        let head = head(stream).await?;
-        match status(&head) {
+        let head = read_response_head(stream).await?;
+        match parse_status(&head) {
             Some(200..=299) => Ok(()),
-            Some(status) => Err(TunnelError::Refused { status, to }),
+            Some(status) => Err(TunnelError::Rejected { status, to }),
             None => Err(TunnelError::NotHttp),
         }
     }
@@ -111,17 +115,17 @@ pub(crate) enum TunnelError {
     Broken(#[from] std::io::Error),
     /// The proxy rejected the request.
     #[error("the proxy refused to open a tunnel to {to}: it responded with {status} to CONNECT")]
-    Refused { status: u16, to: SocketAddr },
+    Rejected { status: u16, to: SocketAddr },
     /// The proxy did not respond in time.
     #[error("timed out waiting for the proxy to open a tunnel to {to}")]
-    Silent { to: SocketAddr },
+    TimedOut { to: SocketAddr },
     /// The proxy's response is not HTTP.
     #[error("the server at the proxy's address did not respond with HTTP")]
     NotHttp,
 }
 
 /// Reads the response up to the empty line. It reads no further, because the following bytes come from the destination.
-async fn head(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, TunnelError> {
+async fn read_response_head(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, TunnelError> {
     let mut head = Vec::new();
     let mut byte = [0];
     while !head.ends_with(b"\r\n\r\n") {
@@ -134,7 +138,7 @@ async fn head(stream: &mut (impl AsyncRead + Unpin)) -> Result<Vec<u8>, TunnelEr
     Ok(head)
 }
 
-fn status(head: &[u8]) -> Option<u16> {
+fn parse_status(head: &[u8]) -> Option<u16> {
     let line = std::str::from_utf8(head.split(|byte| *byte == b'\r').next()?).ok()?;
     let mut words = line.split(' ');
     words.next().filter(|version| version.starts_with("HTTP/1."))?;
@@ -149,16 +153,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_proxy_is_a_bare_http_url() {
+    fn proxy_must_be_plain_http_url() {
         for (good, shown) in [
             ("http://proxy.internal:3128", "proxy.internal:3128"),
             ("http://10.0.0.1:3128/", "10.0.0.1:3128"),
             ("http://[fd00::1]:8080", "[fd00::1]:8080"),
             ("http://proxy.internal", "proxy.internal:80"),
         ] {
-            assert_eq!(Proxy::parse(good).unwrap().to_string(), shown);
+            assert_eq!(EgressProxy::parse(good).unwrap().to_string(), shown);
         }
-        for wrong in [
+        for invalid in [
             "",
             "proxy.internal:3128",
             "https://proxy.internal:3128",
@@ -169,18 +173,18 @@ mod tests {
             "http://proxy.internal:0",
             "http://${PROXY_HOST}:3128",
         ] {
-            assert_eq!(Proxy::parse(wrong), None, "{wrong}");
+            assert_eq!(EgressProxy::parse(invalid), None, "{invalid}");
         }
     }
 
     #[test]
-    fn credentials_are_one_line_and_show_themselves_to_nobody() {
-        let proxy = || Proxy::parse("http://proxy.internal:3128").unwrap();
+    fn credentials_are_one_line_and_hidden() {
+        let proxy = || EgressProxy::parse("http://proxy.internal:3128").unwrap();
         let with = proxy().with_credentials("node:hunter2\n").unwrap();
 
         assert_eq!(with.authorization.as_deref(), Some("Basic bm9kZTpodW50ZXIy"));
         assert_eq!(format!("{with:?}"), "Proxy(proxy.internal:3128)");
-        for wrong in [
+        for invalid in [
             "",
             "\n",
             "node",
@@ -189,7 +193,7 @@ mod tests {
             "a:b\rx-evil: 1",
             &"x:".repeat(600),
         ] {
-            assert_eq!(proxy().with_credentials(wrong), None, "{wrong:?}");
+            assert_eq!(proxy().with_credentials(invalid), None, "{invalid:?}");
         }
     }
 }

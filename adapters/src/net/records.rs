@@ -7,15 +7,15 @@ use hickory_resolver::TokioResolver;
 use hickory_resolver::proto::rr::{Name, RData};
 use tokio::time::timeout;
 
-use crate::adapter::Fault;
-use crate::net::Failed;
+use crate::adapter::SendFault;
+use crate::net::SendError;
 
 /// The most records of one type that are used.
 const RECORDS_MAX: usize = 100;
 
 /// A service in the DNS.
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Service {
+pub(crate) struct DnsService {
     /// The service's name, such as `mongodb`.
     #[prost(string, tag = "1")]
     pub(crate) name: String,
@@ -26,7 +26,7 @@ pub(crate) struct Service {
 
 /// The records of a service.
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Records {
+pub(crate) struct ServiceRecords {
     /// The SRV targets as `host:port`, in lower case and sorted.
     #[prost(string, repeated, tag = "1")]
     pub(crate) servers: Vec<String>,
@@ -36,17 +36,20 @@ pub(crate) struct Records {
 }
 
 /// Looks up a service's SRV and TXT records. It is not an error if there are no TXT records.
-pub(crate) async fn look_up(service: &Service, within: Duration) -> Result<Records, Failed> {
+pub(crate) async fn look_up(service: &DnsService, time_limit: Duration) -> Result<ServiceRecords, SendError> {
     let name = format!("_{}._tcp.{}", service.name, service.domain);
-    let found = timeout(within, query(&name, &service.domain)).await;
-    let found = found.unwrap_or_else(|_| Err(format!("no response within {within:?}").into()));
-    found.map_err(|error| Failed {
-        fault: Fault::Dns,
+    let found = timeout(time_limit, query_records(&name, &service.domain)).await;
+    let found = found.unwrap_or_else(|_| Err(format!("no response within {time_limit:?}").into()));
+    found.map_err(|error| SendError {
+        fault: SendFault::Dns,
         detail: format!("{name}: {error}"),
     })
 }
 
-async fn query(service: &str, domain: &str) -> Result<Records, Box<dyn std::error::Error + Send + Sync>> {
+async fn query_records(
+    service: &str,
+    domain: &str,
+) -> Result<ServiceRecords, Box<dyn std::error::Error + Send + Sync>> {
     let resolver = TokioResolver::builder_tokio()?.build()?;
     let servers = resolver.srv_lookup(Name::from_str_relaxed(service)?).await?;
     let servers = servers.answers().iter().filter_map(|record| {
@@ -69,7 +72,7 @@ async fn query(service: &str, domain: &str) -> Result<Records, Box<dyn std::erro
     });
     // Sort the servers so that results can be compared, because name servers rotate the order of their records.
     let servers: BTreeSet<String> = servers.collect();
-    Ok(Records {
+    Ok(ServiceRecords {
         servers: servers.into_iter().take(RECORDS_MAX).collect(),
         texts: texts.take(RECORDS_MAX).collect(),
     })

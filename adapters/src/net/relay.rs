@@ -17,14 +17,14 @@ use tokio::sync::{OnceCell, Semaphore};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use crate::adapter::{Fault, Reply, detail_of};
+use crate::adapter::{SendFault, SendResult, format_detail};
+use crate::fair_share::FairSharePermit;
 use crate::net::client_certificate::alerts::CLOSED_AFTER_HANDSHAKE;
-use crate::net::relay::calls::{Call, Connect, Endpoint, Gateway, Response};
-use crate::net::relay::forward::{Observation, RESPONSE_BYTES_MAX};
-use crate::net::relay::socks::Login;
-use crate::net::stream::{Io, Streams, Tls};
-use crate::net::{Failed, records};
-use crate::shares::Share;
+use crate::net::relay::calls::{ConnectRequest, RelayEndpoint, RelayRequest, RelayResponse, RelayService};
+use crate::net::relay::forward::{ConnectionEvent, RESPONSE_BYTES_MAX};
+use crate::net::relay::socks::SocksCredentials;
+use crate::net::stream::{AsyncStream, StreamConnector, TlsMode};
+use crate::net::{SendError, records};
 
 /// How long a driver has to connect to the loopback port that it was given, or to name its server in the SOCKS
 /// handshake.
@@ -37,44 +37,48 @@ pub(crate) const SOCKS_CONNECTIONS_MAX: usize = 256;
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
 /// The relay of one destination. Dropping it closes all of its connections.
-pub(crate) struct Relay {
-    inner: Arc<Inner>,
-    socks: OnceCell<Endpoint>,
+pub(crate) struct DriverRelay {
+    inner: Arc<RelayInner>,
+    socks: OnceCell<RelayEndpoint>,
     _close_on_drop: DropGuard,
 }
 
-struct Inner {
-    streams: Streams,
+struct RelayInner {
+    streams: StreamConnector,
     tenant: String,
     closed: CancellationToken,
     on_flood: Box<dyn Fn() + Send + Sync>,
-    last: Mutex<Last>,
+    last: Mutex<LastConnection>,
 }
 
 /// The server address and the error, if any, of the relay's most recent connection. They are added to the driver's
 /// reply, because the driver sees only that its connection was closed.
 #[derive(Default)]
-struct Last {
+struct LastConnection {
     remote: String,
-    failure: Option<Failed>,
+    failure: Option<SendError>,
 }
 
 /// A connection to a server.
-struct Upstream {
-    io: Box<dyn Io>,
+struct UpstreamConnection {
+    io: Box<dyn AsyncStream>,
     remote: String,
-    tls: Tls,
-    _share: Share,
+    tls: TlsMode,
+    _permit: FairSharePermit,
 }
 
-impl Relay {
+impl DriverRelay {
     /// Creates a relay. It calls `on_flood` if the driver exceeds [`SOCKS_CONNECTIONS_MAX`].
-    pub(crate) fn new(streams: Streams, tenant: &str, on_flood: impl Fn() + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(
+        streams: StreamConnector,
+        tenant: &str,
+        on_flood: impl Fn() + Send + Sync + 'static,
+    ) -> Self {
         let closed = CancellationToken::new();
         Self {
             _close_on_drop: closed.clone().drop_guard(),
             socks: OnceCell::new(),
-            inner: Arc::new(Inner {
+            inner: Arc::new(RelayInner {
                 streams,
                 tenant: tenant.to_owned(),
                 closed,
@@ -86,18 +90,18 @@ impl Relay {
 
     /// Connects to a server, and returns a loopback port that accepts one connection from the driver and forwards it to
     /// that server.
-    async fn connect(&self, connect: Connect) -> Result<Endpoint, Failed> {
-        let within = Duration::from_micros(connect.within_micros).min(self.inner.streams.total_timeout);
+    async fn connect(&self, connect: ConnectRequest) -> Result<RelayEndpoint, SendError> {
+        let time_limit = Duration::from_micros(connect.timeout_micros).min(self.inner.streams.total_timeout);
         let port = u16::try_from(connect.port).unwrap_or_default();
         let upstream = self
             .inner
-            .open(connect.tls(), &connect.host, port, within)
+            .open_upstream(connect.tls(), &connect.host, port, time_limit)
             .await?;
-        let (listener, port) = listen().await?;
-        let endpoint = Endpoint {
+        let (listener, port) = listen_on_loopback().await?;
+        let endpoint = RelayEndpoint {
             port,
             remote: upstream.remote.clone(),
-            ..Endpoint::default()
+            ..RelayEndpoint::default()
         };
         let inner = Arc::clone(&self.inner);
         self.inner.spawn(async move {
@@ -111,19 +115,19 @@ impl Relay {
     }
 
     /// Starts a SOCKS proxy. It needs a password, because other processes on this machine can reach it too.
-    async fn start_socks(&self, tls: Tls) -> Result<Endpoint, Failed> {
-        let share = self.inner.share()?;
-        let (listener, port) = listen().await?;
-        let login = Arc::new(Login::random());
-        let endpoint = Endpoint {
+    async fn start_socks(&self, tls: TlsMode) -> Result<RelayEndpoint, SendError> {
+        let permit = self.inner.acquire_permit()?;
+        let (listener, port) = listen_on_loopback().await?;
+        let login = Arc::new(SocksCredentials::random());
+        let endpoint = RelayEndpoint {
             port,
             user: login.user.clone(),
             password: login.password.clone(),
-            ..Endpoint::default()
+            ..RelayEndpoint::default()
         };
         let inner = Arc::clone(&self.inner);
         self.inner.spawn(async move {
-            let _share = share;
+            let _permit = permit;
             let slots = Arc::new(Semaphore::new(SOCKS_CONNECTIONS_MAX));
             loop {
                 let Ok((driver, _)) = listener.accept().await else {
@@ -146,119 +150,132 @@ impl Relay {
 }
 
 #[async_trait]
-impl Gateway for Relay {
-    fn explain(&self, reply: &mut Reply) {
-        let mut last = self.inner.last();
+impl RelayService for DriverRelay {
+    fn add_connection_details(&self, reply: &mut SendResult) {
+        let mut last = self.inner.lock_last_connection();
         if reply.observed.remote.is_empty() && !last.remote.is_empty() {
             reply.observed.remote.clone_from(&last.remote);
         }
-        let explains = |failure: &mut Failed| {
-            reply.fault == Some(Fault::Connect) || reply.fault.as_ref() == Some(&failure.fault)
+        let explains = |failure: &mut SendError| {
+            reply.fault == Some(SendFault::Connect) || reply.fault.as_ref() == Some(&failure.fault)
         };
-        if let Some(Failed { fault, detail }) = last.failure.take_if(explains) {
+        if let Some(SendError { fault, detail }) = last.failure.take_if(explains) {
             reply.fault = Some(fault);
-            reply.observed.detail = detail_of(&detail);
+            reply.observed.detail = format_detail(&detail);
         }
     }
 
-    async fn call(&self, call: Call) -> Result<Response, Failed> {
+    async fn call(&self, call: RelayRequest) -> Result<RelayResponse, SendError> {
         match call {
-            Call::Connect(connect) => self.connect(connect).await.map(Response::Endpoint),
-            Call::Socks(tls) => {
-                let start = || self.start_socks(Tls::try_from(tls).unwrap_or(Tls::Verified));
+            RelayRequest::Connect(connect) => self.connect(connect).await.map(RelayResponse::Endpoint),
+            RelayRequest::Socks(tls) => {
+                let start = || self.start_socks(TlsMode::try_from(tls).unwrap_or(TlsMode::Verified));
                 let endpoint = self.socks.get_or_try_init(start).await?;
-                Ok(Response::Endpoint(endpoint.clone()))
+                Ok(RelayResponse::Endpoint(endpoint.clone()))
             }
-            Call::Discover(service) => {
-                let _share = self.inner.share()?;
+            RelayRequest::Discover(service) => {
+                let _permit = self.inner.acquire_permit()?;
                 let streams = &self.inner.streams;
-                let found = records::look_up(&service, streams.dialler.limit).await;
-                found.map(Response::Records)
+                let found = records::look_up(&service, streams.tcp_connector.limit).await;
+                found.map(RelayResponse::Records)
             }
         }
     }
 }
 
-impl Inner {
-    async fn serve_socks(&self, mut driver: TcpStream, login: &Login, tls: Tls) {
+impl RelayInner {
+    async fn serve_socks(&self, mut driver: TcpStream, login: &SocksCredentials, tls: TlsMode) {
         let Ok(Ok(Some((host, port)))) = timeout(DRIVER_TIMEOUT, socks::accept(&mut driver, login)).await
         else {
             return;
         };
-        let upstream = match self.open(tls, &host, port, self.streams.total_timeout).await {
+        let upstream = match self
+            .open_upstream(tls, &host, port, self.streams.total_timeout)
+            .await
+        {
             Ok(upstream) => {
-                let mut last = self.last();
+                let mut last = self.lock_last_connection();
                 last.remote.clone_from(&upstream.remote);
                 // Connecting works again. A connection may still break in the same way as the previous one.
-                last.failure.take_if(|failure| failure.fault != Fault::Broken);
+                last.failure.take_if(|failure| failure.fault != SendFault::Broken);
                 Some(upstream)
             }
             Err(failed) => {
-                self.last().failure = Some(failed);
+                self.lock_last_connection().failure = Some(failed);
                 None
             }
         };
-        let confirmed = socks::confirm(&mut driver, upstream.is_some()).await;
+        let confirmed = socks::send_connect_reply(&mut driver, upstream.is_some()).await;
         if let (Some(upstream), Ok(())) = (upstream, confirmed) {
             self.forward(driver, upstream).await;
         }
     }
 
-    async fn open(&self, tls: Tls, host: &str, port: u16, within: Duration) -> Result<Upstream, Failed> {
-        let share = self.share()?;
+    async fn open_upstream(
+        &self,
+        tls: TlsMode,
+        host: &str,
+        port: u16,
+        time_limit: Duration,
+    ) -> Result<UpstreamConnection, SendError> {
+        let permit = self.acquire_permit()?;
         let (io, remote) = self
             .streams
-            .open_as(tls, host, port, Instant::now() + within)
+            .open_with_tls_mode(tls, host, port, Instant::now() + time_limit)
             .await?;
-        Ok(Upstream {
+        Ok(UpstreamConnection {
             io,
             remote,
             tls,
-            _share: share,
+            _permit: permit,
         })
     }
 
-    async fn forward(&self, driver: TcpStream, mut upstream: Upstream) {
+    async fn forward(&self, driver: TcpStream, mut upstream: UpstreamConnection) {
         let (remote, tls) = (&upstream.remote, upstream.tls);
-        let observe = |observation: Observation<'_>| {
+        let observe = |observation: ConnectionEvent<'_>| {
             let detail = match observation {
                 // An earlier failure no longer explains anything once a server responds.
-                Observation::Responded => None,
-                Observation::TooLarge => Some(format!(
+                ConnectionEvent::Responded => None,
+                ConnectionEvent::TooLarge => Some(format!(
                     "{remote} sent a response of more than {RESPONSE_BYTES_MAX} bytes"
                 )),
-                Observation::TlsFailed(error) => Some(format!("{remote}: {error}")),
-                Observation::ClosedSilently if tls == Tls::Off => return,
-                Observation::ClosedSilently => Some(format!("{remote} {CLOSED_AFTER_HANDSHAKE}")),
+                ConnectionEvent::TlsFailed(error) => Some(format!("{remote}: {error}")),
+                ConnectionEvent::ClosedSilently if tls == TlsMode::Off => return,
+                ConnectionEvent::ClosedSilently => Some(format!("{remote} {CLOSED_AFTER_HANDSHAKE}")),
             };
-            self.last().failure = detail.map(|detail| Failed {
-                fault: Fault::Broken,
+            self.lock_last_connection().failure = detail.map(|detail| SendError {
+                fault: SendFault::Broken,
                 detail,
             });
         };
-        forward::both_ways(driver, &mut upstream.io, observe).await;
+        forward::copy_bidirectional(driver, &mut upstream.io, observe).await;
     }
 
-    fn share(&self) -> Result<Share, Failed> {
-        self.streams.relayed.take(&self.tenant, 1).ok_or_else(|| Failed {
-            fault: Fault::Connect,
-            detail: "the tenant has used up its share of this node's connections to databases and brokers"
-                .to_owned(),
-        })
+    fn acquire_permit(&self) -> Result<FairSharePermit, SendError> {
+        self.streams
+            .relayed
+            .try_acquire(&self.tenant, 1)
+            .ok_or_else(|| SendError {
+                fault: SendFault::Connect,
+                detail:
+                    "the tenant has used up its share of this node's connections to databases and brokers"
+                        .to_owned(),
+            })
     }
 
     fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
         tokio::spawn(self.closed.clone().run_until_cancelled_owned(task));
     }
 
-    fn last(&self) -> MutexGuard<'_, Last> {
+    fn lock_last_connection(&self) -> MutexGuard<'_, LastConnection> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-async fn listen() -> Result<(TcpListener, u32), Failed> {
+async fn listen_on_loopback() -> Result<(TcpListener, u32), SendError> {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await;
-    let listener = listener.map_err(calls::loopback_failed)?;
-    let port = listener.local_addr().map_err(calls::loopback_failed)?.port();
+    let listener = listener.map_err(calls::loopback_error)?;
+    let port = listener.local_addr().map_err(calls::loopback_error)?.port();
     Ok((listener, port.into()))
 }

@@ -1,4 +1,4 @@
-//! Keeps one TLS session for each `Link` (a configured destination), so that its next connection can resume the
+//! Keeps one TLS session for each `DestinationClient` (a configured destination), so that its next connection can resume the
 //! session. A resumed handshake skips certificate verification, which can cost more CPU time than the rest of a
 //! delivery.
 //!
@@ -18,11 +18,11 @@ const AGE_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// The latest TLS session of one destination. It is replaced if the destination connects to another server.
 #[derive(Debug, Default)]
-pub(super) struct LatestSession(Mutex<Option<Box<Session>>>);
+pub(super) struct TlsSessionCache(Mutex<Option<Box<TlsSession>>>);
 
 /// The data from a TLS handshake that is kept to speed up the next handshake with the same server.
 #[derive(Debug)]
-struct Session {
+struct TlsSession {
     server: ServerName<'static>,
     created: Instant,
     key_exchange: Option<NamedGroup>,
@@ -30,13 +30,17 @@ struct Session {
     tls13: Option<Tls13ClientSessionValue>,
 }
 
-impl LatestSession {
-    fn lock(&self) -> MutexGuard<'_, Option<Box<Session>>> {
+impl TlsSessionCache {
+    fn lock(&self) -> MutexGuard<'_, Option<Box<TlsSession>>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Calls `read` with the stored session if it belongs to `server` and is not too old.
-    fn of<T>(&self, server: &ServerName<'_>, read: impl FnOnce(&mut Session) -> Option<T>) -> Option<T> {
+    fn with_session<T>(
+        &self,
+        server: &ServerName<'_>,
+        read: impl FnOnce(&mut TlsSession) -> Option<T>,
+    ) -> Option<T> {
         let mut latest = self.lock();
         latest.take_if(|session| session.created.elapsed() >= AGE_MAX);
         read(latest.as_mut().filter(|session| session.server == *server)?)
@@ -44,11 +48,11 @@ impl LatestSession {
 
     /// Calls `change` with the session of `server`. If the stored session belongs to another server, it is first
     /// replaced with an empty one.
-    fn update(&self, server: ServerName<'static>, change: impl FnOnce(&mut Session)) {
+    fn update(&self, server: ServerName<'static>, change: impl FnOnce(&mut TlsSession)) {
         let mut latest = self.lock();
         latest.take_if(|session| session.server != server);
         change(latest.get_or_insert_with(|| {
-            Box::new(Session {
+            Box::new(TlsSession {
                 server,
                 created: Instant::now(),
                 key_exchange: None,
@@ -59,13 +63,13 @@ impl LatestSession {
     }
 }
 
-impl ClientSessionStore for LatestSession {
+impl ClientSessionStore for TlsSessionCache {
     fn set_kx_hint(&self, server: ServerName<'static>, group: NamedGroup) {
         self.update(server, |session| session.key_exchange = Some(group));
     }
 
     fn kx_hint(&self, server: &ServerName<'_>) -> Option<NamedGroup> {
-        self.of(server, |session| session.key_exchange)
+        self.with_session(server, |session| session.key_exchange)
     }
 
     fn set_tls12_session(&self, server: ServerName<'static>, value: Tls12ClientSessionValue) {
@@ -75,11 +79,11 @@ impl ClientSessionStore for LatestSession {
     fn tls12_session(&self, server: &ServerName<'_>) -> Option<Tls12ClientSessionValue> {
         // Remove the session from the store. rustls stores it again if the handshake succeeds. If the server fails to
         // resume it, the next connection therefore starts with a full handshake.
-        self.of(server, |session| session.tls12.take())
+        self.with_session(server, |session| session.tls12.take())
     }
 
     fn remove_tls12_session(&self, server: &ServerName<'static>) {
-        self.of(server, |session| session.tls12.take());
+        self.with_session(server, |session| session.tls12.take());
     }
 
     fn insert_tls13_ticket(&self, server: ServerName<'static>, value: Tls13ClientSessionValue) {
@@ -87,7 +91,7 @@ impl ClientSessionStore for LatestSession {
     }
 
     fn take_tls13_ticket(&self, server: &ServerName<'static>) -> Option<Tls13ClientSessionValue> {
-        self.of(server, |session| session.tls13.take())
+        self.with_session(server, |session| session.tls13.take())
     }
 }
 
@@ -96,9 +100,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_session_ends_at_its_maximum_age_even_if_it_is_renewed() {
+    fn renewed_session_expires_at_max_age() {
         let (store, server) = (
-            LatestSession::default(),
+            TlsSessionCache::default(),
             ServerName::try_from("a.example").unwrap(),
         );
         store.set_kx_hint(server.clone(), NamedGroup::X25519);

@@ -15,7 +15,7 @@ use tokio::net::TcpStream;
 
 /// How long a silent address (one that accepted a connection but sent nothing) is tried only after the host's other
 /// addresses. This is long enough for the first retries of the default retry policy.
-const MEMORY_TIME: Duration = Duration::from_secs(600);
+const SILENT_ADDRESS_TTL: Duration = Duration::from_secs(600);
 /// The maximum number of silent addresses that a node remembers. Forgetting an address costs at most one failed
 /// attempt.
 const ADDRESSES_MAX: usize = 1024;
@@ -26,16 +26,17 @@ const ADDRESSES_MAX: usize = 1024;
 pub(crate) struct SilentAddresses(Arc<Mutex<BTreeMap<SocketAddr, Instant>>>);
 
 /// A TCP connection that records its address as silent if it is dropped before a byte arrives.
-pub(crate) struct Tcp {
+pub(crate) struct TrackedTcpStream {
     stream: TcpStream,
     awaited: Option<(SilentAddresses, SocketAddr)>,
 }
 
 impl SilentAddresses {
     /// Moves silent addresses to the end, with the most recently silent one last.
-    pub(crate) fn sort(&self, addresses: &mut [SocketAddr]) {
+    pub(crate) fn sort_silent_last(&self, addresses: &mut [SocketAddr]) {
         let silent = self.lock();
-        addresses.sort_by_cached_key(|address| silent.get(address).filter(|at| at.elapsed() < MEMORY_TIME));
+        addresses
+            .sort_by_cached_key(|address| silent.get(address).filter(|at| at.elapsed() < SILENT_ADDRESS_TTL));
     }
 
     fn add(&self, address: SocketAddr) {
@@ -53,7 +54,7 @@ impl SilentAddresses {
     }
 }
 
-impl Tcp {
+impl TrackedTcpStream {
     /// Wraps a connection to `address`. If `list` is `None`, the address is never recorded as silent.
     pub(crate) fn new(stream: TcpStream, address: SocketAddr, list: Option<&SilentAddresses>) -> Self {
         let awaited = list.map(|list| (list.clone(), address));
@@ -67,7 +68,7 @@ impl Tcp {
     }
 }
 
-impl Drop for Tcp {
+impl Drop for TrackedTcpStream {
     fn drop(&mut self) {
         if let Some((list, address)) = &self.awaited {
             list.add(*address);
@@ -75,7 +76,7 @@ impl Drop for Tcp {
     }
 }
 
-impl AsyncRead for Tcp {
+impl AsyncRead for TrackedTcpStream {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -92,7 +93,7 @@ impl AsyncRead for Tcp {
     }
 }
 
-impl AsyncWrite for Tcp {
+impl AsyncWrite for TrackedTcpStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.stream).poll_write(cx, bytes)
     }
@@ -123,13 +124,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_most_recently_silent_address_is_last_and_the_list_is_bounded() {
+    fn silent_addresses_sort_last_and_are_bounded() {
         let address = |port| SocketAddr::from(([192, 0, 2, 1], port));
         let list = SilentAddresses::default();
         (100..2000).chain([2, 1]).for_each(|port| list.add(address(port)));
         let mut addresses = [1, 2, 4, 3].map(address);
 
-        list.sort(&mut addresses);
+        list.sort_silent_last(&mut addresses);
 
         assert_eq!(addresses, [4, 3, 2, 1].map(address));
         assert_eq!(list.lock().len(), ADDRESSES_MAX);

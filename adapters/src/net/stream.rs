@@ -9,22 +9,22 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, timeout_at};
 use tokio_rustls::TlsConnector;
 
-use crate::adapter::Fault;
+use crate::adapter::SendFault;
+use crate::fair_share::FairShareLimiter;
 use crate::net::client_certificate::ClientCertificate;
-use crate::net::dial::Dialler;
-use crate::net::silent::Tcp;
+use crate::net::connect::TcpConnector;
+use crate::net::silent::TrackedTcpStream;
 use crate::net::trust;
-use crate::net::{Failed, fault_of};
-use crate::shares::Shares;
+use crate::net::{SendError, classify_connect_error};
 
 /// A connection, with or without TLS.
-pub(crate) trait Io: AsyncRead + AsyncWrite + Send + Unpin {}
+pub(crate) trait AsyncStream: AsyncRead + AsyncWrite + Send + Unpin {}
 
-impl<T: AsyncRead + AsyncWrite + Send + Unpin> Io for T {}
+impl<T: AsyncRead + AsyncWrite + Send + Unpin> AsyncStream for T {}
 
 /// Whether a connection is encrypted, and whether the server's certificate is verified.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]
-pub(crate) enum Tls {
+pub(crate) enum TlsMode {
     /// The connection is not encrypted.
     Off = 0,
     /// The connection is encrypted, and the server must present a trusted certificate for its name.
@@ -34,15 +34,15 @@ pub(crate) enum Tls {
 }
 
 /// An open connection and its peer's address.
-pub(crate) struct Stream {
-    pub(crate) tcp: Tcp,
+pub(crate) struct PlainConnection {
+    pub(crate) tcp: TrackedTcpStream,
     pub(crate) remote: String,
 }
 
 /// Opens connections.
 #[derive(Clone)]
-pub(crate) struct Streams {
-    pub(crate) dialler: Dialler,
+pub(crate) struct StreamConnector {
+    pub(crate) tcp_connector: TcpConnector,
     pub(crate) tls: rustls::ClientConfig,
     /// Certificates in DER that are trusted in addition to the public authorities, for drivers that implement TLS
     /// themselves.
@@ -52,64 +52,69 @@ pub(crate) struct Streams {
     /// The time limit for a whole exchange.
     pub(crate) total_timeout: Duration,
     /// The connection limit that all of the node's relays share.
-    pub(crate) relayed: Shares,
+    pub(crate) relayed: FairShareLimiter,
 }
 
-impl Streams {
+impl StreamConnector {
     /// Opens a TCP connection to this host and port before the deadline `until`.
-    pub(crate) async fn open(&self, host: &str, port: u16, until: Instant) -> Result<Stream, Failed> {
-        let plain = |tcp, remote| async { Ok(Stream { tcp, remote }) };
-        self.open_with(host, port, until, plain).await
-    }
-
-    async fn open_with<T, F: Future<Output = Result<T, Failed>>>(
+    pub(crate) async fn open(
         &self,
         host: &str,
         port: u16,
         until: Instant,
-        handshake: impl Fn(Tcp, String) -> F,
-    ) -> Result<T, Failed> {
-        let deadline = until.min(Instant::now() + self.dialler.limit);
-        let opened = self.dialler.open(host, port, deadline, handshake).await;
-        opened.map_err(|error| Failed {
-            fault: fault_of(&error),
+    ) -> Result<PlainConnection, SendError> {
+        let plain = |tcp, remote| async { Ok(PlainConnection { tcp, remote }) };
+        self.open_with_handshake(host, port, until, plain).await
+    }
+
+    async fn open_with_handshake<T, F: Future<Output = Result<T, SendError>>>(
+        &self,
+        host: &str,
+        port: u16,
+        until: Instant,
+        handshake: impl Fn(TrackedTcpStream, String) -> F,
+    ) -> Result<T, SendError> {
+        let deadline = until.min(Instant::now() + self.tcp_connector.limit);
+        let opened = self.tcp_connector.open(host, port, deadline, handshake).await;
+        opened.map_err(|error| SendError {
+            fault: classify_connect_error(&error),
             detail: format!("{host}:{port}: {error}"),
         })?
     }
 
     /// Opens a connection, and starts TLS immediately unless `tls` is `Off`. Also returns the peer's address.
-    pub(crate) async fn open_as(
+    pub(crate) async fn open_with_tls_mode(
         &self,
-        tls: Tls,
+        tls: TlsMode,
         host: &str,
         port: u16,
         until: Instant,
-    ) -> Result<(Box<dyn Io>, String), Failed> {
-        let handshake = |tcp: Tcp, remote| async move {
-            let io: Box<dyn Io> = match tls {
-                Tls::Off => Box::new(tcp),
-                Tls::Verified | Tls::Unchecked => self.encrypt(tcp, tls, host, until).await?,
+    ) -> Result<(Box<dyn AsyncStream>, String), SendError> {
+        let handshake = |tcp: TrackedTcpStream, remote| async move {
+            let io: Box<dyn AsyncStream> = match tls {
+                TlsMode::Off => Box::new(tcp),
+                TlsMode::Verified | TlsMode::Unchecked => self.start_tls(tcp, tls, host, until).await?,
             };
             Ok((io, remote))
         };
-        self.open_with(host, port, until, handshake).await
+        self.open_with_handshake(host, port, until, handshake).await
     }
 
     /// Starts TLS on an open connection, for protocols that begin in plaintext.
-    pub(crate) async fn encrypt<S: Io + 'static>(
+    pub(crate) async fn start_tls<S: AsyncStream + 'static>(
         &self,
         stream: S,
-        tls: Tls,
+        tls: TlsMode,
         host: &str,
         until: Instant,
-    ) -> Result<Box<dyn Io>, Failed> {
-        let failed = |why: String| Failed {
-            fault: Fault::Tls,
-            detail: format!("{host}: {why}"),
+    ) -> Result<Box<dyn AsyncStream>, SendError> {
+        let failed = |reason: String| SendError {
+            fault: SendFault::Tls,
+            detail: format!("{host}: {reason}"),
         };
         let config = match tls {
-            Tls::Unchecked => trust::unchecked(self.tls.clone()),
-            Tls::Off | Tls::Verified => self.tls.clone(),
+            TlsMode::Unchecked => trust::disable_verification(self.tls.clone()),
+            TlsMode::Off | TlsMode::Verified => self.tls.clone(),
         };
         let bare = host.trim_start_matches('[').trim_end_matches(']').to_owned();
         let name = ServerName::try_from(bare).map_err(|error| failed(error.to_string()))?;

@@ -13,36 +13,39 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::ParsedCertificate;
 use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, Error, RootCertStore, SignatureScheme};
 
-use crate::settings::form::{Form, Text};
-use crate::spec::{Field, Presence};
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::spec::{FieldPresence, FieldSpec};
 
 /// The setting for servers with a private certificate authority.
-pub(crate) const CA_CERTIFICATE: Field = Field {
+pub(crate) const CA_CERTIFICATE: FieldSpec = FieldSpec {
     name: "ca_certificate",
-    form: Form::Text(Text {
-        words: "certificates in PEM format",
-        check: |text| certificates(text).map(drop),
+    form: ValueType::Text(TextFormat {
+        description: "certificates in PEM format",
+        check: |text| parse_certificates(text).map(drop),
     }),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "A certificate to trust in addition to the public certificate authorities: either a private authority's \
          certificate or the server's own. Provide the contents of the PEM file, not its path.",
     example: "-----BEGIN CERTIFICATE-----",
 };
 
 /// Converts PEM certificates to DER. An empty string gives an empty list.
-pub fn certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
-    let found = CertificateDer::pem_slice_iter(pem.as_bytes()).map(|one| one.map(|one| one.to_vec()));
+pub fn parse_certificates(pem: &str) -> Result<Vec<Vec<u8>>, String> {
+    let found = CertificateDer::pem_slice_iter(pem.as_bytes())
+        .map(|certificate| certificate.map(|certificate| certificate.to_vec()));
     let found = found.collect::<Result<Vec<_>, _>>().unwrap_or_default();
     let mut roots = RootCertStore::empty();
-    let fits = found.iter().all(|one| roots.add(one.as_slice().into()).is_ok());
-    match fits && found.is_empty() == pem.is_empty() {
+    let are_valid = found
+        .iter()
+        .all(|certificate| roots.add(certificate.as_slice().into()).is_ok());
+    match are_valid && found.is_empty() == pem.is_empty() {
         true => Ok(found),
         false => Err("must be certificates in PEM format, each with its BEGIN and END lines".to_owned()),
     }
 }
 
 /// Returns only the certificates of a PEM file that also has a private key. Any other text is returned unchanged.
-pub(crate) fn without_private_keys(pem: &str) -> String {
+pub(crate) fn strip_private_keys(pem: &str) -> String {
     const BEGIN: &str = "-----BEGIN CERTIFICATE-----";
     const END: &str = "-----END CERTIFICATE-----";
     let sections = pem.split(BEGIN).skip(1).filter_map(|rest| rest.split_once(END));
@@ -56,19 +59,19 @@ pub(crate) fn without_private_keys(pem: &str) -> String {
 }
 
 /// Returns a TLS configuration that trusts the authorities that browsers trust, and these certificates (DER).
-pub fn tls(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
-    with_names(extra, Names::Checked)
+pub fn tls_config(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
+    build_tls_config(extra, HostNameCheck::Checked)
 }
 
-/// Like [`tls`], but skips the host name check for a certificate that is trusted because of `extra`. A certificate from
+/// Like [`tls_config`], but skips the host name check for a certificate that is trusted because of `extra`. A certificate from
 /// a public authority must still match the server's name, because anyone can get one for their own domain.
-pub fn any_name(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
-    with_names(extra, Names::AnyIfPrivate)
+pub fn tls_config_for_any_name(extra: Vec<Vec<u8>>) -> Result<ClientConfig, Error> {
+    build_tls_config(extra, HostNameCheck::AnyIfPrivate)
 }
 
-fn with_names(extra: Vec<Vec<u8>>, names: Names) -> Result<ClientConfig, Error> {
+fn build_tls_config(extra: Vec<Vec<u8>>, names: HostNameCheck) -> Result<ClientConfig, Error> {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = Verifier::new(extra, names, &provider)?;
+    let verifier = CertificateVerifier::new(extra, names, &provider)?;
     Ok(ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()?
         .dangerous()
@@ -77,24 +80,24 @@ fn with_names(extra: Vec<Vec<u8>>, names: Names) -> Result<ClientConfig, Error> 
 }
 
 /// Changes a configuration so that it encrypts the connection but does not verify the certificate.
-pub fn unchecked(mut tls: ClientConfig) -> ClientConfig {
+pub fn disable_verification(mut tls: ClientConfig) -> ClientConfig {
     let algorithms = rustls::crypto::ring::default_provider().signature_verification_algorithms;
     tls.dangerous()
-        .set_certificate_verifier(Arc::new(Anybody(algorithms)));
+        .set_certificate_verifier(Arc::new(NoCertificateVerification(algorithms)));
     tls
 }
 
 /// Selects the certificates for which the server's host name is checked.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Names {
+enum HostNameCheck {
     Checked,
     AnyIfPrivate,
 }
 
 #[derive(Debug)]
-struct Anybody(WebPkiSupportedAlgorithms);
+struct NoCertificateVerification(WebPkiSupportedAlgorithms);
 
-impl ServerCertVerifier for Anybody {
+impl ServerCertVerifier for NoCertificateVerification {
     fn verify_server_cert(
         &self,
         _: &CertificateDer<'_>,
@@ -131,17 +134,17 @@ impl ServerCertVerifier for Anybody {
 
 /// Verifies a server's certificate. Invariant: a certificate is accepted only within its validity period.
 #[derive(Debug)]
-struct Verifier {
+struct CertificateVerifier {
     by_authority: Arc<WebPkiServerVerifier>,
     listed: Vec<CertificateDer<'static>>,
     /// The certificates in `listed`, as a store of certificate authorities.
     private: RootCertStore,
-    names: Names,
+    names: HostNameCheck,
     algorithms: WebPkiSupportedAlgorithms,
 }
 
-impl Verifier {
-    fn new(extra: Vec<Vec<u8>>, names: Names, provider: &Arc<CryptoProvider>) -> Result<Self, Error> {
+impl CertificateVerifier {
+    fn new(extra: Vec<Vec<u8>>, names: HostNameCheck, provider: &Arc<CryptoProvider>) -> Result<Self, Error> {
         let listed: Vec<CertificateDer<'static>> = extra.into_iter().map(CertificateDer::from).collect();
         let mut private = RootCertStore::empty();
         for certificate in &listed {
@@ -162,7 +165,7 @@ impl Verifier {
     }
 }
 
-impl ServerCertVerifier for Verifier {
+impl ServerCertVerifier for CertificateVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -186,12 +189,12 @@ impl ServerCertVerifier for Verifier {
                 | CertificateError::Other(_)
                 | CertificateError::NotValidForNameContext { .. },
             )) if self.listed.contains(end_entity) => match self.names {
-                Names::Checked => {
+                HostNameCheck::Checked => {
                     check_name(end_entity, server_name).map(|()| ServerCertVerified::assertion())
                 }
-                Names::AnyIfPrivate => Ok(ServerCertVerified::assertion()),
+                HostNameCheck::AnyIfPrivate => Ok(ServerCertVerified::assertion()),
             },
-            Err(error) if self.names == Names::AnyIfPrivate => {
+            Err(error) if self.names == HostNameCheck::AnyIfPrivate => {
                 let (parsed, algorithms) = (ParsedCertificate::try_from(end_entity)?, self.algorithms.all);
                 verify_server_cert_signed_by_trust_anchor(
                     &parsed,
@@ -271,35 +274,40 @@ mod tests {
 
     use super::*;
 
-    fn verifier(listed: &[u8]) -> Verifier {
+    fn verifier(listed: &[u8]) -> CertificateVerifier {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        Verifier::new(vec![listed.to_vec()], Names::Checked, &provider).unwrap()
+        CertificateVerifier::new(vec![listed.to_vec()], HostNameCheck::Checked, &provider).unwrap()
     }
 
-    fn check(verifier: &Verifier, shown: &[u8], name: &str, year: u64) -> Result<(), String> {
+    fn verify_certificate(
+        verifier: &CertificateVerifier,
+        presented: &[u8],
+        name: &str,
+        year: u64,
+    ) -> Result<(), String> {
         let name = ServerName::try_from(name).unwrap();
         let now = UnixTime::since_unix_epoch(Duration::from_secs((year - 1970) * 31_556_952));
-        let checked = verifier.verify_server_cert(&shown.into(), &[], &name, &[], now);
+        let checked = verifier.verify_server_cert(&presented.into(), &[], &name, &[], now);
         checked.map(drop).map_err(|error| error.to_string())
     }
 
     #[test]
-    fn certificates_are_read_from_text_as_people_paste_it() {
+    fn parses_pasted_pem_certificates() {
         let own = include_bytes!("../../tests/conformance/data/authority.crt.der");
         let encoded = base64::engine::general_purpose::STANDARD.encode(own);
         let pem = format!("-----BEGIN CERTIFICATE-----\n{encoded}\n-----END CERTIFICATE-----");
 
-        assert_eq!(certificates(&pem), Ok(vec![own.to_vec()]));
+        assert_eq!(parse_certificates(&pem), Ok(vec![own.to_vec()]));
         let two = format!("Bag Attributes\r\n{}\r\n{pem}\n", pem.replace('\n', "\r\n"));
-        assert_eq!(certificates(&two).map(|found| found.len()), Ok(2));
-        assert_eq!(certificates(""), Ok(vec![]));
-        for wrong in ["ca.pem", &pem.replace("-----END", ""), &pem.replace("MII", "MIJ")] {
-            assert!(certificates(wrong).is_err(), "{wrong}");
+        assert_eq!(parse_certificates(&two).map(|found| found.len()), Ok(2));
+        assert_eq!(parse_certificates(""), Ok(vec![]));
+        for invalid in ["ca.pem", &pem.replace("-----END", ""), &pem.replace("MII", "MIJ")] {
+            assert!(parse_certificates(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn a_listed_certificate_is_valid_within_its_dates_and_by_default_only_for_its_names() {
+    fn checks_dates_and_names_of_listed_certificate() {
         let other = include_bytes!("../../tests/conformance/data/hooks.example.crt.der");
         // Two certificates from `openssl req -x509`, with and without alternative names, and one from an unknown
         // authority.
@@ -311,24 +319,27 @@ mod tests {
         for own in certificates {
             let listing = verifier(own);
 
-            assert_eq!(check(&listing, own, "hooks.example", 2030), Ok(()));
-            for (name, year, said) in [
+            assert_eq!(verify_certificate(&listing, own, "hooks.example", 2030), Ok(()));
+            for (name, year, expected) in [
                 ("other.example", 2030, "not valid for name"),
                 ("hooks.example", 2020, "not valid yet"),
                 ("hooks.example", 2130, "expired"),
             ] {
-                let refused = check(&listing, own, name, year).unwrap_err();
-                assert!(refused.contains(said), "{refused}");
+                let rejected = verify_certificate(&listing, own, name, year).unwrap_err();
+                assert!(rejected.contains(expected), "{rejected}");
             }
-            assert!(check(&verifier(other), own, "hooks.example", 2030).is_err());
+            assert!(verify_certificate(&verifier(other), own, "hooks.example", 2030).is_err());
 
-            let any_name = |listed| Verifier {
-                names: Names::AnyIfPrivate,
+            let any_name = |listed| CertificateVerifier {
+                names: HostNameCheck::AnyIfPrivate,
                 ..verifier(listed)
             };
-            assert_eq!(check(&any_name(own), own, "other.example", 2030), Ok(()));
-            assert!(check(&any_name(own), own, "other.example", 2130).is_err());
-            assert!(check(&any_name(other), own, "other.example", 2030).is_err());
+            assert_eq!(
+                verify_certificate(&any_name(own), own, "other.example", 2030),
+                Ok(())
+            );
+            assert!(verify_certificate(&any_name(own), own, "other.example", 2130).is_err());
+            assert!(verify_certificate(&any_name(other), own, "other.example", 2030).is_err());
         }
     }
 }

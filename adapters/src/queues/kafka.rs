@@ -7,30 +7,30 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use pushrail_model::time::Span;
 
-use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
+use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault, SendResult};
 use crate::auth::{oauth, tokens};
 use crate::envelope;
-use crate::forwarding::{self, Forwarding};
-use crate::http::endpoint::check_name;
-use crate::http::shown::ShownRequest;
+use crate::http::endpoint::check_dns_name;
+use crate::http::preview::RequestPreview;
 use crate::net::client_certificate::{self, alerts};
-use crate::net::stream::Tls;
-use crate::net::{Net, trust};
+use crate::net::stream::TlsMode;
+use crate::net::{OutboundNetwork, trust};
 use crate::queues::CONTENT;
 use crate::queues::kafka::compression::Compression;
-use crate::queues::kafka::connection::Broker;
-use crate::queues::kafka::login::{Login, OAUTHBEARER};
-use crate::queues::kafka::metadata::Metadata;
-use crate::queues::kafka::pool::Pool;
-use crate::queues::kafka::producer::{Message, Producer};
-use crate::queues::kafka::records::Record;
+use crate::queues::kafka::connection::BrokerAddress;
+use crate::queues::kafka::login::{OAUTHBEARER, SaslLogin};
+use crate::queues::kafka::metadata::MetadataCache;
+use crate::queues::kafka::pool::BrokerPool;
+use crate::queues::kafka::producer::{Producer, ProducerMessage};
+use crate::queues::kafka::records::KafkaRecord;
 use crate::rules::OTHER_CODE;
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Text};
-use crate::settings::place::{self, PLACE};
-use crate::settings::values::Given;
+use crate::settings::InvalidField;
+use crate::settings::selector::{self, FORMAT};
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::trace_forwarding::{self, TraceForwarding};
 
 mod compression;
 mod connection;
@@ -48,7 +48,7 @@ mod wire;
 
 const PORT: u16 = 9092;
 /// By default a broker accepts about 1 MiB for each partition in a request.
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 500,
     bytes_max: 768 * 1024,
     wait: Duration::from_millis(50),
@@ -61,64 +61,64 @@ const BROKERS_MAX: usize = 20;
 /// The destination type.
 pub struct Kafka;
 
-const BROKERS: Text = Text {
-    words: "1 to 20 comma-separated brokers, such as `kafka-1.example.com:9092,kafka-2.example.com:9092`",
-    check: |text| brokers(text).map(drop),
+const BROKERS: TextFormat = TextFormat {
+    description: "1 to 20 comma-separated brokers, such as `kafka-1.example.com:9092,kafka-2.example.com:9092`",
+    check: |text| parse_brokers(text).map(drop),
 };
 
-const KEY: Text = Text {
-    words: PLACE.words,
+const KEY: TextFormat = TextFormat {
+    description: FORMAT.description,
     check: |text| match text {
         "" => Ok(()),
-        text => (PLACE.check)(text),
+        text => (FORMAT.check)(text),
     },
 };
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "kafka",
-    family: Family::Queues,
+    family: DestinationFamily::Queues,
     summary: "Writes events as records to a Kafka topic.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "brokers",
-            form: Form::Text(BROKERS),
-            presence: Presence::Required,
+            form: ValueType::Text(BROKERS),
+            presence: FieldPresence::Required,
             docs: "The bootstrap brokers, from which Pushrail discovers the rest of the Kafka cluster. Every broker \
                  of that cluster must be reachable at its advertised address.",
             example: "kafka-1.example.com:9093,kafka-2.example.com:9093",
         },
-        Field {
+        FieldSpec {
             name: "topic",
             form: template::NAME,
-            presence: Presence::Required,
+            presence: FieldPresence::Required,
             docs: "The topic to write to. It must already exist.",
             example: "shop.{type}",
         },
-        Field {
+        FieldSpec {
             name: "key",
-            form: Form::Text(KEY),
-            presence: Presence::Default(""),
+            form: ValueType::Text(KEY),
+            presence: FieldPresence::Default(""),
             docs: "The event attribute or payload field to use as the record's key, which selects the partition. If \
                  this is not set, or an event lacks the field, Pushrail uses the event's ordering key, or the \
                  event's id if it has no ordering key.",
             example: "payload.customer.id",
         },
-        Field {
+        FieldSpec {
             name: "tls",
-            form: Form::Flag,
-            presence: Presence::Default("true"),
+            form: ValueType::Flag,
+            presence: FieldPresence::Default("true"),
             docs: "Whether connections are encrypted (`SSL` and `SASL_SSL` in Kafka's terms).",
             example: "false",
         },
-        Field {
+        FieldSpec {
             name: "sasl",
-            form: Form::Choice(&["plain", "scram-sha-256", "scram-sha-512", OAUTHBEARER]),
-            presence: Presence::Default("plain"),
+            form: ValueType::Choice(&["plain", "scram-sha-256", "scram-sha-512", OAUTHBEARER]),
+            presence: FieldPresence::Default("plain"),
             docs: "The SASL mechanism for the login. `oauthbearer` signs in with an OAuth access token from \
                  `token_url`. The other mechanisms apply only if the credential sets `user`.",
             example: OAUTHBEARER,
         },
-        Field {
+        FieldSpec {
             docs: "The token endpoint for the OAuth 2.0 client credentials grant. Required if `sasl` is `oauthbearer`.",
             ..oauth::TOKEN_URL
         },
@@ -128,11 +128,11 @@ static SPEC: Spec = Spec {
         login::EXTENSIONS,
         compression::FIELD,
         CONTENT,
-        forwarding::FIELD,
+        trace_forwarding::FIELD,
         trust::CA_CERTIFICATE,
-        batch::field(r#"{"events":"500","bytes":"768KiB","wait":"50ms"}"#),
+        batch::field_spec(r#"{"events":"500","bytes":"768KiB","wait":"50ms"}"#),
     ],
-    neutral: &[
+    neutral_settings: &[
         "topic",
         "key",
         "scope",
@@ -145,18 +145,18 @@ static SPEC: Spec = Spec {
         "batch",
     ],
     credential: &[
-        Field {
+        FieldSpec {
             name: "user",
-            form: Form::Text(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Text(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The user name, or the API key of a managed service. It needs the `Write` and `Describe` \
                  permissions on the topic.",
             example: "pushrail",
         },
-        Field {
+        FieldSpec {
             name: "password",
-            form: Form::Secret(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Secret(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The user's password, or the API key's secret.",
             example: "correct horse",
         },
@@ -167,12 +167,12 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the header `event-id` is the event's id, which is the same in all attempts and replays",
+    deduplication: "the header `event-id` is the event's id, which is the same in all attempts and replays",
     own_rules: &[alerts::RULES, tokens::RULES, rules::RULES, OTHER_CODE],
 };
 
 /// Parses the setting `brokers`.
-fn brokers(text: &str) -> Result<Vec<Broker>, String> {
+fn parse_brokers(text: &str) -> Result<Vec<BrokerAddress>, String> {
     // Reject text that might contain a user name or password first, because the errors below quote the input.
     if text.contains(['@', '=']) {
         return Err(
@@ -193,9 +193,9 @@ fn brokers(text: &str) -> Result<Vec<Broker>, String> {
         };
         let is_address = host.trim_matches(['[', ']']).parse::<std::net::IpAddr>().is_ok();
         if !is_address {
-            check_name(host).map_err(|why| format!("`{host}`: {why}"))?;
+            check_dns_name(host).map_err(|reason| format!("`{host}`: {reason}"))?;
         }
-        Ok(Broker {
+        Ok(BrokerAddress {
             host: host.to_owned(),
             port,
         })
@@ -210,7 +210,7 @@ fn brokers(text: &str) -> Result<Vec<Broker>, String> {
 }
 
 impl Adapter for Kafka {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
@@ -227,58 +227,64 @@ impl Adapter for Kafka {
         ]
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let is_encrypted = given.settings.flag("tls");
-        client_certificate::require_tls(&given.credential, is_encrypted, "set `tls` to true")
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let is_encrypted = config.settings.flag("tls");
+        client_certificate::require_tls(&config.credential, is_encrypted, "set `tls` to true")
             .map_err(|invalid| vec![invalid])?;
-        let settings = &given.settings;
-        let brokers = brokers(settings.text("brokers"));
+        let settings = &config.settings;
+        let brokers = parse_brokers(settings.text("brokers"));
         let (topic, key) = (settings.text("topic"), settings.text("key"));
-        let pool = Pool {
+        let pool = BrokerPool {
             tls: if settings.flag("tls") {
-                Tls::Verified
+                TlsMode::Verified
             } else {
-                Tls::Off
+                TlsMode::Off
             },
-            login: Login::of(given, net)?,
-            compression: Compression::named(settings.text(compression::FIELD.name)),
-            streams: net.streams(),
+            login: SaslLogin::from_config(config, net)?,
+            compression: Compression::from_name(settings.text(compression::FIELD.name)),
+            streams: net.stream_connector(),
             idle: Arc::default(),
         };
-        let metadata = Metadata::new(brokers.map_err(|why| vec![Invalid::new("settings.brokers", why)])?);
-        Ok(Arc::new(Cluster {
+        let metadata = MetadataCache::new(
+            brokers.map_err(|reason| vec![InvalidField::new("settings.brokers", reason)])?,
+        );
+        Ok(Arc::new(KafkaClient {
             producer: Producer { pool, metadata },
             topic: topic.to_owned(),
             key: key.to_owned(),
             is_enveloped: settings.text("content") == "envelope",
-            forwarding: Forwarding::of(settings),
-            batch: Batch {
+            forwarding: TraceForwarding::from_settings(settings),
+            batch: BatchLimits {
                 // Order is kept only with the default key and one topic for all event types. Otherwise, events with the
                 // same ordering key can go to different partitions, which fail independently.
                 keeps_order: key.is_empty() && !topic.contains("{type}"),
-                ..batch::of(settings, BATCH)
+                ..batch::from_settings(settings, BATCH)
             },
         }))
     }
 }
 
 /// A configured destination.
-struct Cluster {
+struct KafkaClient {
     producer: Producer,
     topic: String,
     key: String,
     is_enveloped: bool,
-    forwarding: Forwarding,
-    batch: Batch,
+    forwarding: TraceForwarding,
+    batch: BatchLimits,
 }
 
-impl Cluster {
-    fn record(&self, dispatch: &Dispatch<'_>) -> Result<Record, Fault> {
+impl KafkaClient {
+    fn build_record(&self, dispatch: &OutgoingEvent<'_>) -> Result<KafkaRecord, SendFault> {
         let (value, content_type) = match self.is_enveloped {
-            true => (Bytes::from(envelope::json(dispatch)?), "application/json"),
+            true => (Bytes::from(envelope::to_json(dispatch)?), "application/json"),
             false => (dispatch.body.clone(), dispatch.content_type),
         };
-        let key = place::found(dispatch, &self.key).unwrap_or_else(|| {
+        let key = selector::select_value(dispatch, &self.key).unwrap_or_else(|| {
             let own = [&dispatch.details.ordering_key, &dispatch.event_id];
             own.into_iter()
                 .find(|key| !key.is_empty())
@@ -297,8 +303,8 @@ impl Cluster {
         let trace = self.forwarding.attributes(dispatch.details);
         let trace = trace.into_iter().map(|(name, value)| (name.to_owned(), value));
         let headers = own.into_iter().chain(others);
-        Ok(Record {
-            time: envelope::moment(dispatch.time())?.as_millisecond(),
+        Ok(KafkaRecord {
+            time: envelope::to_datetime(dispatch.time())?.as_millisecond(),
             key,
             value,
             headers: headers
@@ -308,12 +314,12 @@ impl Cluster {
         })
     }
 
-    fn messages(&self, batch: &[Dispatch<'_>]) -> Result<Vec<Message>, Fault> {
+    fn build_messages(&self, batch: &[OutgoingEvent<'_>]) -> Result<Vec<ProducerMessage>, SendFault> {
         let messages = batch.iter().enumerate().map(|(index, dispatch)| {
-            Ok(Message {
+            Ok(ProducerMessage {
                 index,
-                topic: template::fill(&self.topic, dispatch),
-                record: self.record(dispatch)?,
+                topic: template::expand(&self.topic, dispatch),
+                record: self.build_record(dispatch)?,
             })
         });
         messages.collect()
@@ -321,32 +327,37 @@ impl Cluster {
 }
 
 #[async_trait]
-impl Link for Cluster {
-    fn batch(&self) -> Batch {
+impl DestinationClient for KafkaClient {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
-        let began = Instant::now();
-        let reply = match self.messages(batch) {
+    async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
+        let started_at = Instant::now();
+        let reply = match self.build_messages(batch) {
             Ok(messages) => self.producer.send(&messages).await,
-            Err(fault) => Reply::failed(fault, "the event cannot be encoded as a Kafka record"),
+            Err(fault) => SendResult::from_fault(fault, "the event cannot be encoded as a Kafka record"),
         };
-        Reply {
-            took: Span::from_duration(began.elapsed()),
+        SendResult {
+            duration: Span::from_duration(started_at.elapsed()),
             ..reply
         }
     }
 
-    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
-        let message = self.messages(batch).ok()?.into_iter().next()?;
-        let brokers = self.producer.metadata.bootstrap.iter().map(Broker::to_string);
+    fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
+        let message = self.build_messages(batch).ok()?.into_iter().next()?;
+        let brokers = self
+            .producer
+            .metadata
+            .bootstrap
+            .iter()
+            .map(BrokerAddress::to_string);
         let mut headers = vec![
             ("topic".to_owned(), message.topic),
             ("key".to_owned(), message.record.key),
         ];
         headers.extend(message.record.headers);
-        Some(ShownRequest {
+        Some(RequestPreview {
             method: "Produce".to_owned(),
             url: brokers.collect::<Vec<_>>().join(","),
             headers,
@@ -354,7 +365,7 @@ impl Link for Cluster {
         })
     }
 
-    async fn probe(&self) -> Reply {
+    async fn probe(&self) -> SendResult {
         self.producer.send(&[]).await
     }
 }

@@ -14,32 +14,32 @@ use pushrail_model::time::Span;
 use tokio::time::{timeout, timeout_at};
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, Fault, Link, Reply};
+use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault, SendResult};
 use crate::drivers::BLOCKED;
 use crate::envelope;
-use crate::forwarding::{self, Forwarding};
-use crate::http::shown::ShownRequest;
+use crate::http::preview::RequestPreview;
 use crate::net::client_certificate::{self, alerts};
-use crate::net::idle::Idle;
+use crate::net::idle::IdlePool;
 use crate::net::relay::calls::RelayClient;
-use crate::net::stream::{Streams, Tls};
+use crate::net::stream::{StreamConnector, TlsMode};
 use crate::net::trust;
-use crate::net::{Failed, Net};
-use crate::queues::rabbitmq::connection::{Alarm, Connection};
-use crate::queues::servers::Servers;
+use crate::net::{OutboundNetwork, SendError};
+use crate::queues::rabbitmq::connection::{AmqpConnection, ResourceAlarm};
+use crate::queues::servers::FailoverServers;
 use crate::queues::{CONTENT, RESERVED_PREFIX};
-use crate::settings::Invalid;
-use crate::settings::form::Form;
-use crate::settings::values::Given;
+use crate::settings::InvalidField;
+use crate::settings::value_type::ValueType;
+use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::trace_forwarding::{self, TraceForwarding};
 
 mod connection;
 mod responses;
 
 const PORT: u16 = 5672;
 const TLS_PORT: u16 = 5671;
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 200,
     bytes_max: 2 * 1024 * 1024,
     wait: Duration::ZERO,
@@ -54,52 +54,52 @@ const RESERVED_HEADERS: [&str; 3] = ["CC", "BCC", "tenant"];
 /// The destination type.
 pub struct RabbitMq;
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "rabbitmq",
-    family: Family::Queues,
+    family: DestinationFamily::Queues,
     summary: "Publishes events as messages to a RabbitMQ exchange.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "url",
-            form: Form::Servers {
+            form: ValueType::Servers {
                 schemes: &["amqps", "amqp"],
                 port: TLS_PORT,
             },
-            presence: Presence::Required,
+            presence: FieldPresence::Required,
             docs: "The server's URL, with the virtual host as its path; write `%2f` for the default virtual host, \
                  `/`. `amqps` encrypts the connection, and `amqp` does not. If you list several servers of one \
                  cluster, put the virtual host after the last one.",
             example: "amqps://rabbit-1.example.com,rabbit-2.example.com/shop",
         },
-        Field {
+        FieldSpec {
             name: "exchange",
-            form: Form::Text(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Text(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The exchange to publish to. It must already exist. If this is empty, messages go to the queue \
                  whose name is in `routing_key`.",
             example: "events",
         },
-        Field {
+        FieldSpec {
             name: "routing_key",
             form: template::FORM,
-            presence: Presence::Default("{type}"),
+            presence: FieldPresence::Default("{type}"),
             docs: "The routing key of the messages.",
             example: "shop.{type}",
         },
-        Field {
+        FieldSpec {
             name: "mandatory",
-            form: Form::Flag,
-            presence: Presence::Default("true"),
+            form: ValueType::Flag,
+            presence: FieldPresence::Default("true"),
             docs: "Whether a message must be routed to a queue to count as delivered. Set this to `false` for an \
                  exchange that delays messages, because such an exchange does not route them to a queue right away.",
             example: "false",
         },
         CONTENT,
-        forwarding::FIELD,
+        trace_forwarding::FIELD,
         trust::CA_CERTIFICATE,
-        batch::field(r#"{"events":"200","bytes":"2MiB","wait":"0s"}"#),
+        batch::field_spec(r#"{"events":"200","bytes":"2MiB","wait":"0s"}"#),
     ],
-    neutral: &[
+    neutral_settings: &[
         "exchange",
         "routing_key",
         "mandatory",
@@ -108,17 +108,17 @@ static SPEC: Spec = Spec {
         "batch",
     ],
     credential: &[
-        Field {
+        FieldSpec {
             name: "user",
-            form: Form::Text(Form::PHRASE),
-            presence: Presence::Default("guest"),
+            form: ValueType::Text(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default("guest"),
             docs: "The user's name. The user needs write permission for the exchange.",
             example: "pushrail",
         },
-        Field {
+        FieldSpec {
             name: "password",
-            form: Form::Secret(Form::PHRASE),
-            presence: Presence::Default("guest"),
+            form: ValueType::Secret(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default("guest"),
             docs: "The user's password. If you omit it and set `client_certificate`, the certificate is the login \
                  (the mechanism `EXTERNAL`).",
             example: "correct horse",
@@ -128,7 +128,7 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the message property `message_id` is the event's id, which is the same in all attempts and replays",
+    deduplication: "the message property `message_id` is the event's id, which is the same in all attempts and replays",
     own_rules: &[
         alerts::RULES,
         responses::RULES,
@@ -138,7 +138,7 @@ static SPEC: Spec = Spec {
 };
 
 impl Adapter for RabbitMq {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
@@ -146,79 +146,87 @@ impl Adapter for RabbitMq {
         &["settings.mandatory"]
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let is_encrypted = given
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let is_encrypted = config
             .settings
             .servers("url")
             .iter()
             .all(|url| url.scheme() == "amqps");
-        client_certificate::require_tls(&given.credential, is_encrypted, "`url` must begin with amqps://")
+        client_certificate::require_tls(&config.credential, is_encrypted, "`url` must begin with amqps://")
             .map_err(|invalid| vec![invalid])?;
-        let settings = &given.settings;
+        let settings = &config.settings;
         // Take the virtual host from the first URL, because the URLs differ only in host and port.
         let servers = settings.servers("url");
         let url = servers.first();
-        let url = url.ok_or_else(|| vec![Invalid::new("settings.url", "required")])?;
+        let url = url.ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?;
         let path = percent_encoding::percent_decode_str(url.path().trim_start_matches('/'));
         let vhost = path.decode_utf8_lossy().into_owned();
         let exchange = ShortString::try_new(settings.text("exchange"));
-        Ok(Arc::new(Exchange {
-            servers: Servers::new(servers),
+        Ok(Arc::new(ExchangePublisher {
+            servers: FailoverServers::new(servers),
             vhost: if vhost.is_empty() { "/".to_owned() } else { vhost },
             login: AMQPUserInfo {
-                username: given.credential.text("user").to_owned(),
-                password: given.credential.text("password").to_owned(),
+                username: config.credential.text("user").to_owned(),
+                password: config.credential.text("password").to_owned(),
             },
-            mechanism: match client_certificate::is_in(&given.credential)
-                && !given.credential.is_set("password")
+            mechanism: match client_certificate::is_configured(&config.credential)
+                && !config.credential.is_set("password")
             {
                 true => SASLMechanism::External,
                 false => SASLMechanism::Plain,
             },
-            streams: net.streams(),
+            streams: net.stream_connector(),
             relay: net.relay(),
-            name: exchange
-                .map_err(|_| vec![Invalid::new("settings.exchange", "must have at most 255 bytes")])?,
+            name: exchange.map_err(|_| {
+                vec![InvalidField::new(
+                    "settings.exchange",
+                    "must have at most 255 bytes",
+                )]
+            })?,
             routing_key: settings.text("routing_key").to_owned(),
             is_mandatory: settings.flag("mandatory"),
             is_enveloped: settings.text("content") == "envelope",
-            forwarding: Forwarding::of(settings),
-            batch: batch::of(settings, BATCH),
+            forwarding: TraceForwarding::from_settings(settings),
+            batch: batch::from_settings(settings, BATCH),
             idle: Arc::default(),
-            alarm: Alarm::default(),
+            alarm: ResourceAlarm::default(),
         }))
     }
 }
 
 /// A configured destination.
-struct Exchange {
-    servers: Servers,
+struct ExchangePublisher {
+    servers: FailoverServers,
     vhost: String,
     login: AMQPUserInfo,
     mechanism: SASLMechanism,
-    streams: Streams,
+    streams: StreamConnector,
     relay: RelayClient,
     name: ShortString,
     routing_key: String,
     is_mandatory: bool,
     is_enveloped: bool,
-    forwarding: Forwarding,
-    batch: Batch,
+    forwarding: TraceForwarding,
+    batch: BatchLimits,
     /// The idle connections, each with the index of its server.
-    idle: Arc<Idle<(usize, Connection)>>,
-    alarm: Alarm,
+    idle: Arc<IdlePool<(usize, AmqpConnection)>>,
+    alarm: ResourceAlarm,
 }
 
-struct Message {
+struct AmqpMessage {
     id: ShortString,
     routing_key: ShortString,
     properties: BasicProperties,
     body: Vec<u8>,
 }
 
-impl Exchange {
-    fn message(&self, dispatch: &Dispatch<'_>) -> Result<Message, Fault> {
-        let short = |text: &str| ShortString::try_new(text).map_err(|_| Fault::Unsendable);
+impl ExchangePublisher {
+    fn build_message(&self, dispatch: &OutgoingEvent<'_>) -> Result<AmqpMessage, SendFault> {
+        let short = |text: &str| ShortString::try_new(text).map_err(|_| SendFault::Unsendable);
         let mut headers = FieldTable::default();
         for (name, value) in &dispatch.details.attributes {
             let prefix = if RESERVED_HEADERS.contains(&name.as_str()) {
@@ -239,7 +247,7 @@ impl Exchange {
             AMQPValue::LongString(dispatch.tenant.to_owned().into()),
         );
         let (body, content_type) = match self.is_enveloped {
-            true => (envelope::json(dispatch)?, "application/json"),
+            true => (envelope::to_json(dispatch)?, "application/json"),
             false => (dispatch.body.to_vec(), dispatch.content_type),
         };
         let id = short(&dispatch.event_id)?;
@@ -252,24 +260,24 @@ impl Exchange {
             .with_headers(headers)
             // Delivery mode 2 is persistent, so the message survives a restart of the server.
             .with_delivery_mode(2);
-        Ok(Message {
+        Ok(AmqpMessage {
             id,
-            routing_key: short(&template::fill(&self.routing_key, dispatch))?,
+            routing_key: short(&template::expand(&self.routing_key, dispatch))?,
             properties,
             body,
         })
     }
 
-    async fn exchange(&self, messages: &[Message]) -> Result<Reply, Failed> {
+    async fn publish_batch(&self, messages: &[AmqpMessage]) -> Result<SendResult, SendError> {
         let limit = self.streams.total_timeout;
         let until = tokio::time::Instant::now() + limit;
-        let blocked = || Failed {
-            fault: Fault::Code(BLOCKED.to_owned()),
+        let blocked = || SendError {
+            fault: SendFault::Code(BLOCKED.to_owned()),
             detail: "the server blocks publishers because of a memory or disk alarm".to_owned(),
         };
         // Wait at most half of the time limit for a resource alarm to clear. The other half is for publishing, so that
         // the attempt does not time out while a message is in flight.
-        let idle = timeout(limit / 2, self.idle_connection()).await;
+        let idle = timeout(limit / 2, self.take_idle_connection()).await;
         let (server, connection) = match idle.map_err(|_| blocked())? {
             Some(idle) => idle,
             None => self.connect(until).await?,
@@ -278,10 +286,10 @@ impl Exchange {
             remote: connection.remote.clone(),
             ..Observed::default()
         };
-        let confirmed = timeout_at(until, self.publish(&connection.channel, messages)).await;
+        let confirmed = timeout_at(until, self.publish_and_confirm(&connection.channel, messages)).await;
         let is_blocked = connection.is_blocked();
         if is_blocked {
-            self.alarm.watch(connection);
+            self.alarm.watch_blocked_connection(connection);
         } else if confirmed.is_ok() && connection.is_open() {
             self.idle.put((server, connection));
         }
@@ -289,52 +297,56 @@ impl Exchange {
             if is_blocked {
                 return Err(blocked());
             }
-            self.servers.avoid(server);
-            return Err(Failed {
-                fault: Fault::Timeout,
+            self.servers.fail_over_from(server);
+            return Err(SendError {
+                fault: SendFault::Timeout,
                 detail: format!("the server did not confirm the messages within {limit:?}"),
             });
         };
-        let events = responses::read(messages, &confirmed);
-        if events.iter().any(responses::blames_server) {
-            self.servers.avoid(server);
+        let events = responses::parse_confirmations(messages, &confirmed);
+        if events.iter().any(responses::is_server_specific_failure) {
+            self.servers.fail_over_from(server);
         }
         let is_delivered = events.iter().all(|event| event.fault.is_none());
-        Ok(Reply {
+        Ok(SendResult {
             observed,
             events: if is_delivered { Vec::new() } else { events },
-            ..Reply::default()
+            ..SendResult::default()
         })
     }
 
     /// Waits until no memory or disk alarm of RabbitMQ blocks publishers, and then returns a usable idle connection, if
     /// any.
-    async fn idle_connection(&self) -> Option<(usize, Connection)> {
+    async fn take_idle_connection(&self) -> Option<(usize, AmqpConnection)> {
         loop {
-            self.alarm.cleared().await;
+            self.alarm.wait_until_cleared().await;
             let (server, connection) = self.idle.take(|_| true)?;
             if connection.is_blocked() {
-                self.alarm.watch(connection);
+                self.alarm.watch_blocked_connection(connection);
             } else if connection.is_open() && self.servers.is_current(server) {
                 return Some((server, connection));
             }
         }
     }
 
-    async fn connect(&self, until: tokio::time::Instant) -> Result<(usize, Connection), Failed> {
-        let open = |url, until| self.connect_to(url, until);
+    async fn connect(&self, until: tokio::time::Instant) -> Result<(usize, AmqpConnection), SendError> {
+        let open = |url, until| self.connect_to_server(url, until);
         self.servers.connect(until, open).await
     }
 
-    async fn connect_to(&self, server: Url, until: tokio::time::Instant) -> Result<Connection, Failed> {
+    async fn connect_to_server(
+        &self,
+        server: Url,
+        until: tokio::time::Instant,
+    ) -> Result<AmqpConnection, SendError> {
         let (tls, port) = match server.scheme() {
-            "amqps" => (Tls::Verified, TLS_PORT),
-            _ => (Tls::Off, PORT),
+            "amqps" => (TlsMode::Verified, TLS_PORT),
+            _ => (TlsMode::Off, PORT),
         };
         let host = server.host_str().unwrap_or_default();
         let port = server.port().unwrap_or(port);
         let endpoint = self.relay.connect(tls, host, port, until).await?;
-        let opened = Connection::open(
+        let opened = AmqpConnection::open(
             endpoint.address(),
             endpoint.remote,
             self.login.clone(),
@@ -343,11 +355,15 @@ impl Exchange {
         );
         opened
             .await
-            .map_err(|error| failed(&format!("{host}:{port}"), &error))
+            .map_err(|error| convert_driver_error(&format!("{host}:{port}"), &error))
     }
 
     /// Sends all messages, and then waits for the confirmation of each.
-    async fn publish(&self, channel: &Channel, messages: &[Message]) -> Vec<Result<Confirmation, Error>> {
+    async fn publish_and_confirm(
+        &self,
+        channel: &Channel,
+        messages: &[AmqpMessage],
+    ) -> Vec<Result<Confirmation, Error>> {
         let options = BasicPublishOptions {
             mandatory: self.is_mandatory,
             ..BasicPublishOptions::default()
@@ -363,67 +379,67 @@ impl Exchange {
 }
 
 /// Describes an error of this server.
-fn failed(server: &str, error: &Error) -> Failed {
+fn convert_driver_error(server: &str, error: &Error) -> SendError {
     let fault = if let ErrorKind::ProtocolError(reason) = error.kind() {
-        Fault::Code(responses::code(reason))
+        SendFault::Code(responses::error_code(reason))
     } else {
-        Fault::Broken
+        SendFault::Broken
     };
-    Failed {
+    SendError {
         fault,
         detail: format!("{server}: {error}"),
     }
 }
 
 #[async_trait]
-impl Link for Exchange {
-    fn batch(&self) -> Batch {
+impl DestinationClient for ExchangePublisher {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
-        let began = Instant::now();
-        let messages = batch.iter().map(|dispatch| self.message(dispatch));
+    async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
+        let started_at = Instant::now();
+        let messages = batch.iter().map(|dispatch| self.build_message(dispatch));
         let reply = match messages.collect::<Result<Vec<_>, _>>() {
             Ok(messages) => self
-                .exchange(&messages)
+                .publish_batch(&messages)
                 .await
-                .unwrap_or_else(|Failed { fault, detail }| Reply::failed(fault, &detail)),
-            Err(fault) => Reply::failed(
+                .unwrap_or_else(|SendError { fault, detail }| SendResult::from_fault(fault, &detail)),
+            Err(fault) => SendResult::from_fault(
                 fault,
                 "the routing key, event type or content type exceeds 255 bytes, or the event's time is out of \
                  range",
             ),
         };
-        Reply {
-            took: Span::from_duration(began.elapsed()),
+        SendResult {
+            duration: Span::from_duration(started_at.elapsed()),
             ..reply
         }
     }
 
-    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
-        let message = self.message(batch.first()?).ok()?;
+    fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
+        let message = self.build_message(batch.first()?).ok()?;
         let headers = [
             ("exchange", self.name.to_string()),
             ("routing key", message.routing_key.to_string()),
             ("properties", format!("{:?}", message.properties)),
         ];
-        Some(ShownRequest {
+        Some(RequestPreview {
             method: "basic.publish".to_owned(),
-            url: self.servers.shown(),
+            url: self.servers.display_url(),
             headers: headers.map(|(name, value)| (name.to_owned(), value)).into(),
             body: message.body.into(),
         })
     }
 
-    async fn probe(&self) -> Reply {
+    async fn probe(&self) -> SendResult {
         let until = tokio::time::Instant::now() + self.streams.total_timeout;
         let connection = match self.connect(until).await {
             Ok((_, connection)) => connection,
-            Err(Failed { fault, detail }) => return Reply::failed(fault, &detail),
+            Err(SendError { fault, detail }) => return SendResult::from_fault(fault, &detail),
         };
         if self.name.as_str().is_empty() {
-            return Reply::default();
+            return SendResult::default();
         }
         let options = ExchangeDeclareOptions {
             passive: true,
@@ -436,13 +452,13 @@ impl Link for Exchange {
             FieldTable::default(),
         );
         match timeout_at(until, declared).await {
-            Ok(Ok(())) => Reply::default(),
+            Ok(Ok(())) => SendResult::default(),
             Ok(Err(error)) => {
-                let Failed { fault, detail } = failed(&connection.remote, &error);
-                Reply::failed(fault, &detail)
+                let SendError { fault, detail } = convert_driver_error(&connection.remote, &error);
+                SendResult::from_fault(fault, &detail)
             }
-            Err(_) => Reply::failed(
-                Fault::Timeout,
+            Err(_) => SendResult::from_fault(
+                SendFault::Timeout,
                 "the server did not report in time whether the exchange exists",
             ),
         }
@@ -453,10 +469,10 @@ impl Link for Exchange {
 mod tests {
     use super::*;
     use crate::registry;
-    use crate::samples::{dispatch, golden};
+    use crate::samples::{assert_golden, sample_event};
 
     #[test]
-    fn an_event_is_the_message_of_the_golden_file() {
+    fn message_matches_golden_file() {
         let spec = pushrail_model::destination::DestinationSpec {
             kind: "rabbitmq".to_owned(),
             settings: br#"{"url":"amqps://rabbit.example.com/shop","exchange":"events"}"#
@@ -464,21 +480,27 @@ mod tests {
                 .into(),
             ..pushrail_model::destination::DestinationSpec::default()
         };
-        let link = registry::open(&spec, &Net::new(crate::net::NetConfig::default()).unwrap()).unwrap();
+        let link = registry::open(
+            &spec,
+            &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
+        )
+        .unwrap();
 
-        let shown = link.show(&[dispatch("evt_1", b"{\"a\": 1}")]).unwrap();
+        let preview = link
+            .preview_request(&[sample_event("evt_1", b"{\"a\": 1}")])
+            .unwrap();
 
-        let headers = shown
+        let headers = preview
             .headers
             .iter()
             .map(|(name, value)| format!("{name}: {value}\n"));
-        let body = String::from_utf8_lossy(&shown.body);
-        let made = format!(
+        let body = String::from_utf8_lossy(&preview.body);
+        let actual = format!(
             "{} {}\n{}\n{body}\n",
-            shown.method,
-            shown.url,
+            preview.method,
+            preview.url,
             headers.collect::<String>()
         );
-        golden("rabbitmq", &made);
+        assert_golden("rabbitmq", &actual);
     }
 }

@@ -7,18 +7,18 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::time::{Instant, timeout_at};
 use url::Url;
 
-use crate::adapter::Fault;
-use crate::net::Failed;
-use crate::queues::in_turn;
+use crate::adapter::SendFault;
+use crate::net::SendError;
+use crate::queues::servers_with_deadlines;
 
 /// The servers of one destination; at least one.
-pub(super) struct Servers {
+pub(super) struct FailoverServers {
     urls: Vec<Url>,
     /// The index of the server that is tried first.
     current: AtomicUsize,
 }
 
-impl Servers {
+impl FailoverServers {
     pub(super) fn new(urls: &[Url]) -> Self {
         Self {
             urls: urls.to_vec(),
@@ -27,38 +27,40 @@ impl Servers {
     }
 
     /// Returns the first URL of the list, as a destination test shows it.
-    pub(super) fn shown(&self) -> String {
+    pub(super) fn display_url(&self) -> String {
         self.urls.first().map(Url::to_string).unwrap_or_default()
     }
 
     /// Tries each server, starting with the current one. Returns the first connection that succeeds, with the index of
     /// its server.
-    pub(super) async fn connect<T, F: Future<Output = Result<T, Failed>>>(
+    pub(super) async fn connect<T, F: Future<Output = Result<T, SendError>>>(
         &self,
         until: Instant,
         open: impl Fn(Url, Instant) -> F,
-    ) -> Result<(usize, T), Failed> {
+    ) -> Result<(usize, T), SendError> {
         let first = self.current.load(Ordering::Relaxed);
         let mut urls = self.urls.clone();
         urls.rotate_left(first);
         let mut failures = Vec::new();
-        for (turn, (url, until)) in in_turn(&urls, until).enumerate() {
+        for (offset, (url, until)) in servers_with_deadlines(&urls, until).enumerate() {
             match timeout_at(until, open(url.clone(), until)).await {
                 Ok(Ok(connection)) => {
-                    let index = (first + turn) % urls.len();
-                    self.switch(first, index);
+                    let index = (first + offset) % urls.len();
+                    self.switch_server(first, index);
                     return Ok((index, connection));
                 }
                 Ok(Err(failed)) => failures.push(failed),
-                Err(_) => failures.push(Failed {
-                    fault: Fault::ConnectTimeout,
+                Err(_) => failures.push(SendError {
+                    fault: SendFault::ConnectTimeout,
                     detail: format!("{} did not complete the login in time", url.authority()),
                 }),
             }
         }
-        let failed = failures.into_iter().max_by_key(|failed| weight(&failed.fault));
-        Err(failed.unwrap_or_else(|| Failed {
-            fault: Fault::Connect,
+        let failed = failures
+            .into_iter()
+            .max_by_key(|failed| fault_rank(&failed.fault));
+        Err(failed.unwrap_or_else(|| SendError {
+            fault: SendFault::Connect,
             detail: "the destination's URL lists no server".to_owned(),
         }))
     }
@@ -70,12 +72,12 @@ impl Servers {
 
     /// Switches to the next server. Call this if the server at `index` accepted the login but failed afterwards,
     /// because `connect` would otherwise choose it again.
-    pub(super) fn avoid(&self, index: usize) {
-        self.switch(index, (index + 1) % self.urls.len());
+    pub(super) fn fail_over_from(&self, index: usize) {
+        self.switch_server(index, (index + 1) % self.urls.len());
     }
 
     /// Changes the current server from `from` to `to`. Does nothing if a concurrent request has already changed it.
-    fn switch(&self, from: usize, to: usize) {
+    fn switch_server(&self, from: usize, to: usize) {
         let order = Ordering::Relaxed;
         self.current.compare_exchange(from, to, order, order).ok();
     }
@@ -84,11 +86,11 @@ impl Servers {
 /// Ranks a server's failure, so that the highest ranking failure is reported. An error code from a server is the most
 /// informative. A blocked address ranks last, because that failure is permanent and must not hide another server's
 /// transient failure.
-fn weight(fault: &Fault) -> u8 {
-    if matches!(fault, Fault::Code(_)) {
+fn fault_rank(fault: &SendFault) -> u8 {
+    if matches!(fault, SendFault::Code(_)) {
         2
     } else {
-        u8::from(*fault != Fault::AddressRefused)
+        u8::from(*fault != SendFault::AddressRefused)
     }
 }
 
@@ -100,11 +102,14 @@ mod tests {
 
     /// Tries to connect to three mock servers. Each server fails with its entry in `faults`, or accepts if that entry
     /// is `None`.
-    async fn connect(servers: &Servers, faults: [Option<Fault>; 3]) -> Result<usize, Fault> {
+    async fn connect_with_faults(
+        servers: &FailoverServers,
+        faults: [Option<SendFault>; 3],
+    ) -> Result<usize, SendFault> {
         let open = |url: Url, _| {
             let fault = faults[usize::from(url.port().unwrap())].clone();
             let detail = String::new();
-            std::future::ready(fault.map_or(Ok(()), |fault| Err(Failed { fault, detail })))
+            std::future::ready(fault.map_or(Ok(()), |fault| Err(SendError { fault, detail })))
         };
         let connected = servers
             .connect(Instant::now() + Duration::from_secs(60), open)
@@ -112,33 +117,42 @@ mod tests {
         connected.map(|(index, ())| index).map_err(|failed| failed.fault)
     }
 
-    fn servers() -> Servers {
-        Servers::new(&["nats://a:0", "nats://a:1", "nats://a:2"].map(|url| url.parse().unwrap()))
+    fn three_servers() -> FailoverServers {
+        FailoverServers::new(&["nats://a:0", "nats://a:1", "nats://a:2"].map(|url| url.parse().unwrap()))
     }
 
     #[tokio::test]
-    async fn the_server_that_worked_last_is_tried_first_until_it_is_avoided() {
-        let servers = servers();
+    async fn prefers_last_working_server_until_failover() {
+        let servers = three_servers();
 
-        assert_eq!(connect(&servers, [Some(Fault::Connect), None, None]).await, Ok(1));
-        assert_eq!(connect(&servers, [None, None, None]).await, Ok(1));
-        servers.avoid(1);
-        servers.avoid(1);
+        assert_eq!(
+            connect_with_faults(&servers, [Some(SendFault::Connect), None, None]).await,
+            Ok(1)
+        );
+        assert_eq!(connect_with_faults(&servers, [None, None, None]).await, Ok(1));
+        servers.fail_over_from(1);
+        servers.fail_over_from(1);
 
         assert!(servers.is_current(2));
-        assert_eq!(connect(&servers, [None, None, Some(Fault::Tls)]).await, Ok(0));
+        assert_eq!(
+            connect_with_faults(&servers, [None, None, Some(SendFault::Tls)]).await,
+            Ok(0)
+        );
     }
 
     #[tokio::test]
-    async fn the_most_informative_failure_is_reported() {
-        let (code, refused) = (Fault::Code("403".to_owned()), Fault::AddressRefused);
+    async fn reports_most_informative_failure() {
+        let (code, rejected) = (SendFault::Code("403".to_owned()), SendFault::AddressRefused);
         for faults in [
-            [code, Fault::Connect, refused.clone()],
-            [Fault::Connect, refused.clone(), refused],
+            [code, SendFault::Connect, rejected.clone()],
+            [SendFault::Connect, rejected.clone(), rejected],
         ] {
             let expected = faults[0].clone();
 
-            assert_eq!(connect(&servers(), faults.map(Some)).await, Err(expected));
+            assert_eq!(
+                connect_with_faults(&three_servers(), faults.map(Some)).await,
+                Err(expected)
+            );
         }
     }
 }

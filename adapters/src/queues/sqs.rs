@@ -14,20 +14,22 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, EXISTED, EventReply, Fault, Link};
-use crate::auth::aws::signer::Signer;
+use crate::adapter::{
+    ALREADY_EXISTED_DETAIL, Adapter, DestinationClient, EventSendResult, OutgoingEvent, SendFault,
+};
+use crate::auth::aws::signer::AwsSigner;
 use crate::auth::aws::{self, hosts};
 use crate::auth::tokens;
 use crate::envelope;
-use crate::forwarding::{self, Forwarding};
-use crate::http::{AGENT, HttpKind, HttpLink};
-use crate::net::{Answer, Failed, Net, Request};
+use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
 use crate::queues::CONTENT;
-use crate::settings::Invalid;
+use crate::settings::InvalidField;
 use crate::settings::batch;
-use crate::settings::form::Form;
-use crate::settings::values::Given;
-use crate::spec::{Batch, Family, Field, KeylessFields, Presence, Spec};
+use crate::settings::value_type::ValueType;
+use crate::settings::values::ValidatedConfig;
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec, KeylessFields};
+use crate::trace_forwarding::{self, TraceForwarding};
 
 mod rules;
 #[cfg(test)]
@@ -38,10 +40,10 @@ const MESSAGES_MAX: usize = 10;
 /// The limit of SQS on attributes of a message.
 const ATTRIBUTES_MAX: usize = 10;
 /// The maximum number of bytes to read from a response.
-const ANSWER_BYTES: usize = 64 * 1024;
+const RESPONSE_BYTES_MAX: usize = 64 * 1024;
 /// The default batch limits. A request can hold 1 MiB of messages, or 256 KiB with older queues. A batch does not keep
 /// its order, because SQS can reject one message and accept the next.
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: MESSAGES_MAX,
     bytes_max: 192 * 1024,
     wait: Duration::from_millis(100),
@@ -52,22 +54,22 @@ const BATCH: Batch = Batch {
 /// The destination type.
 pub struct Sqs;
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "sqs",
-    family: Family::Queues,
+    family: DestinationFamily::Queues,
     summary: "Sends events as messages to an Amazon SQS queue.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "url",
-            form: Form::Url,
-            presence: Presence::Required,
+            form: ValueType::Url,
+            presence: FieldPresence::Required,
             docs: "The queue's URL. If the queue's name ends with `.fifo`, Pushrail treats it as a FIFO queue.",
             example: "https://sqs.eu-central-1.amazonaws.com/123456789012/events",
         },
-        Field {
+        FieldSpec {
             name: "region",
-            form: Form::Text(aws::REGION),
-            presence: Presence::Default(""),
+            form: ValueType::Text(aws::REGION),
+            presence: FieldPresence::Default(""),
             docs: "The queue's region. The default is the region in the URL, or `us-east-1` if the URL contains none.",
             example: "eu-central-1",
         },
@@ -75,12 +77,12 @@ static SPEC: Spec = Spec {
         aws::ROLE,
         aws::EXTERNAL_ID,
         CONTENT,
-        forwarding::FIELD,
-        batch::field(r#"{"events":"10","bytes":"192KiB","wait":"100ms"}"#),
+        trace_forwarding::FIELD,
+        batch::field_spec(r#"{"events":"10","bytes":"192KiB","wait":"100ms"}"#),
     ],
-    neutral: &["content", "forward_trace_context", "batch"],
+    neutral_settings: &["content", "forward_trace_context", "batch"],
     credential: &[
-        aws::access_key_id(
+        aws::access_key_id_field(
             "The access key of an IAM user. The user needs only the `sqs:SendMessage` permission on the queue.",
         ),
         aws::SECRET_ACCESS_KEY,
@@ -88,22 +90,26 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the message attribute `event_id` is the same in all attempts and replays; a FIFO queue discards a message \
+    deduplication: "the message attribute `event_id` is the same in all attempts and replays; a FIFO queue discards a message \
          if it has received the same event id in the last five minutes, even if the content differs",
     own_rules: &[rules::RULES, tokens::RULES],
 };
 
 impl Adapter for Sqs {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let settings = &given.settings;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let settings = &config.settings;
         let queue = settings.url("url");
-        let queue = queue.ok_or_else(|| vec![Invalid::new("settings.url", "required")])?;
-        let named = region_of(queue.host_str().unwrap_or_default());
-        let region = match (settings.text("region"), &named) {
+        let queue = queue.ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?;
+        let host_region = region_from_host(queue.host_str().unwrap_or_default());
+        let region = match (settings.text("region"), &host_region) {
             ("", None) => "us-east-1",
             ("", Some(region)) => region,
             (region, _) => region,
@@ -111,17 +117,17 @@ impl Adapter for Sqs {
         let mut endpoint = queue.clone();
         endpoint.set_path("/");
         endpoint.set_query(None);
-        Ok(Arc::new(HttpLink {
-            kind: Configured {
-                signer: Signer::of(given, region, Some(&endpoint), net)?,
+        Ok(Arc::new(HttpDestinationClient {
+            kind: SqsClient {
+                signer: AwsSigner::from_config(config, region, Some(&endpoint), net)?,
                 is_fifo: queue.path().ends_with(".fifo"),
                 queue: queue.to_string(),
                 endpoint,
                 is_enveloped: settings.text("content") == "envelope",
-                forwarding: Forwarding::of(settings),
-                batch: batch::of(settings, BATCH),
+                forwarding: TraceForwarding::from_settings(settings),
+                batch: batch::from_settings(settings, BATCH),
             },
-            connections: net.connections(),
+            connections: net.new_http_connections(),
         }))
     }
 
@@ -129,28 +135,28 @@ impl Adapter for Sqs {
         aws::KEYLESS_FIELDS
     }
 
-    fn identity_field(&self, given: &Given) -> Option<&'static str> {
-        aws::identity_field(given)
+    fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        aws::identity_field(config)
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
         &["settings.authentication"]
     }
 
-    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
-        let settings = &given.settings;
+    fn field_requiring_format_3(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        let settings = &config.settings;
         let (host, region) = (settings.url("url")?.host_str()?, settings.text("region"));
         // Older nodes, which support only data format 2, do not know the newer AWS domains. They could not read the
         // region from a URL in such a domain, and would send `AssumeRole` to the queue instead of to STS.
-        let is_new = hosts::service_labels(host).is_some() && !hosts::is_in_format_2(host);
+        let is_new = hosts::service_labels(host).is_some() && !hosts::is_domain_known_in_format_2(host);
         let is_misread = is_new && (region.is_empty() || !settings.text("role").is_empty());
-        aws::format_3_credential(given).or(is_misread.then_some("settings.url"))
+        aws::credential_requiring_format_3(config).or(is_misread.then_some("settings.url"))
     }
 }
 
 /// Returns the region in a host such as `sqs.eu-central-1.amazonaws.com`, or the legacy
 /// `eu-central-1.queue.amazonaws.com`.
-fn region_of(host: &str) -> Option<String> {
+fn region_from_host(host: &str) -> Option<String> {
     let name = hosts::service_labels(host)?;
     let mut parts = name.split('.');
     let region = match name.split_once(".queue") {
@@ -164,29 +170,29 @@ fn region_of(host: &str) -> Option<String> {
 }
 
 /// A configured queue.
-struct Configured {
+struct SqsClient {
     queue: String,
     endpoint: Url,
-    signer: Signer,
+    signer: AwsSigner,
     is_fifo: bool,
     is_enveloped: bool,
-    forwarding: Forwarding,
-    batch: Batch,
+    forwarding: TraceForwarding,
+    batch: BatchLimits,
 }
 
 /// The response to `SendMessageBatch`.
 #[derive(Default, Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Sent {
+struct SendBatchResponse {
     #[serde(default)]
-    successful: Vec<Entry>,
+    successful: Vec<BatchResultEntry>,
     #[serde(default)]
-    failed: Vec<Entry>,
+    failed: Vec<BatchResultEntry>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "PascalCase")]
-struct Entry {
+struct BatchResultEntry {
     id: String,
     #[serde(default)]
     code: String,
@@ -196,21 +202,24 @@ struct Entry {
     sender_fault: bool,
 }
 
-impl Configured {
-    fn message(&self, place: usize, dispatch: &Dispatch<'_>) -> Result<Value, Fault> {
+impl SqsClient {
+    fn build_message(&self, index: usize, dispatch: &OutgoingEvent<'_>) -> Result<Value, SendFault> {
         let text = |text: &str| json!({ "DataType": "String", "StringValue": text });
         let mut attributes = Map::new();
         attributes.insert("event_id".to_owned(), text(&dispatch.event_id));
         attributes.insert("event_type".to_owned(), text(dispatch.event_type));
         attributes.insert("content_type".to_owned(), text(dispatch.content_type));
         let body = match self.is_enveloped {
-            true => envelope::json(dispatch)?.into(),
+            true => envelope::to_json(dispatch)?.into(),
             false => dispatch.body.clone(),
         };
         if body.is_empty() {
-            return Err(Fault::Code(rules::EMPTY.to_owned()));
+            return Err(SendFault::Code(rules::EMPTY.to_owned()));
         }
-        let body = match std::str::from_utf8(&body).ok().filter(|body| is_text(body)) {
+        let body = match std::str::from_utf8(&body)
+            .ok()
+            .filter(|body| is_valid_sqs_text(body))
+        {
             Some(body) => body.to_owned(),
             None => {
                 attributes.insert("encoding".to_owned(), text("base64"));
@@ -218,7 +227,9 @@ impl Configured {
             }
         };
         let own = dispatch.details.attributes.iter();
-        let own = own.filter(|(name, value)| is_name(name) && !value.is_empty() && is_text(value));
+        let own = own.filter(|(name, value)| {
+            is_valid_attribute_name(name) && !value.is_empty() && is_valid_sqs_text(value)
+        });
         for (name, value) in own {
             if attributes.len() < ATTRIBUTES_MAX {
                 attributes.entry(name.clone()).or_insert_with(|| text(value));
@@ -230,9 +241,9 @@ impl Configured {
             }
         }
         let mut message =
-            json!({ "Id": place.to_string(), "MessageBody": body, "MessageAttributes": attributes });
+            json!({ "Id": index.to_string(), "MessageBody": body, "MessageAttributes": attributes });
         if let (true, Some(message)) = (self.is_fifo, message.as_object_mut()) {
-            let group = group(match dispatch.details.ordering_key.as_str() {
+            let group = message_group_id(match dispatch.details.ordering_key.as_str() {
                 "" => &dispatch.event_id,
                 key => key,
             });
@@ -245,7 +256,7 @@ impl Configured {
         Ok(message)
     }
 
-    fn call(&self, action: &str, body: &Value) -> Result<Request, Fault> {
+    fn build_api_request(&self, action: &str, body: &Value) -> Result<HttpRequest, SendFault> {
         let action = HeaderValue::from_str(&format!("AmazonSQS.{action}"));
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
@@ -253,8 +264,8 @@ impl Configured {
             CONTENT_TYPE,
             HeaderValue::from_static("application/x-amz-json-1.0"),
         );
-        headers.insert("x-amz-target", action.map_err(|_| Fault::Unsendable)?);
-        Ok(Request {
+        headers.insert("x-amz-target", action.map_err(|_| SendFault::Unsendable)?);
+        Ok(HttpRequest {
             method: Method::POST,
             url: self.endpoint.clone(),
             headers,
@@ -264,14 +275,14 @@ impl Configured {
 }
 
 /// Returns whether SQS accepts all characters of a string. It accepts those that XML allows.
-fn is_text(text: &str) -> bool {
+fn is_valid_sqs_text(text: &str) -> bool {
     text.chars()
         .all(|character| matches!(character, '\t' | '\n' | '\r' | ' '..='\u{fffd}' | '\u{10000}'..))
 }
 
 /// Returns the FIFO message group id for an ordering key. SQS accepts only ASCII without spaces, so any other key is
 /// replaced with its digest.
-fn group(key: &str) -> String {
+fn message_group_id(key: &str) -> String {
     match key.bytes().all(|byte| byte.is_ascii_graphic()) {
         true => key.to_owned(),
         false => URL_SAFE_NO_PAD.encode(Sha256::digest(key)),
@@ -279,55 +290,59 @@ fn group(key: &str) -> String {
 }
 
 /// Returns whether SQS accepts an attribute with this name.
-fn is_name(name: &str) -> bool {
-    let known = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
+fn is_valid_attribute_name(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_-.".contains(&byte);
     let reserved = ["aws.", "amazon."];
     let lower = name.to_ascii_lowercase();
-    name.bytes().all(known)
+    name.bytes().all(is_allowed)
         && !name.starts_with('.')
         && !name.ends_with('.')
         && !name.contains("..")
         && !reserved.iter().any(|prefix| lower.starts_with(prefix))
 }
 
-impl HttpKind for Configured {
-    fn batch(&self) -> Batch {
-        Batch {
+impl HttpDestination for SqsClient {
+    fn batch_limits(&self) -> BatchLimits {
+        BatchLimits {
             events_max: self.batch.events_max.min(MESSAGES_MAX),
             ..self.batch
         }
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
         let entries = batch.iter().enumerate();
-        let entries = entries.map(|(place, dispatch)| self.message(place, dispatch));
+        let entries = entries.map(|(index, dispatch)| self.build_message(index, dispatch));
         let entries = entries.collect::<Result<Vec<_>, _>>()?;
-        self.call(
+        self.build_api_request(
             "SendMessageBatch",
             &json!({ "QueueUrl": self.queue, "Entries": entries }),
         )
     }
 
-    fn authorize(&self, request: Request, now: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
-        Box::pin(self.signer.signed(request, "sqs", now))
+    fn authorize(
+        &self,
+        request: HttpRequest,
+        now: Timestamp,
+    ) -> BoxFuture<'_, Result<HttpRequest, SendError>> {
+        Box::pin(self.signer.sign_request(request, "sqs", now))
     }
 
-    fn rejects_token(&self, answer: &Answer) -> bool {
-        aws::rejects_keys(answer)
+    fn is_token_rejection(&self, response: &HttpResponse) -> bool {
+        aws::is_temporary_key_rejection(response)
     }
 
-    fn replaces_token(&self, refused: &Request) -> bool {
-        self.signer.replaces(refused)
+    fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
+        self.signer.invalidate(rejected)
     }
 
-    fn hide_tokens(&self, answer: &mut Answer) {
-        self.signer.hide(answer);
+    fn redact_tokens(&self, response: &mut HttpResponse) {
+        self.signer.redact_response(response);
     }
 
-    fn probe(&self) -> Request {
+    fn build_probe_request(&self) -> HttpRequest {
         let body = json!({ "QueueUrl": self.queue, "AttributeNames": ["QueueArn"] });
-        let request = self.call("GetQueueAttributes", &body);
-        request.unwrap_or_else(|_| Request {
+        let request = self.build_api_request("GetQueueAttributes", &body);
+        request.unwrap_or_else(|_| HttpRequest {
             method: Method::GET,
             url: self.endpoint.clone(),
             headers: HeaderMap::new(),
@@ -335,52 +350,55 @@ impl HttpKind for Configured {
         })
     }
 
-    fn answer_bytes(&self) -> usize {
-        ANSWER_BYTES
+    fn response_bytes_max(&self) -> usize {
+        RESPONSE_BYTES_MAX
     }
 
-    fn code(&self, answer: &Answer) -> Option<String> {
-        let code = aws::error_code(answer)?;
-        Some(rules::code(&code, &String::from_utf8_lossy(&answer.excerpt)))
+    fn error_code(&self, response: &HttpResponse) -> Option<String> {
+        let code = aws::error_code(response)?;
+        Some(rules::error_code(
+            &code,
+            &String::from_utf8_lossy(&response.excerpt),
+        ))
     }
 
-    fn events(&self, answer: &Answer, events: usize) -> Vec<EventReply> {
-        if !answer.status.is_success() {
+    fn parse_event_results(&self, response: &HttpResponse, events: usize) -> Vec<EventSendResult> {
+        if !response.status.is_success() {
             return Vec::new();
         }
         // A message counts as delivered only if the response lists it as successful. A 2xx status is not enough,
         // because the server may not be SQS at all.
-        let sent = serde_json::from_slice::<Sent>(&answer.excerpt).unwrap_or_default();
+        let sent = serde_json::from_slice::<SendBatchResponse>(&response.excerpt).unwrap_or_default();
         let reply = |index: usize| {
-            let is_this = |entry: &&Entry| entry.id == index.to_string();
+            let is_this = |entry: &&BatchResultEntry| entry.id == index.to_string();
             match (
                 sent.failed.iter().find(is_this),
                 sent.successful.iter().find(is_this),
             ) {
-                (Some(entry), _) => EventReply {
-                    fault: Some(Fault::EventCode(match entry.sender_fault {
-                        true => rules::code(&entry.code, &entry.message),
-                        false => rules::server_fault(&entry.code),
+                (Some(entry), _) => EventSendResult {
+                    fault: Some(SendFault::EventCode(match entry.sender_fault {
+                        true => rules::error_code(&entry.code, &entry.message),
+                        false => rules::server_fault_code(&entry.code),
                     })),
                     detail: format!("SQS rejected the message: {}: {}", entry.code, entry.message),
                 },
                 // A FIFO queue may have discarded the message as a duplicate. The response does not reveal that: it has
                 // no flag for duplicates, and its MD5 digests are those of the request.
-                (None, Some(_)) if self.is_fifo => EventReply {
+                (None, Some(_)) if self.is_fifo => EventSendResult {
                     fault: None,
                     detail: format!(
-                        "accepted; SQS does not report duplicates, so the event's id was either new or {EXISTED}"
+                        "accepted; SQS does not report duplicates, so the event's id was either new or {ALREADY_EXISTED_DETAIL}"
                     ),
                 },
-                (None, Some(_)) => EventReply::default(),
-                (None, None) => EventReply {
-                    fault: Some(Fault::Broken),
+                (None, Some(_)) => EventSendResult::default(),
+                (None, None) => EventSendResult {
+                    fault: Some(SendFault::Broken),
                     detail: "the response from SQS does not say whether the message was accepted".to_owned(),
                 },
             }
         };
-        let replies: Vec<EventReply> = (0..events).map(reply).collect();
-        match replies.iter().all(|reply| *reply == EventReply::default()) {
+        let replies: Vec<EventSendResult> = (0..events).map(reply).collect();
+        match replies.iter().all(|reply| *reply == EventSendResult::default()) {
             true => Vec::new(),
             false => replies,
         }

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use sha2::{Digest as _, Sha256};
 
-use crate::adapter::Dispatch;
-use crate::settings::form::Form;
-use crate::settings::values::Values;
-use crate::spec::{Batch, Field, Presence};
+use crate::adapter::OutgoingEvent;
+use crate::settings::value_type::ValueType;
+use crate::settings::values::FieldValues;
+use crate::spec::{BatchLimits, FieldPresence, FieldSpec};
 
 /// The upper limit on the number of events in a request. No destination type can exceed it.
 const EVENTS_MAX: u64 = 2_000;
@@ -21,66 +21,66 @@ const WAIT_MAX: Duration = Duration::from_secs(300);
 /// The size of a batch's digest, which is large enough to rule out accidental collisions.
 const DIGEST_BYTES: usize = 16;
 
-const MEMBERS: &[Field] = &[
-    Field {
+const MEMBERS: &[FieldSpec] = &[
+    FieldSpec {
         name: "events",
-        form: Form::Number {
+        form: ValueType::Number {
             min: 1,
             max: EVENTS_MAX,
         },
-        presence: Presence::Default(""),
+        presence: FieldPresence::Default(""),
         docs: "The maximum number of events in a request.",
         example: "500",
     },
-    Field {
+    FieldSpec {
         name: "bytes",
-        form: Form::Size { max: BYTES_MAX },
-        presence: Presence::Default(""),
+        form: ValueType::Size { max: BYTES_MAX },
+        presence: FieldPresence::Default(""),
         docs: "The maximum total size of the payloads in a request. An event that exceeds this size is sent in a \
              request of its own.",
         example: "1MiB",
     },
-    Field {
+    FieldSpec {
         name: "wait",
-        form: Form::Duration { max: WAIT_MAX },
-        presence: Presence::Default(""),
+        form: ValueType::Duration { max: WAIT_MAX },
+        presence: FieldPresence::Default(""),
         docs: "The maximum time that an event waits for its batch to fill.",
         example: "2s",
     },
 ];
 
-/// Returns the `batch` field for a destination type. `default` is the type's default `Batch`, written as JSON.
-pub(crate) const fn field(default: &'static str) -> Field {
-    Field {
+/// Returns the `batch` field for a destination type. `default` is the type's default `BatchLimits`, written as JSON.
+pub(crate) const fn field_spec(default: &'static str) -> FieldSpec {
+    FieldSpec {
         name: "batch",
-        form: Form::Group(MEMBERS),
-        presence: Presence::Default(default),
+        form: ValueType::Group(MEMBERS),
+        presence: FieldPresence::Default(default),
         docs: "Limits the number of events and the total payload size in one request. The `wait` field sets how long \
              an event may wait for its batch to fill.",
         example: r#"{"events":"500","bytes":"1MiB","wait":"2s"}"#,
     }
 }
 
-/// Returns the configured batch limits. Limits that are not set come from the type's defaults in `usual`.
-pub(crate) fn of(settings: &Values, usual: Batch) -> Batch {
-    let given = settings.group("batch");
-    let events = given
+/// Returns the configured batch limits. Limits that are not set come from the type's defaults in `defaults`.
+pub(crate) fn from_settings(settings: &FieldValues, defaults: BatchLimits) -> BatchLimits {
+    let configured = settings.group("batch");
+    let events = configured
         .number("events")
         .and_then(|events| usize::try_from(events).ok());
-    Batch {
-        events_max: events.unwrap_or(usual.events_max),
-        bytes_max: given.size("bytes").unwrap_or(usual.bytes_max),
-        wait: given.duration("wait").unwrap_or(usual.wait),
+    BatchLimits {
+        events_max: events.unwrap_or(defaults.events_max),
+        bytes_max: configured.size("bytes").unwrap_or(defaults.bytes_max),
+        wait: configured.duration("wait").unwrap_or(defaults.wait),
         by_type: ["table", "collection", "key"]
             .iter()
             .any(|name| settings.text(name).contains("{type}")),
-        keeps_order: usual.keeps_order,
+        keeps_order: defaults.keeps_order,
     }
 }
 
 /// Returns a hexadecimal digest of the batch's event ids, for use as the batch's id. The id of one of its events would
 /// not do, because a retry may put that event in a batch with different events.
-pub(crate) fn digest(batch: &[Dispatch<'_>]) -> String {
+pub(crate) fn digest(batch: &[OutgoingEvent<'_>]) -> String {
     let mut hash = Sha256::new();
     for dispatch in batch {
         hash.update(dispatch.event_id.as_bytes());

@@ -9,24 +9,24 @@ use jiff::Timestamp;
 use pushrail_model::time;
 use serde_json::{Map, Value};
 
-use crate::adapter::{Dispatch, Fault};
+use crate::adapter::{OutgoingEvent, SendFault};
 use crate::envelope;
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Members};
-use crate::settings::path::{self, Found, Path};
-use crate::spec::{Field, Presence};
+use crate::settings::InvalidField;
+use crate::settings::path::{self, PayloadPath, PayloadValue};
+use crate::settings::value_type::{MapFormat, ValueType};
+use crate::spec::{FieldPresence, FieldSpec};
 
 /// The maximum number of columns. With the largest batch, it keeps a statement within the limits on parameters.
 pub(crate) const COLUMNS_MAX: usize = 32;
 /// The default columns.
-pub(crate) const USUAL: &str =
+pub(crate) const DEFAULT_COLUMNS: &str =
     r#"{"event_id":"id","event_type":"type","accepted_at":"accepted","payload":"payload"}"#;
 /// The prefix of an attribute's name.
 const ATTRIBUTE: &str = "attribute.";
 
 /// The part of an event that a column stores.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Part {
+pub(crate) enum EventPart {
     Id,
     Type,
     Time,
@@ -38,12 +38,12 @@ pub(crate) enum Part {
     Attributes,
     Attribute(String),
     /// A field of a JSON payload.
-    Field(Path),
+    Field(PayloadPath),
 }
 
-impl Part {
+impl EventPart {
     /// Returns the path, if the part is a field of the payload.
-    pub(crate) fn path(&self) -> Option<&Path> {
+    pub(crate) fn path(&self) -> Option<&PayloadPath> {
         if let Self::Field(path) = self {
             Some(path)
         } else {
@@ -52,69 +52,73 @@ impl Part {
     }
 }
 
-const PARTS: [(&str, Part); 9] = [
-    ("id", Part::Id),
-    ("type", Part::Type),
-    ("time", Part::Time),
-    ("accepted", Part::Accepted),
-    ("tenant", Part::Tenant),
-    ("payload", Part::Payload),
-    ("content_type", Part::ContentType),
-    ("ordering_key", Part::OrderingKey),
-    ("attributes", Part::Attributes),
+const PARTS: [(&str, EventPart); 9] = [
+    ("id", EventPart::Id),
+    ("type", EventPart::Type),
+    ("time", EventPart::Time),
+    ("accepted", EventPart::Accepted),
+    ("tenant", EventPart::Tenant),
+    ("payload", EventPart::Payload),
+    ("content_type", EventPart::ContentType),
+    ("ordering_key", EventPart::OrderingKey),
+    ("attributes", EventPart::Attributes),
 ];
 
 /// A table's columns, each with the part that it stores.
-pub(crate) type Columns = BTreeMap<String, Part>;
+pub(crate) type ColumnMapping = BTreeMap<String, EventPart>;
 
 /// The `columns` setting.
-pub(crate) const FIELD: Field = Field {
+pub(crate) const FIELD: FieldSpec = FieldSpec {
     name: "columns",
-    form: Form::Map(Members {
-        words: "an object that maps each of at most 32 columns to the part of the event that it stores: `id`, `type`, \
+    form: ValueType::Map(MapFormat {
+        description: "an object that maps each of at most 32 columns to the part of the event that it stores: `id`, `type`, \
              `time`, `accepted`, `tenant`, `payload`, `content_type`, `ordering_key`, `attributes`, `attribute.` \
              followed by an attribute's name, or the path of a field of the payload, such as `payload.order.total`",
-        check: |members| read(members).map(drop),
+        check: |members| parse_setting(members).map(drop),
     }),
-    presence: Presence::Default(USUAL),
+    presence: FieldPresence::Default(DEFAULT_COLUMNS),
     docs: "Maps the table's columns to parts of the event. One column should store the event's `id`. `time` is the \
          event's own time, and `accepted` is when Pushrail accepted the event.",
     example: r#"{"id":"id","body":"payload","order_id":"attribute.order_id"}"#,
 };
 
 /// Reads the setting.
-pub(crate) fn read(members: &Map<String, Value>) -> Result<Columns, Vec<Invalid>> {
-    let (columns, mut wrong) = parts(members);
+pub(crate) fn parse_setting(members: &Map<String, Value>) -> Result<ColumnMapping, Vec<InvalidField>> {
+    let (columns, mut errors) = parse_entries(members);
     if members.is_empty() || members.len() > COLUMNS_MAX {
-        let why = format!("must have 1 to {COLUMNS_MAX} columns, not {}", members.len());
-        wrong.push(Invalid::new("", why));
+        let reason = format!("must have 1 to {COLUMNS_MAX} columns, not {}", members.len());
+        errors.push(InvalidField::new("", reason));
     }
-    if wrong.is_empty() { Ok(columns) } else { Err(wrong) }
+    if errors.is_empty() {
+        Ok(columns)
+    } else {
+        Err(errors)
+    }
 }
 
 /// Returns the valid entries of a map from names to parts, and an error for each of the others.
-pub(crate) fn parts(members: &Map<String, Value>) -> (Columns, Vec<Invalid>) {
-    let mut columns = Columns::new();
-    let mut wrong = Vec::new();
+pub(crate) fn parse_entries(members: &Map<String, Value>) -> (ColumnMapping, Vec<InvalidField>) {
+    let mut columns = ColumnMapping::new();
+    let mut errors = Vec::new();
     for (column, value) in members {
         match (
-            (Form::NAME.check)(column),
-            part(value.as_str().unwrap_or_default()),
+            (ValueType::NAME.check)(column),
+            parse_event_part(value.as_str().unwrap_or_default()),
         ) {
-            (Err(why), _) => wrong.push(Invalid::new("", format!("each key {why}"))),
-            (Ok(()), Err(why)) => wrong.push(Invalid::new(format!(".{column}"), why)),
+            (Err(reason), _) => errors.push(InvalidField::new("", format!("each key {reason}"))),
+            (Ok(()), Err(reason)) => errors.push(InvalidField::new(format!(".{column}"), reason)),
             (Ok(()), Ok(part)) => drop(columns.insert(column.clone(), part)),
         }
     }
-    (columns, wrong)
+    (columns, errors)
 }
 
-fn part(text: &str) -> Result<Part, String> {
+fn parse_event_part(text: &str) -> Result<EventPart, String> {
     let known = PARTS.iter().find(|(name, _)| *name == text);
     match (known, text.strip_prefix(ATTRIBUTE)) {
         (Some((_, part)), _) => Ok(part.clone()),
-        (None, Some(name)) if !name.is_empty() => Ok(Part::Attribute(name.to_owned())),
-        (None, _) if Path::is_meant(text) => Path::parse(text).map(Part::Field),
+        (None, Some(name)) if !name.is_empty() => Ok(EventPart::Attribute(name.to_owned())),
+        (None, _) if PayloadPath::looks_like_path(text) => PayloadPath::parse(text).map(EventPart::Field),
         (None, _) => Err(format!(
             "must be one of {}, or {ATTRIBUTE} followed by an attribute's name, or a path such as \
              payload.order.total",
@@ -124,51 +128,54 @@ fn part(text: &str) -> Result<Part, String> {
 }
 
 /// Returns whether a column stores a field of the payload. Such a column needs data format 3.
-pub(crate) fn has_fields(columns: &Columns) -> bool {
+pub(crate) fn has_payload_fields(columns: &ColumnMapping) -> bool {
     columns.values().any(|part| part.path().is_some())
 }
 
 /// Returns, in the order of `columns`, the payload's field for each column that stores one. The payload is searched
 /// once for all of them.
-pub(crate) fn fields<'a>(columns: &Columns, dispatch: &'a Dispatch<'_>) -> Vec<Option<Found<'a>>> {
-    path::find(&dispatch.body, columns.values().map(Part::path))
+pub(crate) fn find_payload_fields<'a>(
+    columns: &ColumnMapping,
+    dispatch: &'a OutgoingEvent<'_>,
+) -> Vec<Option<PayloadValue<'a>>> {
+    path::find_all(&dispatch.body, columns.values().map(EventPart::path))
 }
 
 /// Returns the column that stores the event's id.
 #[cfg(feature = "databases")]
-pub(crate) fn id_column(columns: &Columns) -> Option<&str> {
-    let found = columns.iter().find(|(_, part)| **part == Part::Id);
+pub(crate) fn id_column(columns: &ColumnMapping) -> Option<&str> {
+    let found = columns.iter().find(|(_, part)| **part == EventPart::Id);
     found.map(|(column, _)| column.as_str())
 }
 
-/// Returns a part of an event as text, or `None` if the event lacks that part. `moment` formats a timestamp as the
-/// destination's server expects it. For several fields of the payload, [`fields`] is faster.
-pub(crate) fn value(
-    part: &Part,
-    dispatch: &Dispatch<'_>,
-    moment: fn(Timestamp) -> String,
-) -> Result<Option<String>, Fault> {
-    let at = |at: time::Timestamp| Ok(Some(moment(envelope::moment(at)?)));
+/// Returns a part of an event as text, or `None` if the event lacks that part. `format_time` formats a timestamp as the
+/// destination's server expects it. For several fields of the payload, [`find_payload_fields`] is faster.
+pub(crate) fn event_part_text(
+    part: &EventPart,
+    dispatch: &OutgoingEvent<'_>,
+    format_time: fn(Timestamp) -> String,
+) -> Result<Option<String>, SendFault> {
+    let at = |at: time::Timestamp| Ok(Some(format_time(envelope::to_datetime(at)?)));
     let text = |text: &str| Ok(Some(text.to_owned()));
     let details = dispatch.details;
     match part {
-        Part::Id => text(&dispatch.event_id),
-        Part::Type => text(dispatch.event_type),
-        Part::Time => at(dispatch.time()),
-        Part::Accepted => at(dispatch.created),
-        Part::Tenant => text(dispatch.tenant),
+        EventPart::Id => text(&dispatch.event_id),
+        EventPart::Type => text(dispatch.event_type),
+        EventPart::Time => at(dispatch.time()),
+        EventPart::Accepted => at(dispatch.created),
+        EventPart::Tenant => text(dispatch.tenant),
         // A text column accepts only UTF-8, so any other payload is encoded in base64.
-        Part::Payload => Ok(Some(
+        EventPart::Payload => Ok(Some(
             std::str::from_utf8(&dispatch.body)
                 .map_or_else(|_| STANDARD.encode(&dispatch.body), str::to_owned),
         )),
-        Part::ContentType => text(dispatch.content_type),
-        Part::OrderingKey => Ok(Some(details.ordering_key.clone()).filter(|key| !key.is_empty())),
-        Part::Attributes => {
-            let json = serde_json::to_string(&details.attributes).map_err(|_| Fault::Unsendable)?;
+        EventPart::ContentType => text(dispatch.content_type),
+        EventPart::OrderingKey => Ok(Some(details.ordering_key.clone()).filter(|key| !key.is_empty())),
+        EventPart::Attributes => {
+            let json = serde_json::to_string(&details.attributes).map_err(|_| SendFault::Unsendable)?;
             Ok(Some(json))
         }
-        Part::Attribute(name) => Ok(details.attributes.get(name).cloned()),
-        Part::Field(path) => Ok(path.find(&dispatch.body).map(|found| found.text().to_owned())),
+        EventPart::Attribute(name) => Ok(details.attributes.get(name).cloned()),
+        EventPart::Field(path) => Ok(path.find(&dispatch.body).map(|found| found.as_text().to_owned())),
     }
 }

@@ -7,10 +7,10 @@ use serde_json::json;
 
 use super::*;
 use crate::registry;
-use crate::samples::dispatch;
+use crate::samples::sample_event;
 
 #[test]
-fn any_settings_are_validated_within_limits() {
+fn validates_any_settings_within_limits() {
     let deep = json_within_strings(200);
     let samples = [
         r#"webhook {"url":"https://example.com","headers":{"a":"b"}}"#.to_owned(),
@@ -20,7 +20,7 @@ fn any_settings_are_validated_within_limits() {
         format!("webhook {}", json!({ "headers": format!(r#"{{"a":{deep}}}"#) })),
     ];
     let generate = |random: &mut Random| {
-        let spec = random.pick(registry::all()).spec();
+        let spec = random.pick(registry::all_adapters()).spec();
         let fields: Vec<_> = spec.settings.iter().chain(spec.credential).collect();
         let field = random.pick(&fields);
         format!("{} {}", spec.kind, json!({ field.name: field.example })).into_bytes()
@@ -31,20 +31,25 @@ fn any_settings_are_validated_within_limits() {
         .bytes_max(limits::SETTINGS_BYTES_MAX);
     fuzzer.memory(1024 * 1024, 512).run_text(|text| {
         let (kind, json) = text.split_once(' ').unwrap_or_default();
-        drop(registry::separate(kind, json, ""));
-        if let (Some(adapter), Ok(given)) = (registry::adapter(kind), Settings::parse(json.as_bytes())) {
-            drop(values::read("settings", adapter.spec().settings, given.object()));
-            drop(values::read(
+        drop(registry::move_url_credentials(kind, json, ""));
+        if let (Some(adapter), Ok(parsed)) = (registry::find_adapter(kind), Settings::parse(json.as_bytes()))
+        {
+            drop(values::validate(
+                "settings",
+                adapter.spec().settings,
+                parsed.as_object(),
+            ));
+            drop(values::validate(
                 "credential",
                 adapter.spec().credential,
-                given.object(),
+                parsed.as_object(),
             ));
         }
     });
 }
 
 #[test]
-fn any_payload_is_searched_within_limits() {
+fn searches_any_payload_within_limits() {
     let samples = [
         r#"{"customer":{"id":4711,"tags":["a"]}}"#.to_owned(),
         json_within_strings(200),
@@ -54,8 +59,11 @@ fn any_payload_is_searched_within_limits() {
         .cases(200)
         .memory(1024 * 1024, 160)
         .run(|payload| {
-            let mut event = dispatch("evt_1", b"");
+            let mut event = sample_event("evt_1", b"");
             event.body = Bytes::copy_from_slice(payload);
-            assert_ne!(place::found(&event, "payload.customer.id").as_deref(), Some(""));
+            assert_ne!(
+                selector::select_value(&event, "payload.customer.id").as_deref(),
+                Some("")
+            );
         });
 }

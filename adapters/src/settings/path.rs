@@ -25,35 +25,35 @@ const RESERVED: [char; 7] = [']', '"', '\'', '\\', '*', '/', '~'];
 
 /// The path of a field in a JSON payload. It is displayed as it was written.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Path {
+pub(crate) struct PayloadPath {
     text: String,
     /// Invariant: there are 1 to `STEPS_MAX` steps.
-    steps: Vec<Step>,
+    steps: Vec<PathStep>,
 }
 
 /// Selects a member of an object or an element of an array. An unquoted number after a dot selects either.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Step {
+struct PathStep {
     key: Option<String>,
     index: Option<usize>,
 }
 
 /// The value of a payload's field. It is never JSON's `null`, which is the same as a missing field.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Found<'a> {
+pub(crate) enum PayloadValue<'a> {
     /// A string, without its quotes and escapes.
     Text(String),
     /// A number, exactly as the payload has it.
     Number(&'a str),
-    Flag(bool),
+    Boolean(bool),
     /// An object or an array, as JSON. A string with an unpaired surrogate also stays JSON, because UTF-8 cannot
     /// represent it.
     Json(&'a str),
 }
 
-impl Path {
+impl PayloadPath {
     /// Returns whether the text is meant to be a path, whether or not it is valid.
-    pub(crate) fn is_meant(text: &str) -> bool {
+    pub(crate) fn looks_like_path(text: &str) -> bool {
         (text.strip_prefix("payload")).is_some_and(|rest| rest.starts_with(['.', '[']))
     }
 
@@ -65,17 +65,19 @@ impl Path {
                 text.len()
             ));
         }
-        let wrong = |why: &str| format!("{text:?} is not a valid path: {why}");
-        let rest = text.strip_prefix("payload").filter(|_| Self::is_meant(text));
-        let mut rest = rest.ok_or_else(|| wrong("it must start with `payload.` or `payload[`"))?;
+        let invalid = |reason: &str| format!("{text:?} is not a valid path: {reason}");
+        let rest = text
+            .strip_prefix("payload")
+            .filter(|_| Self::looks_like_path(text));
+        let mut rest = rest.ok_or_else(|| invalid("it must start with `payload.` or `payload[`"))?;
         let mut steps = Vec::new();
         while !rest.is_empty() {
-            let (step, after) = step(rest).map_err(wrong)?;
+            let (step, after) = parse_step(rest).map_err(invalid)?;
             steps.push(step);
             rest = after;
         }
         if steps.len() > STEPS_MAX {
-            return Err(wrong(&format!(
+            return Err(invalid(&format!(
                 "it has {} steps, and the limit is {STEPS_MAX}",
                 steps.len()
             )));
@@ -87,19 +89,19 @@ impl Path {
     }
 
     /// Returns this field of a payload. To get several fields, use [`find`].
-    pub(crate) fn find<'a>(&self, payload: &'a [u8]) -> Option<Found<'a>> {
-        find(payload, [Some(self)]).pop().flatten()
+    pub(crate) fn find<'a>(&self, payload: &'a [u8]) -> Option<PayloadValue<'a>> {
+        find_all(payload, [Some(self)]).pop().flatten()
     }
 }
 
-impl fmt::Display for Path {
+impl fmt::Display for PayloadPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.text)
     }
 }
 
 /// Parses the first step, and returns it with the rest of the path.
-fn step(text: &str) -> Result<(Step, &str), &'static str> {
+fn parse_step(text: &str) -> Result<(PathStep, &str), &'static str> {
     const BRACKETS: &str = r#"brackets must contain an index or a quoted key, such as `[0]` or `["a.b"]`"#;
     let index = |digits: &str| (digits.parse().ok()).filter(|index: &usize| index.to_string() == digits);
     if let Some(rest) = text.strip_prefix('.') {
@@ -111,7 +113,7 @@ fn step(text: &str) -> Result<(Step, &str), &'static str> {
             return Err(r#"a key with spaces or special characters must be quoted, such as `["a b"]`"#);
         }
         let (key, index) = (Some(key.to_owned()), index(key));
-        return Ok((Step { key, index }, rest));
+        return Ok((PathStep { key, index }, rest));
     }
     let inside = text
         .strip_prefix('[')
@@ -120,21 +122,24 @@ fn step(text: &str) -> Result<(Step, &str), &'static str> {
         let mut strings = serde_json::Deserializer::from_str(inside).into_iter::<String>();
         let key = Some(strings.next().and_then(Result::ok).ok_or(BRACKETS)?);
         let rest = inside.get(strings.byte_offset()..).unwrap_or_default();
-        return Ok((Step { key, index: None }, rest.strip_prefix(']').ok_or(BRACKETS)?));
+        return Ok((
+            PathStep { key, index: None },
+            rest.strip_prefix(']').ok_or(BRACKETS)?,
+        ));
     }
     let (digits, rest) = inside.split_once(']').ok_or(BRACKETS)?;
     let index = Some(index(digits).ok_or(BRACKETS)?);
-    Ok((Step { key: None, index }, rest))
+    Ok((PathStep { key: None, index }, rest))
 }
 
-impl<'a> Found<'a> {
+impl<'a> PayloadValue<'a> {
     /// Returns the value, or `None` for JSON's `null`.
-    pub(crate) fn of(value: &'a RawValue) -> Option<Self> {
+    pub(crate) fn from_raw(value: &'a RawValue) -> Option<Self> {
         let json = value.get();
         Some(match json.as_bytes().first()? {
             b'n' => return None,
-            b't' => Self::Flag(true),
-            b'f' => Self::Flag(false),
+            b't' => Self::Boolean(true),
+            b'f' => Self::Boolean(false),
             b'"' => serde_json::from_str(json).map_or(Self::Json(json), Self::Text),
             b'{' | b'[' => Self::Json(json),
             _ => Self::Number(json),
@@ -142,61 +147,61 @@ impl<'a> Found<'a> {
     }
 
     /// Returns the value as a text column stores it: a string without quotes, and anything else as JSON.
-    pub(crate) fn text(&self) -> &str {
+    pub(crate) fn as_text(&self) -> &str {
         match self {
             Self::Text(text) => text,
             Self::Number(json) | Self::Json(json) => json,
-            Self::Flag(true) => "true",
-            Self::Flag(false) => "false",
+            Self::Boolean(true) => "true",
+            Self::Boolean(false) => "false",
         }
     }
 
     /// Returns the value as JSON, in which a string has quotes.
-    pub(crate) fn json(&self) -> Cow<'_, str> {
+    pub(crate) fn to_json(&self) -> Cow<'_, str> {
         match self {
             Self::Text(text) => serde_json::Value::from(text.as_str()).to_string().into(),
-            Self::Number(_) | Self::Flag(_) | Self::Json(_) => self.text().into(),
+            Self::Number(_) | Self::Boolean(_) | Self::Json(_) => self.as_text().into(),
         }
     }
 }
 
 /// Returns the field at each path, in the order of `paths`. All paths share one search of the payload. A payload that
 /// is not JSON has no fields. If an object repeats a key, its last value applies.
-pub(crate) fn find<'a, 'p>(
+pub(crate) fn find_all<'a, 'p>(
     payload: &'a [u8],
-    paths: impl IntoIterator<Item = Option<&'p Path>>,
-) -> Vec<Option<Found<'a>>> {
-    let (mut found, mut wanted) = (Vec::new(), Vec::new());
+    paths: impl IntoIterator<Item = Option<&'p PayloadPath>>,
+) -> Vec<Option<PayloadValue<'a>>> {
+    let (mut found, mut pending) = (Vec::new(), Vec::new());
     for (slot, path) in paths.into_iter().enumerate() {
         found.push(None);
-        wanted.extend(path.map(|path| (slot, path.steps.as_slice())));
+        pending.extend(path.map(|path| (slot, path.steps.as_slice())));
     }
-    if !wanted.is_empty()
+    if !pending.is_empty()
         && let Ok(json) = str::from_utf8(payload)
     {
-        search(json, &wanted, &mut found);
+        search(json, &pending, &mut found);
     }
     found
 }
 
 /// A path's index in the result, and the steps that remain.
-type Wanted<'p> = (usize, &'p [Step]);
+type PendingPath<'p> = (usize, &'p [PathStep]);
 
 /// Takes the next step of each path in `json`.
-fn search<'a>(json: &'a str, wanted: &[Wanted<'_>], found: &mut [Option<Found<'a>>]) {
+fn search<'a>(json: &'a str, pending: &[PendingPath<'_>], found: &mut [Option<PayloadValue<'a>>]) {
     let mut deserializer = serde_json::Deserializer::from_str(json);
-    let children = deserializer.deserialize_any(Children(wanted));
+    let children = deserializer.deserialize_any(ChildVisitor(pending));
     let Ok(children) = children.and_then(|children| deserializer.end().map(|()| children)) else {
         return;
     };
     // Group the paths that continue in the same child, so that it is scanned only once.
-    let mut groups: Vec<(&RawValue, Vec<Wanted<'_>>)> = Vec::new();
-    for (&(slot, steps), child) in wanted.iter().zip(children) {
+    let mut groups: Vec<(&RawValue, Vec<PendingPath<'_>>)> = Vec::new();
+    for (&(slot, steps), child) in pending.iter().zip(children) {
         let Some(child) = child else { continue };
         let rest = steps.get(1..).unwrap_or_default();
         if rest.is_empty() {
             if let Some(slot) = found.get_mut(slot) {
-                *slot = Found::of(child);
+                *slot = PayloadValue::from_raw(child);
             }
         } else if let Some((_, group)) = groups.iter_mut().find(|(other, _)| std::ptr::eq(*other, child)) {
             group.push((slot, rest));
@@ -210,15 +215,15 @@ fn search<'a>(json: &'a str, wanted: &[Wanted<'_>], found: &mut [Option<Found<'a
 }
 
 /// Collects, for each path, the child of an object or array that its next step selects.
-struct Children<'w, 'p>(&'w [Wanted<'p>]);
+struct ChildVisitor<'w, 'p>(&'w [PendingPath<'p>]);
 
-impl Children<'_, '_> {
-    fn steps(&self) -> impl Iterator<Item = Option<&Step>> {
+impl ChildVisitor<'_, '_> {
+    fn next_steps(&self) -> impl Iterator<Item = Option<&PathStep>> {
         self.0.iter().map(|(_, steps)| steps.first())
     }
 }
 
-impl<'de> Visitor<'de> for Children<'_, '_> {
+impl<'de> Visitor<'de> for ChildVisitor<'_, '_> {
     type Value = Vec<Option<&'de RawValue>>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -227,9 +232,9 @@ impl<'de> Visitor<'de> for Children<'_, '_> {
 
     fn visit_map<A: MapAccess<'de>>(self, mut members: A) -> Result<Self::Value, A::Error> {
         let mut children = vec![None; self.0.len()];
-        while let Some(name) = members.next_key_seed(Key)? {
+        while let Some(name) = members.next_key_seed(RawKeyVisitor)? {
             let value: &RawValue = members.next_value()?;
-            for (step, child) in self.steps().zip(&mut children) {
+            for (step, child) in self.next_steps().zip(&mut children) {
                 if step.and_then(|step| step.key.as_deref()).map(str::as_bytes) == Some(&*name) {
                     *child = Some(value);
                 }
@@ -240,12 +245,12 @@ impl<'de> Visitor<'de> for Children<'_, '_> {
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut elements: A) -> Result<Self::Value, A::Error> {
         let mut children = vec![None; self.0.len()];
-        let last = self.steps().filter_map(|step| step?.index).max();
+        let last = self.next_steps().filter_map(|step| step?.index).max();
         for index in 0..=last.unwrap_or_default() {
             let Some(value) = elements.next_element::<&RawValue>()? else {
                 return Ok(children);
             };
-            for (step, child) in self.steps().zip(&mut children) {
+            for (step, child) in self.next_steps().zip(&mut children) {
                 if step.and_then(|step| step.index) == Some(index) {
                     *child = Some(value);
                 }
@@ -257,9 +262,9 @@ impl<'de> Visitor<'de> for Children<'_, '_> {
 }
 
 /// Reads an object's key as bytes, so that a key with an unpaired surrogate does not hide the other members.
-struct Key;
+struct RawKeyVisitor;
 
-impl<'de> DeserializeSeed<'de> for Key {
+impl<'de> DeserializeSeed<'de> for RawKeyVisitor {
     type Value = Cow<'de, [u8]>;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Self::Value, D::Error> {
@@ -267,7 +272,7 @@ impl<'de> DeserializeSeed<'de> for Key {
     }
 }
 
-impl<'de> Visitor<'de> for Key {
+impl<'de> Visitor<'de> for RawKeyVisitor {
     type Value = Cow<'de, [u8]>;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -1,10 +1,10 @@
 //! The `upsert_key` setting, which makes a database destination keep one row for each key instead of one for each
 //! event.
 
-use crate::settings::Invalid;
-use crate::settings::columns::{Columns, Part};
-use crate::settings::form::{Form, Text};
-use crate::spec::{Field, Presence};
+use crate::settings::InvalidField;
+use crate::settings::columns::{ColumnMapping, EventPart};
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::spec::{FieldPresence, FieldSpec};
 
 /// The maximum number of columns in a key, which is MySQL's limit for an index.
 const COLUMNS_MAX: usize = 16;
@@ -12,13 +12,13 @@ const COLUMNS_MAX: usize = 16;
 pub(crate) const DOCUMENT_EVENT_ID: &str = "event_id";
 
 /// The `upsert_key` setting of a SQL table.
-pub(crate) const FIELD: Field = Field {
+pub(crate) const FIELD: FieldSpec = FieldSpec {
     name: "upsert_key",
-    form: Form::Text(Text {
-        words: "up to 16 names, separated by commas",
-        check: |text| names(text).map(drop),
+    form: ValueType::Text(TextFormat {
+        description: "up to 16 names, separated by commas",
+        check: |text| parse_column_names(text).map(drop),
     }),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "The columns that identify a row, such as an order's id. If this is set, the table keeps only the latest \
          event for each key. Each name must be in `columns`, and the table needs a unique index on exactly these \
          columns.",
@@ -36,18 +36,18 @@ pub(crate) struct UpsertKey {
 
 impl UpsertKey {
     /// Reads the setting, and checks it against the destination's columns. Returns `None` if the setting is empty.
-    pub(crate) fn read(text: &str, columns: &Columns) -> Result<Option<Self>, Vec<Invalid>> {
-        let wrong = |why: String| vec![Invalid::new("settings.upsert_key", why)];
-        let key = names(text).map_err(wrong)?;
+    pub(crate) fn parse(text: &str, columns: &ColumnMapping) -> Result<Option<Self>, Vec<InvalidField>> {
+        let invalid = |reason: String| vec![InvalidField::new("settings.upsert_key", reason)];
+        let key = parse_column_names(text).map_err(invalid)?;
         if key.is_empty() {
             return Ok(None);
         }
         let usable = columns
             .iter()
-            .filter(|(_, part)| !matches!(part, Part::Id | Part::Payload | Part::Attributes));
+            .filter(|(_, part)| !matches!(part, EventPart::Id | EventPart::Payload | EventPart::Attributes));
         let usable: Vec<&str> = usable.map(|(name, _)| name.as_str()).collect();
         if let Some(name) = key.iter().find(|name| !usable.contains(&name.as_str())) {
-            let why = match (columns.contains_key(name), usable.is_empty()) {
+            let reason = match (columns.contains_key(name), usable.is_empty()) {
                 (true, _) => {
                     "stores the event's id, payload or attributes, so it cannot be in a key".to_owned()
                 }
@@ -57,11 +57,11 @@ impl UpsertKey {
                     usable.join(", ")
                 ),
             };
-            return Err(wrong(format!("`{name}` {why}")));
+            return Err(invalid(format!("`{name}` {reason}")));
         }
-        let Some((id_column, _)) = columns.iter().find(|(_, part)| **part == Part::Id) else {
-            let why = "must map a column to the event's `id`, because `upsert_key` is set";
-            return Err(vec![Invalid::new("settings.columns", why)]);
+        let Some((id_column, _)) = columns.iter().find(|(_, part)| **part == EventPart::Id) else {
+            let reason = "must map a column to the event's `id`, because `upsert_key` is set";
+            return Err(vec![InvalidField::new("settings.columns", reason)]);
         };
         Ok(Some(Self {
             columns: key,
@@ -71,34 +71,34 @@ impl UpsertKey {
 
     /// Reads the setting of a MongoDB destination, whose `fields` setting is given. Also returns the fields that
     /// the key may name.
-    pub(crate) fn read_for_documents(
+    pub(crate) fn parse_for_documents(
         text: &str,
-        fields: &Columns,
-    ) -> Result<Option<(Self, Columns)>, Vec<Invalid>> {
+        fields: &ColumnMapping,
+    ) -> Result<Option<(Self, ColumnMapping)>, Vec<InvalidField>> {
         let mut columns = fields.clone();
         let built_in = [
-            (DOCUMENT_EVENT_ID, Part::Id),
-            ("type", Part::Type),
-            ("tenant", Part::Tenant),
-            ("ordering_key", Part::OrderingKey),
+            (DOCUMENT_EVENT_ID, EventPart::Id),
+            ("type", EventPart::Type),
+            ("tenant", EventPart::Tenant),
+            ("ordering_key", EventPart::OrderingKey),
         ];
         columns.extend(built_in.map(|(name, part)| (name.to_owned(), part)));
-        let key = Self::read(text, &columns)?;
+        let key = Self::parse(text, &columns)?;
         if key.is_some() && fields.contains_key(DOCUMENT_EVENT_ID) {
-            let why = "stores the event's id, because `upsert_key` is set; choose another name";
+            let reason = "stores the event's id, because `upsert_key` is set; choose another name";
             let field = format!("settings.fields.{DOCUMENT_EVENT_ID}");
-            return Err(vec![Invalid::new(field, why)]);
+            return Err(vec![InvalidField::new(field, reason)]);
         }
         Ok(key.map(|key| (key, columns)))
     }
 
     /// Returns whether a column is part of the key.
-    pub(crate) fn has(&self, column: &str) -> bool {
+    pub(crate) fn has_column(&self, column: &str) -> bool {
         self.columns.iter().any(|name| name == column)
     }
 }
 
-fn names(text: &str) -> Result<Vec<String>, String> {
+fn parse_column_names(text: &str) -> Result<Vec<String>, String> {
     if text.is_empty() {
         return Ok(Vec::new());
     }
@@ -108,7 +108,7 @@ fn names(text: &str) -> Result<Vec<String>, String> {
     }
     let mut names = Vec::new();
     for name in text.split(',').map(|name| name.trim().to_owned()) {
-        (Form::NAME.check)(&name).map_err(|why| format!("each entry {why}"))?;
+        (ValueType::NAME.check)(&name).map_err(|reason| format!("each entry {reason}"))?;
         if names.contains(&name) {
             return Err(format!("lists `{name}` twice"));
         }
@@ -125,24 +125,24 @@ mod tests {
     use super::*;
     use crate::settings::columns;
 
-    fn mapped(members: &serde_json::Value) -> Columns {
-        columns::read(members.as_object().unwrap()).unwrap()
+    fn column_mapping(members: &serde_json::Value) -> ColumnMapping {
+        columns::parse_setting(members.as_object().unwrap()).unwrap()
     }
 
     #[test]
-    fn a_key_lists_mapped_columns() {
-        let columns = mapped(&json!({"last": "id", "shop": "tenant", "order": "payload.id"}));
+    fn key_lists_mapped_columns() {
+        let columns = column_mapping(&json!({"last": "id", "shop": "tenant", "order": "payload.id"}));
 
-        let key = UpsertKey::read("shop, order", &columns).unwrap().unwrap();
+        let key = UpsertKey::parse("shop, order", &columns).unwrap().unwrap();
 
         assert_eq!(key.columns, ["shop", "order"]);
         assert_eq!(key.id_column, "last");
-        assert_eq!(UpsertKey::read("", &columns), Ok(None));
+        assert_eq!(UpsertKey::parse("", &columns), Ok(None));
     }
 
     #[test]
-    fn an_invalid_key_is_rejected_with_the_reason() {
-        let columns = mapped(&json!({"last": "id", "body": "payload", "order": "payload.id"}));
+    fn rejects_invalid_key_with_reason() {
+        let columns = column_mapping(&json!({"last": "id", "body": "payload", "order": "payload.id"}));
 
         for (text, expected) in [
             (
@@ -155,34 +155,35 @@ mod tests {
             ("order,", "each entry must be a name"),
             ("a,b,c,d,e,f,g,h,i,j,k,l,m,n,o,p,q", "at most 16 names, not 17"),
         ] {
-            let invalid = UpsertKey::read(text, &columns).unwrap_err();
+            let invalid = UpsertKey::parse(text, &columns).unwrap_err();
 
             assert_eq!(invalid[0].field, "settings.upsert_key");
-            assert!(invalid[0].why.contains(expected), "{invalid:?}");
+            assert!(invalid[0].reason.contains(expected), "{invalid:?}");
         }
     }
 
     #[test]
-    fn a_key_requires_a_column_for_the_event_id() {
-        let invalid = UpsertKey::read("order", &mapped(&json!({"order": "payload.id"}))).unwrap_err();
+    fn key_requires_event_id_column() {
+        let invalid =
+            UpsertKey::parse("order", &column_mapping(&json!({"order": "payload.id"}))).unwrap_err();
 
         assert_eq!(invalid[0].field, "settings.columns");
     }
 
     #[test]
-    fn only_an_upserted_document_reserves_the_field_for_the_event_id() {
-        let fields = mapped(&json!({"event_id": "payload.id"}));
+    fn only_upserts_reserve_event_id_field() {
+        let fields = column_mapping(&json!({"event_id": "payload.id"}));
 
-        let invalid = UpsertKey::read_for_documents("tenant", &fields).unwrap_err();
+        let invalid = UpsertKey::parse_for_documents("tenant", &fields).unwrap_err();
 
         assert_eq!(invalid[0].field, "settings.fields.event_id");
-        assert_eq!(UpsertKey::read_for_documents("", &fields), Ok(None));
+        assert_eq!(UpsertKey::parse_for_documents("", &fields), Ok(None));
     }
 
     #[test]
-    fn any_key_is_parsed_within_limits() {
+    fn parses_any_key_within_limits() {
         Fuzzer::new(["order_id", "tenant, order id"]).run_text(|text| {
-            assert!(names(text).unwrap_or_default().len() <= COLUMNS_MAX);
+            assert!(parse_column_names(text).unwrap_or_default().len() <= COLUMNS_MAX);
         });
     }
 }

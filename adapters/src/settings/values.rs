@@ -10,35 +10,35 @@ use serde_json::{Map, Value as Json};
 use url::Url;
 
 use crate::http::endpoint;
-use crate::settings::Invalid;
-use crate::settings::form::Form;
-use crate::spec::{Field, Presence};
+use crate::settings::InvalidField;
+use crate::settings::value_type::ValueType;
+use crate::spec::{FieldPresence, FieldSpec};
 
 /// The values of a flag.
 const FLAGS: &[&str] = &["true", "false"];
 
 /// The validated settings and credentials of a destination.
 #[derive(Clone, Debug, Default)]
-pub struct Given {
+pub struct ValidatedConfig {
     /// The settings.
-    pub(crate) settings: Values,
+    pub(crate) settings: FieldValues,
     /// The current credential.
-    pub(crate) credential: Values,
+    pub(crate) credential: FieldValues,
     /// The previous credentials that are still valid, newest first. This is empty for a destination type that can send
     /// only one credential per request.
-    pub(crate) previous: Vec<Values>,
+    pub(crate) previous: Vec<FieldValues>,
 }
 
 /// The validated fields of an object, by name. An omitted field has its default value, or is absent if it has none.
 #[derive(Clone, Default)]
-pub struct Values {
-    fields: BTreeMap<&'static str, Value>,
+pub struct FieldValues {
+    fields: BTreeMap<&'static str, FieldValue>,
     /// The names of the fields that the caller omitted.
     omitted: Vec<&'static str>,
 }
 
 #[derive(Clone)]
-enum Value {
+enum FieldValue {
     Text(String),
     Url(Url),
     Servers(Vec<Url>),
@@ -47,21 +47,21 @@ enum Value {
     Duration(Duration),
     Size(usize),
     Map(Map<String, Json>),
-    Group(Values),
+    Group(FieldValues),
 }
 
 /// Hides the values, because they may be a credential.
-impl std::fmt::Debug for Values {
+impl std::fmt::Debug for FieldValues {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.write_str("Values(…)")
     }
 }
 
-impl Values {
+impl FieldValues {
     /// Returns a string or choice field, or an empty string if it is absent.
     pub(crate) fn text(&self, name: &str) -> &str {
         match self.fields.get(name) {
-            Some(Value::Text(text)) => text,
+            Some(FieldValue::Text(text)) => text,
             _ => "",
         }
     }
@@ -74,7 +74,7 @@ impl Values {
     /// Returns a URL or server field.
     pub(crate) fn url(&self, name: &str) -> Option<&Url> {
         match self.fields.get(name) {
-            Some(Value::Url(url)) => Some(url),
+            Some(FieldValue::Url(url)) => Some(url),
             _ => None,
         }
     }
@@ -82,7 +82,7 @@ impl Values {
     /// Returns a list of servers, which is empty if the field is absent.
     pub(crate) fn servers(&self, name: &str) -> &[Url] {
         match self.fields.get(name) {
-            Some(Value::Servers(servers)) => servers,
+            Some(FieldValue::Servers(servers)) => servers,
             _ => &[],
         }
     }
@@ -90,7 +90,7 @@ impl Values {
     /// Returns a number field.
     pub(crate) fn number(&self, name: &str) -> Option<u64> {
         match self.fields.get(name) {
-            Some(Value::Number(number)) => Some(*number),
+            Some(FieldValue::Number(number)) => Some(*number),
             _ => None,
         }
     }
@@ -98,13 +98,13 @@ impl Values {
     /// Whether a flag is set.
     #[allow(dead_code, reason = "only some destination types have a flag")]
     pub(crate) fn flag(&self, name: &str) -> bool {
-        matches!(self.fields.get(name), Some(Value::Flag(true)))
+        matches!(self.fields.get(name), Some(FieldValue::Flag(true)))
     }
 
     /// Returns a duration field.
     pub(crate) fn duration(&self, name: &str) -> Option<Duration> {
         match self.fields.get(name) {
-            Some(Value::Duration(length)) => Some(*length),
+            Some(FieldValue::Duration(length)) => Some(*length),
             _ => None,
         }
     }
@@ -112,7 +112,7 @@ impl Values {
     /// Returns a size field, in bytes.
     pub(crate) fn size(&self, name: &str) -> Option<usize> {
         match self.fields.get(name) {
-            Some(Value::Size(bytes)) => Some(*bytes),
+            Some(FieldValue::Size(bytes)) => Some(*bytes),
             _ => None,
         }
     }
@@ -120,15 +120,15 @@ impl Values {
     /// Returns a map field, which is empty if the field is absent.
     pub(crate) fn map(&self, name: &str) -> Map<String, Json> {
         match self.fields.get(name) {
-            Some(Value::Map(members)) => members.clone(),
+            Some(FieldValue::Map(members)) => members.clone(),
             _ => Map::new(),
         }
     }
 
     /// Returns a group of fields, which is empty if the group is absent.
-    pub(crate) fn group(&self, name: &str) -> Values {
+    pub(crate) fn group(&self, name: &str) -> FieldValues {
         match self.fields.get(name) {
-            Some(Value::Group(values)) => values.clone(),
+            Some(FieldValue::Group(values)) => values.clone(),
             _ => Self::default(),
         }
     }
@@ -136,146 +136,161 @@ impl Values {
 
 /// Validates a JSON object against the fields that the destination type declares. Errors prefix each field name with
 /// `path`, such as `settings`.
-pub(crate) fn read(
+pub(crate) fn validate(
     path: &str,
-    declared: &'static [Field],
-    given: &Map<String, Json>,
-) -> Result<Values, Vec<Invalid>> {
-    let mut values = Values::default();
-    let mut wrong = Vec::new();
+    declared: &'static [FieldSpec],
+    input: &Map<String, Json>,
+) -> Result<FieldValues, Vec<InvalidField>> {
+    let mut values = FieldValues::default();
+    let mut errors = Vec::new();
     for field in declared {
-        let here = format!("{path}.{}", field.name);
-        let value = match (given.get(field.name), field.presence) {
-            (None | Some(Json::Null), Presence::Required | Presence::Made) => {
-                wrong.push(Invalid::new(here, "required"));
+        let field_path = format!("{path}.{}", field.name);
+        let value = match (input.get(field.name), field.presence) {
+            (None | Some(Json::Null), FieldPresence::Required | FieldPresence::Generated) => {
+                errors.push(InvalidField::new(field_path, "required"));
                 continue;
             }
-            (None | Some(Json::Null), Presence::Default(text)) => {
+            (None | Some(Json::Null), FieldPresence::Default(text)) => {
                 values.omitted.push(field.name);
                 Json::String(text.to_owned())
             }
             (Some(value), _) => value.clone(),
         };
-        match value_of(&here, &field.form, &value) {
+        match parse_value(&field_path, &field.form, &value) {
             Ok(Some(value)) => {
                 values.fields.insert(field.name, value);
             }
-            Ok(None) if field.presence == Presence::Required => wrong.push(Invalid::new(here, "required")),
+            Ok(None) if field.presence == FieldPresence::Required => {
+                errors.push(InvalidField::new(field_path, "required"))
+            }
             Ok(None) => {}
-            Err(invalid) => wrong.extend(invalid),
+            Err(invalid) => errors.extend(invalid),
         }
     }
     let names: Vec<&str> = declared.iter().map(|field| field.name).collect();
-    let unknown = given.keys().filter(|name| !names.contains(&name.as_str()));
-    wrong.extend(unknown.map(|name| {
+    let unknown = input.keys().filter(|name| !names.contains(&name.as_str()));
+    errors.extend(unknown.map(|name| {
         let short: String = name.chars().take(64).collect();
-        let why = match names.is_empty() {
+        let reason = match names.is_empty() {
             true => "unknown field; no fields are allowed here".to_owned(),
             false => format!("unknown field; valid fields: {}", names.join(", ")),
         };
-        Invalid::new(format!("{path}.{short}"), why)
+        InvalidField::new(format!("{path}.{short}"), reason)
     }));
-    if wrong.is_empty() { Ok(values) } else { Err(wrong) }
+    if errors.is_empty() {
+        Ok(values)
+    } else {
+        Err(errors)
+    }
 }
 
 /// Parses one value. An empty string yields `None`, except in string, map and group fields.
-fn value_of(here: &str, form: &Form, given: &Json) -> Result<Option<Value>, Vec<Invalid>> {
-    let wrong = |why: String| vec![Invalid::new(here, why)];
+fn parse_value(
+    field_path: &str,
+    form: &ValueType,
+    input: &Json,
+) -> Result<Option<FieldValue>, Vec<InvalidField>> {
+    let field_error = |reason: String| vec![InvalidField::new(field_path, reason)];
     // Command lines and web forms can only send strings, so all scalars are parsed from their string form.
-    let text = match given {
+    let text = match input {
         Json::String(text) => Some(text.clone()),
         Json::Number(number) => Some(number.to_string()),
         Json::Bool(flag) => Some(flag.to_string()),
         Json::Null | Json::Array(_) | Json::Object(_) => None,
     };
-    let absent = matches!(given, Json::String(text) if text.is_empty());
-    let must_be = || wrong(format!("must be {form}"));
+    let absent = matches!(input, Json::String(text) if text.is_empty());
+    let must_be = || field_error(format!("must be {form}"));
     let value = match form {
-        Form::Text(rule) | Form::Secret(rule) => {
-            let Json::String(text) = given else {
-                return Err(wrong("must be a string".to_owned()));
+        ValueType::Text(rule) | ValueType::Secret(rule) => {
+            let Json::String(text) = input else {
+                return Err(field_error("must be a string".to_owned()));
             };
-            (rule.check)(text).map_err(wrong)?;
-            Value::Text(text.clone())
+            (rule.check)(text).map_err(field_error)?;
+            FieldValue::Text(text.clone())
         }
-        Form::Map(members) => {
-            let object = object(given).ok_or_else(|| wrong("must be an object".to_owned()))?;
+        ValueType::Map(members) => {
+            let object = parse_object(input).ok_or_else(|| field_error("must be an object".to_owned()))?;
             (members.check)(&object).map_err(|invalid| {
                 let invalid = invalid.into_iter();
-                let placed = invalid.map(|one| Invalid::new(format!("{here}{}", one.field), one.why));
-                placed.collect::<Vec<_>>()
+                let prefixed = invalid
+                    .map(|error| InvalidField::new(format!("{field_path}{}", error.field), error.reason));
+                prefixed.collect::<Vec<_>>()
             })?;
-            Value::Map(object)
+            FieldValue::Map(object)
         }
-        Form::Group(fields) => {
-            let object = object(given).ok_or_else(|| wrong("must be an object".to_owned()))?;
-            Value::Group(read(here, fields, &object)?)
+        ValueType::Group(fields) => {
+            let object = parse_object(input).ok_or_else(|| field_error("must be an object".to_owned()))?;
+            FieldValue::Group(validate(field_path, fields, &object)?)
         }
         _ if absent => return Ok(None),
-        Form::Url => {
-            let text = text.ok_or_else(|| wrong("must be a string".to_owned()))?;
-            Value::Url(endpoint::parse(&text).map_err(wrong)?)
+        ValueType::Url => {
+            let text = text.ok_or_else(|| field_error("must be a string".to_owned()))?;
+            FieldValue::Url(endpoint::parse(&text).map_err(field_error)?)
         }
-        Form::Server { schemes, port } => {
-            let text = text.ok_or_else(|| wrong("must be a string".to_owned()))?;
-            Value::Url(endpoint::server(&text, schemes, *port).map_err(wrong)?)
+        ValueType::Server { schemes, port } => {
+            let text = text.ok_or_else(|| field_error("must be a string".to_owned()))?;
+            FieldValue::Url(endpoint::parse_server_url(&text, schemes, *port).map_err(field_error)?)
         }
-        Form::Servers { schemes, port } => {
-            let text = text.ok_or_else(|| wrong("must be a string".to_owned()))?;
-            Value::Servers(endpoint::servers(&text, schemes, *port).map_err(wrong)?)
+        ValueType::Servers { schemes, port } => {
+            let text = text.ok_or_else(|| field_error("must be a string".to_owned()))?;
+            FieldValue::Servers(endpoint::parse_server_urls(&text, schemes, *port).map_err(field_error)?)
         }
-        Form::Number { min, max } => {
+        ValueType::Number { min, max } => {
             let number = text.and_then(|text| text.parse().ok());
             let number = number.filter(|number| (min..=max).contains(&number));
-            Value::Number(number.ok_or_else(must_be)?)
+            FieldValue::Number(number.ok_or_else(must_be)?)
         }
-        Form::Choice(choices) => {
-            let choice = text.and_then(|text| chosen(choices, &text));
-            Value::Text(choice.ok_or_else(must_be)?.to_owned())
+        ValueType::Choice(choices) => {
+            let choice = text.and_then(|text| match_choice(choices, &text));
+            FieldValue::Text(choice.ok_or_else(must_be)?.to_owned())
         }
-        Form::Flag => Value::Flag(text.and_then(|text| chosen(FLAGS, &text)).ok_or_else(must_be)? == "true"),
-        Form::Duration { max } => {
+        ValueType::Flag => FieldValue::Flag(
+            text.and_then(|text| match_choice(FLAGS, &text))
+                .ok_or_else(must_be)?
+                == "true",
+        ),
+        ValueType::Duration { max } => {
             let length = text.and_then(|text| parse_duration(&text));
-            Value::Duration(length.filter(|length| length <= max).ok_or_else(must_be)?)
+            FieldValue::Duration(length.filter(|length| length <= max).ok_or_else(must_be)?)
         }
-        Form::Size { max } => {
+        ValueType::Size { max } => {
             let bytes = text.and_then(|text| parse_size(&text).or_else(|| text.parse().ok()));
             let bytes = bytes.filter(|bytes| (1..=*max).contains(bytes));
-            Value::Size(bytes.ok_or_else(must_be)?)
+            FieldValue::Size(bytes.ok_or_else(must_be)?)
         }
     };
     Ok(Some(value))
 }
 
 /// Returns the choice that `text` names, in any letter case.
-fn chosen(choices: &[&'static str], text: &str) -> Option<&'static str> {
+fn match_choice(choices: &[&'static str], text: &str) -> Option<&'static str> {
     choices
         .iter()
         .copied()
         .find(|choice| choice.eq_ignore_ascii_case(text))
 }
 
-/// Rewrites the choices and flags in `given` in the letter case that their fields declare.
-pub(crate) fn respell(declared: &'static [Field], given: &mut Map<String, Json>) {
+/// Rewrites the choices and flags in `input` in the letter case that their fields declare.
+pub(crate) fn normalize_case(declared: &'static [FieldSpec], input: &mut Map<String, Json>) {
     for field in declared {
-        let (choices, text) = match (&field.form, given.get_mut(field.name)) {
-            (Form::Choice(choices), Some(Json::String(text))) => (*choices, text),
-            (Form::Flag, Some(Json::String(text))) => (FLAGS, text),
-            (Form::Group(fields), Some(Json::Object(group))) => {
-                respell(fields, group);
+        let (choices, text) = match (&field.form, input.get_mut(field.name)) {
+            (ValueType::Choice(choices), Some(Json::String(text))) => (*choices, text),
+            (ValueType::Flag, Some(Json::String(text))) => (FLAGS, text),
+            (ValueType::Group(fields), Some(Json::Object(group))) => {
+                normalize_case(fields, group);
                 continue;
             }
             _ => continue,
         };
-        if let Some(choice) = chosen(choices, text) {
+        if let Some(choice) = match_choice(choices, text) {
             choice.clone_into(text);
         }
     }
 }
 
 /// Accepts a JSON object, or a string that contains one.
-fn object(given: &Json) -> Option<Map<String, Json>> {
-    match given {
+fn parse_object(input: &Json) -> Option<Map<String, Json>> {
+    match input {
         Json::Object(object) => Some(object.clone()),
         Json::String(text) if text.is_empty() => Some(Map::new()),
         Json::String(text) => json::parse_object(text).ok(),
@@ -287,27 +302,35 @@ fn object(given: &Json) -> Option<Map<String, Json>> {
 mod tests {
     use super::*;
 
-    const FIELDS: &[Field] = &[
-        field("name", Form::Text(Form::NAME), Presence::Required),
-        field("url", Form::Url, Presence::Default("")),
-        field("count", Form::Number { min: 1, max: 9 }, Presence::Default("3")),
-        field("on", Form::Flag, Presence::Default("false")),
-        field("sort", Form::Choice(&["a", "b"]), Presence::Default("a")),
-        field("inner", Form::Group(INNER), Presence::Default("")),
+    const FIELDS: &[FieldSpec] = &[
+        field("name", ValueType::Text(ValueType::NAME), FieldPresence::Required),
+        field("url", ValueType::Url, FieldPresence::Default("")),
+        field(
+            "count",
+            ValueType::Number { min: 1, max: 9 },
+            FieldPresence::Default("3"),
+        ),
+        field("on", ValueType::Flag, FieldPresence::Default("false")),
+        field(
+            "sort",
+            ValueType::Choice(&["a", "b"]),
+            FieldPresence::Default("a"),
+        ),
+        field("inner", ValueType::Group(INNER), FieldPresence::Default("")),
     ];
-    const INNER: &[Field] = &[
+    const INNER: &[FieldSpec] = &[
         field(
             "wait",
-            Form::Duration {
+            ValueType::Duration {
                 max: Duration::from_secs(9),
             },
-            Presence::Default(""),
+            FieldPresence::Default(""),
         ),
-        field("bytes", Form::Size { max: 4096 }, Presence::Default("")),
+        field("bytes", ValueType::Size { max: 4096 }, FieldPresence::Default("")),
     ];
 
-    const fn field(name: &'static str, form: Form, presence: Presence) -> Field {
-        Field {
+    const fn field(name: &'static str, form: ValueType, presence: FieldPresence) -> FieldSpec {
+        FieldSpec {
             name,
             form,
             presence,
@@ -316,16 +339,16 @@ mod tests {
         }
     }
 
-    fn given(json: &str) -> Result<Values, Vec<Invalid>> {
-        read("settings", FIELDS, &serde_json::from_str(json).unwrap())
+    fn validate_json(json: &str) -> Result<FieldValues, Vec<InvalidField>> {
+        validate("settings", FIELDS, &serde_json::from_str(json).unwrap())
     }
 
     #[test]
-    fn texts_and_json_values_are_read_alike_and_what_is_left_out_has_its_default() {
+    fn accepts_text_or_json_and_applies_defaults() {
         let texts = r#"{"name":"x","count":"5","on":"true","inner":{"wait":"2s","bytes":"1KiB"}}"#;
         let values = r#"{"name":"x","count":5,"on":true,"inner":"{\"wait\":\"2s\",\"bytes\":1024}"}"#;
         for json in [texts, values] {
-            let read = given(json).unwrap();
+            let read = validate_json(json).unwrap();
             let inner = read.group("inner");
 
             assert_eq!((read.text("name"), read.text("sort")), ("x", "a"));
@@ -333,20 +356,20 @@ mod tests {
             assert_eq!(inner.duration("wait"), Some(Duration::from_secs(2)));
             assert_eq!((inner.size("bytes"), read.url("url")), (Some(1024), None));
         }
-        let least = given(r#"{"name":"x"}"#).unwrap();
-        assert_eq!((least.number("count"), least.flag("on")), (Some(3), false));
-        assert_eq!(least.group("inner").duration("wait"), None);
+        let minimal = validate_json(r#"{"name":"x"}"#).unwrap();
+        assert_eq!((minimal.number("count"), minimal.flag("on")), (Some(3), false));
+        assert_eq!(minimal.group("inner").duration("wait"), None);
     }
 
     #[test]
-    fn all_that_is_wrong_is_said_with_its_place_and_what_would_do() {
-        let wrong =
+    fn reports_every_invalid_field_with_path() {
+        let input =
             r#"{"url":"x","count":10,"on":"maybe","sort":"c","inner":{"wait":"5m","colour":1},"size":1}"#;
 
-        let invalid = given(wrong).unwrap_err();
+        let invalid = validate_json(input).unwrap_err();
 
-        let said: Vec<String> = invalid.iter().map(Invalid::to_string).collect();
-        for (place, part) in [
+        let messages: Vec<String> = invalid.iter().map(InvalidField::to_string).collect();
+        for (index, part) in [
             "settings.name: required",
             "settings.url: not a URL",
             "settings.count: must be a whole number from 1 to 9",
@@ -359,7 +382,7 @@ mod tests {
         .iter()
         .enumerate()
         {
-            assert!(said[place].starts_with(part), "{said:?}");
+            assert!(messages[index].starts_with(part), "{messages:?}");
         }
     }
 }

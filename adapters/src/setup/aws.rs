@@ -1,7 +1,7 @@
 //! The setup steps that give a destination access to AWS or a compatible service, with an access key or without one.
 
-use crate::quote::{json, shell};
-use crate::setup::{Names, Step};
+use crate::quote::{json_string, shell_argument};
+use crate::setup::{DraftReader, SetupStep};
 
 /// The audience of the tokens for Amazon.
 const AUDIENCE: &str = "sts.amazonaws.com";
@@ -9,7 +9,7 @@ const AUDIENCE: &str = "sts.amazonaws.com";
 const NAME: &str = "event-writer";
 
 /// Returns the partition in the ARNs of an AWS region.
-pub(super) fn partition(region: &str) -> &'static str {
+pub(super) fn arn_partition(region: &str) -> &'static str {
     let partitions = [
         ("cn-", "aws-cn"),
         ("us-gov-", "aws-us-gov"),
@@ -25,47 +25,47 @@ pub(super) fn partition(region: &str) -> &'static str {
 
 /// Returns the audience of the destination's tokens if it uses a web identity at a compatible service. `setting` is the
 /// name of the setting with the service's URL.
-pub(super) fn own_audience(names: &mut Names<'_>, setting: &str) -> Option<String> {
+pub(super) fn custom_audience(names: &mut DraftReader<'_>, setting: &str) -> Option<String> {
     let url = names.setting(setting).filter(|_| is_keyless(names))?;
-    audience_of(&url)
+    audience_for_url(&url)
 }
 
 #[cfg(feature = "aws")]
-fn audience_of(url: &str) -> Option<String> {
-    crate::auth::aws::web_identity::own_audience(&url.parse().ok()?)
+fn audience_for_url(url: &str) -> Option<String> {
+    crate::auth::aws::web_identity::custom_audience(&url.parse().ok()?)
 }
 
 #[cfg(not(feature = "aws"))]
-fn audience_of(_url: &str) -> Option<String> {
+fn audience_for_url(_url: &str) -> Option<String> {
     None
 }
 
 /// Returns the steps that grant permissions to an IAM user or a role. Each entry of `allowed` is an action and the ARN
 /// of the resource that it applies to.
-pub(super) fn access(names: &mut Names<'_>, allowed: &[(&str, String)]) -> Vec<Step> {
+pub(super) fn access_steps(names: &mut DraftReader<'_>, allowed: &[(&str, String)]) -> Vec<SetupStep> {
     if is_keyless(names) {
-        return web_identity(names, allowed);
+        return web_identity_steps(names, allowed);
     }
     let user = "Create an IAM user with this policy, and create an access key for that user.";
     let mut steps = match names.setting("role") {
-        None => vec![Step::code(user, "json", policy(allowed))],
+        None => vec![SetupStep::with_code(user, "json", permissions_policy(allowed))],
         Some(role) => vec![
-            Step::code(user, "json", policy(&[("sts:AssumeRole", role)])),
-            Step::code(
+            SetupStep::with_code(user, "json", permissions_policy(&[("sts:AssumeRole", role)])),
+            SetupStep::with_code(
                 "Create the role with this trust policy, or add the statement to the role's existing trust policy. \
                  Replace the placeholder with the user's ARN.",
                 "json",
-                trust_in_user(names.setting("external_id").as_deref()),
+                user_trust_policy(names.setting("external_id").as_deref()),
             ),
-            Step::code(
+            SetupStep::with_code(
                 "Attach this permissions policy to the role.",
                 "json",
-                policy(allowed),
+                permissions_policy(allowed),
             ),
         ],
     };
     if names.principal.is_some() {
-        steps.push(Step::text(
+        steps.push(SetupStep::from_text(
             "To grant access without a stored key instead, set `authentication` to `web_identity`.",
         ));
     }
@@ -73,19 +73,22 @@ pub(super) fn access(names: &mut Names<'_>, allowed: &[(&str, String)]) -> Vec<S
 }
 
 /// Returns the steps that make MinIO accept the tenant's tokens for these objects, such as `bucket/*`.
-pub(super) fn minio(names: &Names<'_>, objects: &str, audience: &str) -> Vec<Step> {
+pub(super) fn minio_steps(names: &DraftReader<'_>, objects: &str, audience: &str) -> Vec<SetupStep> {
     let Some(principal) = names.principal else {
-        return vec![no_issuer()];
+        return vec![no_issuer_step()];
     };
-    let (resource, subject) = (json(&format!("arn:aws:s3:::{objects}")), json(principal.subject));
+    let (resource, subject) = (
+        json_string(&format!("arn:aws:s3:::{objects}")),
+        json_string(principal.subject),
+    );
     let discovery = format!(
         "{}/.well-known/openid-configuration",
         principal.issuer.trim_end_matches('/')
     );
-    let (discovery, client) = (shell(&discovery), shell(audience));
+    let (discovery, client) = (shell_argument(&discovery), shell_argument(audience));
     vec![
-        compatible_service(names, audience),
-        Step::code(
+        compatible_service_step(names, audience),
+        SetupStep::with_code(
             "For MinIO, save this policy as `policy.json`. Keep its condition: MinIO issues keys for every token of \
              the issuer, including those of other accounts, and only the condition denies them access. If you \
              followed these steps before, keep the existing statements in the file too.",
@@ -97,7 +100,7 @@ pub(super) fn minio(names: &Names<'_>, objects: &str, audience: &str) -> Vec<Ste
             ),
         ),
         // MinIO also accepts tokens that are signed with the client secret, so an empty one would let anyone in.
-        Step::code(
+        SetupStep::with_code(
             "Add the policy and the issuer to MinIO, which restarts. Replace the placeholder with your server's \
              alias. Keep the random client secret, because MinIO also accepts tokens that are signed with it.",
             "sh",
@@ -110,7 +113,7 @@ pub(super) fn minio(names: &Names<'_>, objects: &str, audience: &str) -> Vec<Ste
                  mc admin service restart \"$ALIAS\" --json"
             ),
         ),
-        Step::code(
+        SetupStep::with_code(
             "When MinIO is running again, print the ARN to enter as `role`.",
             "sh",
             format!("mc idp openid info \"$ALIAS\" {NAME}"),
@@ -119,9 +122,9 @@ pub(super) fn minio(names: &Names<'_>, objects: &str, audience: &str) -> Vec<Ste
 }
 
 /// Returns the step that shows what an AWS-compatible service must trust.
-pub(super) fn compatible_service(names: &Names<'_>, audience: &str) -> Step {
-    names.principal.map_or_else(no_issuer, |principal| {
-        Step::code(
+pub(super) fn compatible_service_step(names: &DraftReader<'_>, audience: &str) -> SetupStep {
+    names.principal.map_or_else(no_issuer_step, |principal| {
+        SetupStep::with_code(
             "Your server must offer `AssumeRoleWithWebIdentity`, and grant access only to OpenID Connect tokens with \
              all of these values.",
             "text",
@@ -133,23 +136,23 @@ pub(super) fn compatible_service(names: &Names<'_>, audience: &str) -> Step {
     })
 }
 
-fn is_keyless(names: &mut Names<'_>) -> bool {
+fn is_keyless(names: &mut DraftReader<'_>) -> bool {
     let authentication = names.setting_or("authentication", "");
     authentication.eq_ignore_ascii_case("web_identity")
 }
 
-fn no_issuer() -> Step {
-    Step::text(
+fn no_issuer_step() -> SetupStep {
+    SetupStep::from_text(
         "`web_identity` is not available until an operator turns on keyless access. Use an access key instead.",
     )
 }
 
 /// Returns the steps that create a role that trusts the tenant's tokens.
-fn web_identity(names: &mut Names<'_>, allowed: &[(&str, String)]) -> Vec<Step> {
+fn web_identity_steps(names: &mut DraftReader<'_>, allowed: &[(&str, String)]) -> Vec<SetupStep> {
     let Some(principal) = names.principal else {
-        return vec![no_issuer()];
+        return vec![no_issuer_step()];
     };
-    // An ARN has the form `arn:partition:service:region:account:resource`. That of a bucket has no account.
+    // An ARN has the form `arn:arn_partition:service:region:account:resource`. That of a bucket has no account.
     let role = names.setting_or("role", "");
     let resource = allowed.first().map_or("", |(_, resource)| resource.as_str());
     let part = |index: usize| {
@@ -162,30 +165,33 @@ fn web_identity(names: &mut Names<'_>, allowed: &[(&str, String)]) -> Vec<Step> 
         |_| "",
     );
     let account = account.unwrap_or("<account ID>");
-    let place = role.split_once(":role/").map_or(NAME, |(_, place)| place);
-    let (path, name) = match place.rsplit_once('/') {
-        Some((path, name)) => (format!(" --path {}", shell(&format!("/{path}/"))), shell(name)),
-        None => (String::new(), shell(place)),
+    let role_path = role.split_once(":role/").map_or(NAME, |(_, role_path)| role_path);
+    let (path, name) = match role_path.rsplit_once('/') {
+        Some((path, name)) => (
+            format!(" --path {}", shell_argument(&format!("/{path}/"))),
+            shell_argument(name),
+        ),
+        None => (String::new(), shell_argument(role_path)),
     };
     // IAM identifies a provider by its URL without the scheme.
     let provider = principal
         .issuer
         .split_once("://")
         .map_or(principal.issuer, |(_, rest)| rest);
-    let federated = json(&format!(
+    let federated = json_string(&format!(
         "arn:{partition}:iam::{account}:oidc-provider/{provider}"
     ));
-    let [aud, sub] = ["aud", "sub"].map(|claim| json(&format!("{provider}:{claim}")));
-    let (issuer, subject) = (shell(principal.issuer), json(principal.subject));
+    let [aud, sub] = ["aud", "sub"].map(|claim| json_string(&format!("{provider}:{claim}")));
+    let (issuer, subject) = (shell_argument(principal.issuer), json_string(principal.subject));
     vec![
-        Step::code(
+        SetupStep::with_code(
             "Add the issuer to your AWS account as an OpenID Connect provider, unless you have done so before.",
             "sh",
             format!(
                 "aws iam create-open-id-connect-provider \\\n  --url {issuer} --client-id-list {AUDIENCE}"
             ),
         ),
-        Step::code(
+        SetupStep::with_code(
             format!(
                 "Save this trust policy as `trust.json`.{replace} Keep the condition on `sub`, which is your \
                  subject. Without it, other accounts of this issuer could assume the role."
@@ -200,12 +206,12 @@ fn web_identity(names: &mut Names<'_>, allowed: &[(&str, String)]) -> Vec<Step> 
      {sub}: {subject}}}}}}}]}}"#
             ),
         ),
-        Step::code(
+        SetupStep::with_code(
             "Save this permissions policy as `policy.json`.",
             "json",
-            policy(allowed),
+            permissions_policy(allowed),
         ),
-        Step::code(
+        SetupStep::with_code(
             "Create the role. The first command prints the ARN to enter as `role`.",
             "sh",
             format!(
@@ -218,9 +224,9 @@ fn web_identity(names: &mut Names<'_>, allowed: &[(&str, String)]) -> Vec<Step> 
     ]
 }
 
-fn policy(allowed: &[(&str, String)]) -> String {
+fn permissions_policy(allowed: &[(&str, String)]) -> String {
     let statements = allowed.iter().map(|(action, resource)| {
-        let resource = json(resource);
+        let resource = json_string(resource);
         format!(r#"  {{"Effect": "Allow", "Action": "{action}", "Resource": {resource}}}"#)
     });
     let statements = statements.collect::<Vec<_>>().join(",\n");
@@ -228,9 +234,9 @@ fn policy(allowed: &[(&str, String)]) -> String {
 }
 
 /// Returns the policy that lets an IAM user assume a role.
-fn trust_in_user(external_id: Option<&str>) -> String {
+fn user_trust_policy(external_id: Option<&str>) -> String {
     let condition = external_id.map_or_else(String::new, |id| {
-        let id = json(id);
+        let id = json_string(id);
         format!(",\n   \"Condition\": {{\"StringEquals\": {{\"sts:ExternalId\": {id}}}}}")
     });
     format!(
@@ -243,28 +249,32 @@ fn trust_in_user(external_id: Option<&str>) -> String {
 mod tests {
     use serde_json::{Value, json};
 
-    use crate::identity::Principal;
-    use crate::setup::{Draft, steps};
+    use crate::identity::FederatedPrincipal;
+    use crate::setup::{DestinationDraft, generate_steps};
 
-    fn code(kind: &str, mut settings: Value) -> Vec<String> {
+    fn code_blocks(kind: &str, mut settings: Value) -> Vec<String> {
         settings["authentication"] = "web_identity".into();
-        let draft = Draft {
+        let draft = DestinationDraft {
             kind,
             settings: &settings.to_string(),
             credential: "{}",
             tenant: "acme",
             event_type: "order.paid",
-            principal: Some(Principal {
+            principal: Some(FederatedPrincipal {
                 issuer: "https://id.example.com/a",
                 subject: "sub_1",
             }),
         };
-        let blocks = steps(draft).unwrap().steps.into_iter().map(|step| step.code);
+        let blocks = generate_steps(draft)
+            .unwrap()
+            .steps
+            .into_iter()
+            .map(|step| step.code);
         blocks.filter(|code| !code.is_empty()).collect()
     }
 
     #[test]
-    fn the_trust_policy_names_the_provider_in_the_roles_account_and_requires_the_subject() {
+    fn trust_policy_requires_provider_and_subject() {
         let role = "arn:aws-cn:iam::42:role/team/writer";
         let queue = "https://sqs.us-gov-west-1.amazonaws.com/7/events";
         for (kind, settings, account) in [
@@ -272,7 +282,7 @@ mod tests {
             ("s3", json!({}), "aws:iam::<account ID>"),
             ("sqs", json!({ "url": queue }), "aws-us-gov:iam::7"),
         ] {
-            let blocks = code(kind, settings);
+            let blocks = code_blocks(kind, settings);
 
             let trust = blocks.iter().find(|block| block.contains("Federated")).unwrap();
             let statement = &pushrail_model::json::parse(trust).unwrap()["Statement"][0];
@@ -283,7 +293,7 @@ mod tests {
                 json!({ "id.example.com/a:aud": "sts.amazonaws.com", "id.example.com/a:sub": "sub_1" })
             );
         }
-        let commands = code("s3", json!({ "role": role })).join("\n");
+        let commands = code_blocks("s3", json!({ "role": role })).join("\n");
         assert!(
             commands.contains("--role-name writer --path /team/"),
             "{commands}"

@@ -3,36 +3,39 @@
 //! Invariant: the steps trust exactly one subject, and only the cloud's default audience.
 
 use crate::auth::entra;
-use crate::identity::Principal;
-use crate::quote::{json, shell};
-use crate::setup::{Names, Step};
+use crate::identity::FederatedPrincipal;
+use crate::quote::{json_string, shell_argument};
+use crate::setup::{DraftReader, SetupStep};
 
 /// Returns the steps that give a destination access to a resource in Google Cloud. `grant` returns the command that
 /// gives a member access. `key` is the step for a stored key, which is omitted if the settings name a provider.
-pub(super) fn google(
-    names: &mut Names<'_>,
+pub(super) fn google_access_steps(
+    names: &mut DraftReader<'_>,
     project: Option<&str>,
     grant: impl Fn(&str) -> String,
-    mut key: Step,
-) -> Vec<Step> {
+    mut key: SetupStep,
+) -> Vec<SetupStep> {
     let Some(principal) = names.principal else {
         return vec![key];
     };
-    let given = names.setting("workload_identity_provider");
-    let name = format!("events-{}", suffix(principal));
-    let parts: Vec<&str> = given.as_deref().unwrap_or_default().rsplit('/').collect();
+    let configured = names.setting("workload_identity_provider");
+    let name = format!("events-{}", resource_name_suffix(principal));
+    let parts: Vec<&str> = configured.as_deref().unwrap_or_default().rsplit('/').collect();
     let (project, pool, provider) = match parts.as_slice() {
         [provider, _, pool, _, _, _, number, ..] => {
             let id = format!("$(gcloud projects describe {number} --format 'value(projectId)')");
             (id, *pool, *provider)
         }
         _ => {
-            let id = project.map_or_else(|| "$(gcloud config get-value project)".to_owned(), shell);
+            let id = project.map_or_else(|| "$(gcloud config get-value project)".to_owned(), shell_argument);
             (id, name.as_str(), name.as_str())
         }
     };
-    let (issuer, subject) = (shell(principal.issuer), shell(principal.subject));
-    let condition = shell(&format!("assertion.sub == {}", json(principal.subject)));
+    let (issuer, subject) = (
+        shell_argument(principal.issuer),
+        shell_argument(principal.subject),
+    );
+    let condition = shell_argument(&format!("assertion.sub == {}", json_string(principal.subject)));
     let access = match names.setting("service_account") {
         Some(email) => format!(
             "gcloud iam service-accounts add-iam-policy-binding {email} \\\n  \
@@ -41,7 +44,7 @@ pub(super) fn google(
         ),
         None => grant("\"$MEMBER\""),
     };
-    let keyless = Step::code(
+    let keyless = SetupStep::with_code(
         "To store no key, create a workload identity provider that trusts only your subject, and grant that subject \
          access. Set `workload_identity_provider` to the name that the last command prints, and leave the credential \
          empty. If you set `service_account`, that account must already exist. The changes take a few minutes to \
@@ -64,15 +67,15 @@ gcloud iam workload-identity-pools providers describe {provider} \
   --workload-identity-pool "$POOL" --location global --project "$PROJECT" --format 'value(name)'"#
         ),
     );
-    if given.is_some() {
+    if configured.is_some() {
         return vec![keyless];
     }
     key.text = format!("Alternatively, use a stored key. {}", key.text);
     vec![keyless, key]
 }
 
-/// Returns the steps of `azure_blob`: one that creates the container, and one for each way to authenticate.
-pub(super) fn azure_blob(names: &mut Names<'_>) -> Vec<Step> {
+/// Returns the steps of `azure_blob_steps`: one that creates the container, and one for each way to authenticate.
+pub(super) fn azure_blob_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let container = names.setting_or("container", "events");
     let account = names.setting("account");
     let mut text = "Create the container. Run the commands of the next steps in the same shell.".to_owned();
@@ -80,7 +83,7 @@ pub(super) fn azure_blob(names: &mut Names<'_>) -> Vec<Step> {
         text.push_str(" Replace the placeholder with the name of your storage account.");
     }
     let account = account.as_deref().unwrap_or("<storage account>");
-    let mut steps = vec![Step::code(
+    let mut steps = vec![SetupStep::with_code(
         text,
         "sh",
         format!(
@@ -90,18 +93,21 @@ SCOPE=$(az storage account show --name "$ACCOUNT" --query id --output tsv)/blobS
         ),
     )];
     let endpoint = names.setting("endpoint").and_then(|url| url.parse().ok());
-    let cloud = endpoint.as_ref().and_then(entra::cloud).unwrap_or(&entra::GLOBAL);
+    let cloud = endpoint
+        .as_ref()
+        .and_then(entra::find_cloud)
+        .unwrap_or(&entra::GLOBAL);
     steps.extend(
         names
             .principal
-            .map(|principal| managed_identity(principal, cloud.audience)),
+            .map(|principal| managed_identity_step(principal, cloud.audience)),
     );
     let start = if names.principal.is_some() {
         "Alternatively, to"
     } else {
         "To"
     };
-    steps.push(Step::code(
+    steps.push(SetupStep::with_code(
         format!(
             "{start} use a client secret, create an app registration that has access to this container only. Set \
              `account`, and copy `tenant_id`, `client_id` and `client_secret` from the output. The secret expires \
@@ -115,7 +121,7 @@ SCOPE=$(az storage account show --name "$ACCOUNT" --query id --output tsv)/blobS
         ),
     ));
     if names.setting("client_id").is_none() {
-        steps.push(Step::code(
+        steps.push(SetupStep::with_code(
             "Alternatively, print the account's connection string, and use it as the destination's credential. To \
              grant less access, use a SAS URL for the container instead, with only the permission to create blobs.",
             "sh",
@@ -125,10 +131,13 @@ SCOPE=$(az storage account show --name "$ACCOUNT" --query id --output tsv)/blobS
     steps
 }
 
-fn managed_identity(principal: Principal<'_>, audience: &str) -> Step {
-    let name = format!("event-writer-{}", suffix(principal));
-    let (issuer, subject) = (shell(principal.issuer), shell(principal.subject));
-    Step::code(
+fn managed_identity_step(principal: FederatedPrincipal<'_>, audience: &str) -> SetupStep {
+    let name = format!("event-writer-{}", resource_name_suffix(principal));
+    let (issuer, subject) = (
+        shell_argument(principal.issuer),
+        shell_argument(principal.subject),
+    );
+    SetupStep::with_code(
         "To store no key, create a managed identity that trusts only your subject, and grant it access to the \
          container. Set `account`, copy `tenant_id` and `client_id` from the last command's output, and leave the \
          credential empty. The changes take a few minutes to apply.",
@@ -149,7 +158,7 @@ az identity show --name "$NAME" --resource-group "$GROUP" --query '{{tenant_id: 
 
 /// Returns the end of the subject, for the names of new resources. A customer with two tenants therefore gets a pool or
 /// an identity for each, and the second tenant's commands do not change what the first one uses.
-fn suffix(principal: Principal<'_>) -> String {
+fn resource_name_suffix(principal: FederatedPrincipal<'_>) -> String {
     let characters: Vec<char> = principal
         .subject
         .chars()

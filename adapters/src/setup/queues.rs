@@ -1,65 +1,65 @@
 //! The setup steps of the queues and streams.
 
-use crate::quote::{json, shell};
-use crate::setup::{CHOOSE_PASSWORD, Names, PASSWORD, Step, aws};
+use crate::quote::{json_string, shell_argument};
+use crate::setup::{CHOOSE_PASSWORD, DraftReader, PASSWORD, SetupStep, aws};
 
-pub(super) fn kafka(names: &mut Names<'_>) -> Vec<Step> {
-    let brokers = shell(&names.setting_or("brokers", "kafka-1:9092").replace(' ', ""));
+pub(super) fn kafka_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+    let brokers = shell_argument(&names.setting_or("brokers", "kafka-1:9092").replace(' ', ""));
     let connection = format!("--bootstrap-server {brokers} --command-config admin.properties \\\n ");
     let template = names.setting_or("topic", "events");
-    let topic = shell(&names.expand(&template));
+    let topic = shell_argument(&names.expand_template(&template));
     let is_oauth = names
         .setting("sasl")
         .is_some_and(|sasl| sasl.eq_ignore_ascii_case("oauthbearer"));
-    let client = names.identity("client_id").filter(|_| is_oauth);
+    let client = names.public_credential_field("client_id").filter(|_| is_oauth);
     let user = client.unwrap_or_else(|| names.user());
     let note = match template.contains("{type}") {
         true => " Each event type has its own topic, so repeat this for every type that you receive.",
         false => "",
     };
     let account = match names.setting("sasl").filter(|sasl| sasl.starts_with("scram")) {
-        Some(sasl) => Step::code(
+        Some(sasl) => SetupStep::with_code(
             format!("Create a user. {CHOOSE_PASSWORD}"),
             "sh",
             format!(
                 "PASSWORD={PASSWORD} &&\n\
                  kafka-configs.sh {connection} --alter --entity-type users --entity-name {} \\\n  \
                  --add-config \"{}=[password=$PASSWORD]\"",
-                shell(&user),
+                shell_argument(&user),
                 sasl.to_uppercase()
             ),
         ),
-        None if is_oauth => Step::text(
+        None if is_oauth => SetupStep::from_text(
             "In the identity provider that the brokers trust, create an OAuth client that may use the client \
              credentials grant. Enter its id, secret and token endpoint in the destination. By default, Kafka takes \
              the user's name from the token's `sub` claim, so use that value after `User:` in the next step. In \
              Confluent Cloud, create an identity pool for the client, give the pool write access to the topic, and \
              enter `logicalCluster` and `identityPoolId` as SASL extensions.",
         ),
-        None => Step::text(
+        None => SetupStep::from_text(
             "Create a Kafka user for the destination. In Confluent Cloud, create an API key instead, and enter \
              the key as the destination's user name and the key's secret as its password.",
         ),
     };
     vec![
-        Step::text(
+        SetupStep::from_text(
             "Put an administrator's client settings, such as `security.protocol`, `sasl.mechanism` and \
              `sasl.jaas.config`, in the file `admin.properties`. If the brokers use neither TLS nor a login, leave the \
              file empty.",
         ),
-        Step::code(
+        SetupStep::with_code(
             format!("Create the topic.{note}"),
             "sh",
             format!("kafka-topics.sh {connection} --create --topic {topic} --partitions 12"),
         ),
         account,
-        Step::code(
+        SetupStep::with_code(
             "Allow the user to write to the topic.",
             "sh",
             format!(
                 "kafka-acls.sh {connection} --add --allow-principal {} \\\n  \
                  --operation Write --operation Describe --topic {topic}",
-                shell(&format!("User:{user}"))
+                shell_argument(&format!("User:{user}"))
             ),
         ),
     ]
@@ -67,24 +67,24 @@ pub(super) fn kafka(names: &mut Names<'_>) -> Vec<Step> {
 
 /// Returns a wildcard pattern for the subjects or routing keys that a template produces, and whether that pattern
 /// covers every event type. `rest` is the wildcard for any number of segments.
-fn pattern(names: &Names<'_>, template: &str, rest: &str) -> (String, bool) {
+fn wildcard_pattern(names: &DraftReader<'_>, template: &str, rest: &str) -> (String, bool) {
     let Some((before, _)) = template.split_once("{type}") else {
-        return (names.expand(template), true);
+        return (names.expand_template(template), true);
     };
     if let Some((prefix, _)) = before.rsplit_once('.') {
-        return (format!("{}.{rest}", names.expand(prefix)), true);
+        return (format!("{}.{rest}", names.expand_template(prefix)), true);
     }
     // A pattern that starts with a wildcard would also capture other publishers' messages.
-    let name = names.expand(template);
+    let name = names.expand_template(template);
     match name.split_once('.') {
         Some((first, _)) => (format!("{first}.{rest}"), false),
         None => (name, false),
     }
 }
 
-pub(super) fn nats(names: &mut Names<'_>) -> Vec<Step> {
+pub(super) fn nats_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let template = names.setting_or("subject", "{type}");
-    let (subjects, is_complete) = pattern(names, &template, ">");
+    let (subjects, is_complete) = wildcard_pattern(names, &template, ">");
     let note = match is_complete {
         true => "",
         false => {
@@ -92,7 +92,7 @@ pub(super) fn nats(names: &mut Names<'_>) -> Vec<Step> {
         }
     };
     vec![
-        Step::code(
+        SetupStep::with_code(
             format!(
                 "Create a stream for the subjects that the destination publishes to. In a NATS cluster, add \
                  `--replicas 3`.{note}"
@@ -100,28 +100,28 @@ pub(super) fn nats(names: &mut Names<'_>) -> Vec<Step> {
             "sh",
             format!(
                 "nats stream add EVENTS --subjects {} --storage file --dupe-window 24h --defaults",
-                shell(&subjects)
+                shell_argument(&subjects)
             ),
         ),
-        Step::code(
+        SetupStep::with_code(
             "If you restrict the permissions of the destination's user, allow at least the following.",
             "text",
             format!(
                 "permissions: {{\n  publish: [{}, \"$JS.API.STREAM.NAMES\"]\n  subscribe: \"_INBOX.>\"\n}}",
-                json(&subjects)
+                json_string(&subjects)
             ),
         ),
     ]
 }
 
-pub(super) fn rabbitmq(names: &mut Names<'_>) -> Vec<Step> {
+pub(super) fn rabbitmq_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let host = names.url_path().unwrap_or_else(|| "/".to_owned());
-    let (vhost, user) = (json(&host), shell(&names.user()));
+    let (vhost, user) = (json_string(&host), shell_argument(&names.user()));
     let queue = |name: &str| {
         format!(
             r#"  "queues": [{{"vhost": {vhost}, "name": {}, "durable": true, "auto_delete": false,
               "arguments": {{"x-queue-type": "quorum"}}}}]"#,
-            json(name)
+            json_string(name)
         )
     };
     let (text, definitions, exchange) = match (names.setting("exchange"), names.setting("routing_key")) {
@@ -129,7 +129,7 @@ pub(super) fn rabbitmq(names: &mut Names<'_>) -> Vec<Step> {
             "Create a queue with the same name as the routing key, and a user that can only write to the \
              default exchange."
                 .to_owned(),
-            queue(&names.expand(&key)),
+            queue(&names.expand_template(&key)),
             "amq.default".to_owned(),
         ),
         (exchange, key) => {
@@ -138,14 +138,14 @@ pub(super) fn rabbitmq(names: &mut Names<'_>) -> Vec<Step> {
                 None => " Then enter `events` as the destination's exchange.",
             };
             let exchange = exchange.unwrap_or_else(|| "events".to_owned());
-            let (binding, is_complete) = pattern(names, key.as_deref().unwrap_or("{type}"), "#");
+            let (binding, is_complete) = wildcard_pattern(names, key.as_deref().unwrap_or("{type}"), "#");
             let note = match is_complete {
                 true => "",
                 false => {
                     " The binding below does not cover every event type. Add bindings for the other event types that you receive, or bind `#` to get all of them."
                 }
             };
-            let (name, binding, queue) = (json(&exchange), json(&binding), queue("orders"));
+            let (name, binding, queue) = (json_string(&exchange), json_string(&binding), queue("orders"));
             let definitions = format!(
                 r#"  "exchanges": [{{"vhost": {vhost}, "name": {name}, "type": "topic", "durable": true,
                  "auto_delete": false, "arguments": {{}}}}],
@@ -160,21 +160,21 @@ pub(super) fn rabbitmq(names: &mut Names<'_>) -> Vec<Step> {
             (text, definitions, exchange)
         }
     };
-    vec![Step::code(
+    vec![SetupStep::with_code(
         format!("{text} {CHOOSE_PASSWORD}"),
         "sh",
         format!(
             "rabbitmqctl import_definitions <<'EOF'\n{{\n{definitions}\n}}\nEOF\n\
              rabbitmqctl add_user {user} {PASSWORD}\n\
              rabbitmqctl set_permissions -p {} {user} '^$' {} '^$'",
-            shell(&host),
-            shell(&exactly(&exchange))
+            shell_argument(&host),
+            shell_argument(&exact_match_regex(&exchange))
         ),
     )]
 }
 
 /// Returns a regular expression that matches only this name.
-fn exactly(name: &str) -> String {
+fn exact_match_regex(name: &str) -> String {
     let mut expression = "^".to_owned();
     for character in name.chars() {
         if r"\.+*?()|[]{}^$".contains(character) {
@@ -185,7 +185,7 @@ fn exactly(name: &str) -> String {
     expression + "$"
 }
 
-pub(super) fn sqs(names: &mut Names<'_>) -> Vec<Step> {
+pub(super) fn sqs_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let url = names.setting("url").unwrap_or_default();
     let mut labels = url
         .split(['/', '.'])
@@ -198,16 +198,21 @@ pub(super) fn sqs(names: &mut Names<'_>) -> Vec<Step> {
             true => " --attributes FifoQueue=true",
             false => "",
         };
-        let region = region
-            .as_ref()
-            .map_or_else(String::new, |region| format!(" --region {}", shell(region)));
-        format!("aws sqs create-queue --queue-name {}{fifo}{region}", shell(name))
+        let region = region.as_ref().map_or_else(String::new, |region| {
+            format!(" --region {}", shell_argument(region))
+        });
+        format!(
+            "aws sqs create-queue --queue-name {}{fifo}{region}",
+            shell_argument(name)
+        )
     };
     let path = names.url_path().unwrap_or_default();
     let queue = path.split_once('/').filter(|(_, name)| !name.is_empty());
     let create = match queue {
-        Some((_, name)) => Step::code("Create the queue if it does not exist yet.", "sh", command(name)),
-        None => Step::code(
+        Some((_, name)) => {
+            SetupStep::with_code("Create the queue if it does not exist yet.", "sh", command(name))
+        }
+        None => SetupStep::with_code(
             "Create a standard queue, or a FIFO queue if order matters. Either command prints the queue's URL. The \
              policy in the next step must name the same queue.",
             "sh",
@@ -216,11 +221,11 @@ pub(super) fn sqs(names: &mut Names<'_>) -> Vec<Step> {
     };
     let (account, name) = queue.unwrap_or(("123456789012", "events"));
     let region = region.as_deref().unwrap_or("*");
-    let arn = format!("arn:{}:sqs:{region}:{account}:{name}", aws::partition(region));
+    let arn = format!("arn:{}:sqs:{region}:{account}:{name}", aws::arn_partition(region));
     let mut steps = vec![create];
-    steps.extend(match aws::own_audience(names, "url") {
-        Some(audience) => vec![aws::compatible_service(names, &audience)],
-        None => aws::access(names, &[("sqs:SendMessage", arn)]),
+    steps.extend(match aws::custom_audience(names, "url") {
+        Some(audience) => vec![aws::compatible_service_step(names, &audience)],
+        None => aws::access_steps(names, &[("sqs:SendMessage", arn)]),
     });
     steps
 }

@@ -1,22 +1,24 @@
 //! The setup steps of webhooks, object stores, MongoDB and analytics services.
 
-use crate::quote::{json, shell};
+use crate::quote::{json_string, shell_argument};
 use crate::settings::template::tenant_folder;
-use crate::setup::{CHOOSE_PASSWORD, Names, PASSWORD, Step, aws, federation, google_account};
+use crate::setup::{
+    CHOOSE_PASSWORD, DraftReader, PASSWORD, SetupStep, aws, federation, google_service_account,
+};
 
 const ENDPOINT: &str =
     "Respond with a 2xx status as soon as you have stored the event, and process the event afterwards.";
 
-pub(super) fn webhook(names: &mut Names<'_>) -> Vec<Step> {
+pub(super) fn webhook_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let method = names.setting_or("method", "POST");
     let prefix = names.setting_or("header_prefix", "webhook-").to_lowercase();
     let [id, timestamp, signature] =
-        ["id", "timestamp", "signature"].map(|name| json(&format!("{prefix}{name}")));
+        ["id", "timestamp", "signature"].map(|name| json_string(&format!("{prefix}{name}")));
     vec![
-        Step::text(format!(
+        SetupStep::from_text(format!(
             "Add an endpoint to your server that accepts `{method}` requests. {ENDPOINT}"
         )),
-        Step::code(
+        SetupStep::with_code(
             "Verify each request with the signing secret, which is shown only once, when the destination is \
              created. Use any Standard Webhooks library, or this function for Node.js. Pass it the request body \
              exactly as it arrived.",
@@ -44,15 +46,15 @@ export function verify(secret, headers, body) {{
     ]
 }
 
-pub(super) fn cloudevents() -> Vec<Step> {
-    vec![Step::text(format!(
+pub(super) fn cloudevents_steps() -> Vec<SetupStep> {
+    vec![SetupStep::from_text(format!(
         "Get the URL of your event broker, or add an endpoint to your server that reads `POST` requests with a \
          CloudEvents library. {ENDPOINT}"
     ))]
 }
 
-pub(super) fn s3(names: &mut Names<'_>) -> Vec<Step> {
-    let partition = aws::partition(&names.setting_or("region", ""));
+pub(super) fn s3_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+    let partition = aws::arn_partition(&names.setting_or("region", ""));
     let bucket = names.setting_or("bucket", "acme-events");
     let folder = tenant_folder(&names.setting_or("key", ""), names.tenant).unwrap_or_default();
     let mut allowed = vec![("s3:PutObject", format!("arn:{partition}:s3:::{bucket}/{folder}*"))];
@@ -66,47 +68,52 @@ pub(super) fn s3(names: &mut Names<'_>) -> Vec<Step> {
         ),
         None => {}
     }
-    let mut steps = vec![Step::text(text)];
-    steps.extend(match aws::own_audience(names, "endpoint") {
-        Some(audience) => aws::minio(names, &format!("{bucket}/{folder}*"), &audience),
-        None => aws::access(names, &allowed),
+    let mut steps = vec![SetupStep::from_text(text)];
+    steps.extend(match aws::custom_audience(names, "endpoint") {
+        Some(audience) => aws::minio_steps(names, &format!("{bucket}/{folder}*"), &audience),
+        None => aws::access_steps(names, &allowed),
     });
     steps
 }
 
-pub(super) fn gcs(names: &mut Names<'_>) -> Vec<Step> {
-    let bucket = shell(&format!("gs://{}", names.setting_or("bucket", "acme-events")));
-    let project = names.identity("project_id");
-    let (email, account) = google_account(names, project.as_deref());
+pub(super) fn gcs_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+    let bucket = shell_argument(&format!("gs://{}", names.setting_or("bucket", "acme-events")));
+    let project = names.public_credential_field("project_id");
+    let (email, account) = google_service_account(names, project.as_deref());
     let grant = |member: &str| {
         format!(
             "gcloud storage buckets add-iam-policy-binding {bucket} --role roles/storage.objectCreator \\\n  \
              --member {member}"
         )
     };
-    let key = Step::code(
+    let key = SetupStep::with_code(
         "Create a service account that can only create objects in the bucket. The commands save its key as \
          `key.json`. Use that file as the destination's credential.",
         "sh",
         format!("{account}\n{}", grant(&format!("serviceAccount:{email}"))),
     );
-    let mut steps = vec![Step::code(
+    let mut steps = vec![SetupStep::with_code(
         "Create the bucket. To choose where it is stored, add `--location`. A federated identity can write to an \
          existing bucket only if that bucket has uniform bucket-level access too.",
         "sh",
         format!("gcloud storage buckets create {bucket} --uniform-bucket-level-access"),
     )];
-    steps.extend(federation::google(names, project.as_deref(), grant, key));
+    steps.extend(federation::google_access_steps(
+        names,
+        project.as_deref(),
+        grant,
+        key,
+    ));
     steps
 }
 
-pub(super) fn mongodb(names: &mut Names<'_>) -> Vec<Step> {
+pub(super) fn mongodb_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
     let (path, query) = names.url_parts();
-    let database = json(if path.is_empty() { "shop" } else { &path });
+    let database = json_string(if path.is_empty() { "shop" } else { &path });
     let source = url::form_urlencoded::parse(query.as_bytes())
         .find(|(name, _)| name.eq_ignore_ascii_case("authSource"))
-        .map_or_else(|| database.clone(), |(_, source)| json(&source));
-    let user = json(&names.user());
+        .map_or_else(|| database.clone(), |(_, source)| json_string(&source));
+    let user = json_string(&names.user());
     let key = names.upsert_key();
     let (allowed, actions) = match key.is_empty() {
         true => ("insert documents", r#""insert""#),
@@ -116,7 +123,7 @@ pub(super) fn mongodb(names: &mut Names<'_>) -> Vec<Step> {
         ),
     };
     let mut steps = vec![
-        Step::code(
+        SetupStep::with_code(
             format!("In `mongosh`, create a user that can only {allowed}. {CHOOSE_PASSWORD}"),
             "js",
             format!(
@@ -126,21 +133,24 @@ db.getSiblingDB({source}).runCommand({{"createUser": {user}, "pwd": {PASSWORD},
   "roles": [{{"role": {user}, "db": {database}}}]}})"#
             ),
         ),
-        Step::text(
+        SetupStep::from_text(
             "If you use MongoDB Atlas, create the user in the Atlas console instead, with the role `readWrite`. \
              Then add `authSource=admin` to the connection string.",
         ),
     ];
     if !key.is_empty() {
-        let (collection, note) = names.table_in("collection");
-        let fields: Vec<String> = key.iter().map(|name| format!("{}: 1", json(name))).collect();
-        steps.push(Step::code(
+        let (collection, note) = names.table_from_setting("collection");
+        let fields: Vec<String> = key
+            .iter()
+            .map(|name| format!("{}: 1", json_string(name)))
+            .collect();
+        steps.push(SetupStep::with_code(
             format!("Create a unique index on the key.{note}"),
             "js",
             format!(
                 r#"db.getSiblingDB({database}).runCommand({{"createIndexes": {},
   "indexes": [{{"key": {{{}}}, "name": "upsert_key", "unique": true}}]}})"#,
-                json(&collection),
+                json_string(&collection),
                 fields.join(", ")
             ),
         ));
@@ -148,30 +158,30 @@ db.getSiblingDB({source}).runCommand({{"createUser": {user}, "pwd": {PASSWORD},
     steps
 }
 
-pub(super) fn segment() -> Vec<Step> {
+pub(super) fn segment_steps() -> Vec<SetupStep> {
     vec![
-        Step::text("In Segment, create a source of the type HTTP API, and copy its write key."),
-        Step::text(
+        SetupStep::from_text("In Segment, create a source of the type HTTP API, and copy its write key."),
+        SetupStep::from_text(
             "After you send a test event, check that it appears in the source's debugger in Segment. If the \
              write key is wrong, Segment still responds with 200, but drops the events.",
         ),
     ]
 }
 
-pub(super) fn mixpanel() -> Vec<Step> {
+pub(super) fn mixpanel_steps() -> Vec<SetupStep> {
     vec![
-        Step::text(
+        SetupStep::from_text(
             "In the settings of your Mixpanel project, create a service account with the admin or owner role. \
              Copy the service account's user name and secret.",
         ),
-        Step::text(
+        SetupStep::from_text(
             "Copy the project's ID from the same settings, and note the region in which its data is stored.",
         ),
     ]
 }
 
-pub(super) fn amplitude() -> Vec<Step> {
-    vec![Step::text(
+pub(super) fn amplitude_steps() -> Vec<SetupStep> {
+    vec![SetupStep::from_text(
         "In the settings of your Amplitude project, copy the API key, and note the region in which the \
          project's data is stored.",
     )]

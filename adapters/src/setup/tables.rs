@@ -1,11 +1,11 @@
 //! The setup steps of the destination types that write rows to a SQL table.
 
 use crate::quote;
-use crate::settings::columns::Part;
-use crate::setup::{CHOOSE_PASSWORD, Names, PASSWORD, Step, federation, google_account};
+use crate::settings::columns::EventPart;
+use crate::setup::{CHOOSE_PASSWORD, DraftReader, PASSWORD, SetupStep, federation, google_service_account};
 
 /// A dialect's column types.
-struct Types {
+struct DialectTypes {
     /// The type of the first column that stores the event's id.
     key: &'static str,
     /// The type of a short string that every event has.
@@ -17,15 +17,19 @@ struct Types {
 }
 
 /// Returns the column definitions of a `CREATE TABLE` statement, one on each line.
-fn definitions(columns: &[(String, Part)], quote: fn(&str) -> String, types: &Types) -> String {
-    definitions_with_key(columns, quote, types, &[], "")
+fn column_definitions(
+    columns: &[(String, EventPart)],
+    quote: fn(&str) -> String,
+    types: &DialectTypes,
+) -> String {
+    column_definitions_with_key(columns, quote, types, &[], "")
 }
 
-/// Like [`definitions`], but the columns of an upsert `key` are the primary key. Its strings have the type `key_text`.
-fn definitions_with_key(
-    columns: &[(String, Part)],
+/// Like [`column_definitions`], but the columns of an upsert `key` are the primary key. Its strings have the type `key_text`.
+fn column_definitions_with_key(
+    columns: &[(String, EventPart)],
     quote: fn(&str) -> String,
-    types: &Types,
+    types: &DialectTypes,
     key: &[String],
     key_text: &str,
 ) -> String {
@@ -33,12 +37,15 @@ fn definitions_with_key(
     let width = widths.max().unwrap_or_default();
     let lines = columns.iter().enumerate().map(|(index, (name, part))| {
         let column_type = match part {
-            Part::Id if index == 0 && key.is_empty() => types.key,
-            _ if key.contains(name) && !matches!(part, Part::Time | Part::Accepted) => key_text,
-            Part::Id | Part::Type | Part::Tenant => types.name,
-            Part::Time | Part::Accepted => types.time,
-            Part::Payload | Part::Attributes => types.json,
-            Part::ContentType | Part::OrderingKey | Part::Attribute(_) | Part::Field(_) => types.optional,
+            EventPart::Id if index == 0 && key.is_empty() => types.key,
+            _ if key.contains(name) && !matches!(part, EventPart::Time | EventPart::Accepted) => key_text,
+            EventPart::Id | EventPart::Type | EventPart::Tenant => types.name,
+            EventPart::Time | EventPart::Accepted => types.time,
+            EventPart::Payload | EventPart::Attributes => types.json,
+            EventPart::ContentType
+            | EventPart::OrderingKey
+            | EventPart::Attribute(_)
+            | EventPart::Field(_) => types.optional,
         };
         format!("  {:width$} {column_type}", quote(name))
     });
@@ -48,7 +55,7 @@ fn definitions_with_key(
 }
 
 /// Returns the table's name and columns, and the sentences that end the step that creates the table.
-fn layout(names: &mut Names<'_>) -> (String, Vec<(String, Part)>, String) {
+fn table_layout(names: &mut DraftReader<'_>) -> (String, Vec<(String, EventPart)>, String) {
     let ((name, note), columns) = (names.table(), names.columns());
     let types = match columns.iter().any(|(_, part)| part.path().is_some()) {
         true => {
@@ -59,28 +66,29 @@ fn layout(names: &mut Names<'_>) -> (String, Vec<(String, Part)>, String) {
     (name, columns, format!("{note}{types}"))
 }
 
-fn column_of<'a>(columns: &'a [(String, Part)], wanted: &Part) -> Option<&'a str> {
-    let found = columns.iter().find(|(_, part)| part == wanted);
+fn find_column<'a>(columns: &'a [(String, EventPart)], target: &EventPart) -> Option<&'a str> {
+    let found = columns.iter().find(|(_, part)| part == target);
     found.map(|(name, _)| name.as_str())
 }
 
-pub(super) fn postgres(names: &mut Names<'_>) -> Vec<Step> {
-    let types = Types {
+pub(super) fn postgres_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+    let types = DialectTypes {
         key: "text PRIMARY KEY",
         name: "text NOT NULL",
         time: "timestamptz NOT NULL",
         json: "json",
         optional: "text",
     };
-    let (name, columns, note) = layout(names);
+    let (name, columns, note) = table_layout(names);
     let (table, user) = (
-        quote::path(&name, quote::postgres),
-        quote::postgres(&names.user()),
+        quote::qualified_name(&name, quote::postgres_identifier),
+        quote::postgres_identifier(&names.user()),
     );
     let schema = name.rsplit('.').nth(1).filter(|schema| *schema != "public");
-    let schema = schema.map(quote::postgres);
+    let schema = schema.map(quote::postgres_identifier);
     let key = names.upsert_key();
-    let definitions = definitions_with_key(&columns, quote::postgres, &types, &key, types.name);
+    let definitions =
+        column_definitions_with_key(&columns, quote::postgres_identifier, &types, &key, types.name);
     let (privileges, allowed) = match key.is_empty() {
         true => ("INSERT", "only insert rows and read their IDs"),
         false => ("SELECT, INSERT, UPDATE", "use only this table"),
@@ -93,36 +101,45 @@ pub(super) fn postgres(names: &mut Names<'_>) -> Vec<Step> {
         Some(format!("CREATE USER {user} PASSWORD {PASSWORD};")),
         schema.map(|schema| format!("GRANT USAGE ON SCHEMA {schema} TO {user};")),
         Some(format!("GRANT {privileges} ON {table} TO {user};")),
-        column_of(&columns, &Part::Id)
+        find_column(&columns, &EventPart::Id)
             .filter(|_| key.is_empty())
-            .map(|id| format!("GRANT SELECT ({}) ON {table} TO {user};", quote::postgres(id))),
+            .map(|id| {
+                format!(
+                    "GRANT SELECT ({}) ON {table} TO {user};",
+                    quote::postgres_identifier(id)
+                )
+            }),
     ];
     let text =
         format!("In your database, create the table, and a user that can {allowed}. {CHOOSE_PASSWORD}{note}");
     let statements: Vec<String> = statements.into_iter().flatten().collect();
-    vec![Step::code(text, "sql", statements.join("\n"))]
+    vec![SetupStep::with_code(text, "sql", statements.join("\n"))]
 }
 
-pub(super) fn mysql(names: &mut Names<'_>) -> Vec<Step> {
-    let types = Types {
+pub(super) fn mysql_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+    let types = DialectTypes {
         key: "VARCHAR(40) PRIMARY KEY",
         name: "VARCHAR(256) NOT NULL",
         time: "DATETIME(6) NOT NULL",
         json: "LONGTEXT",
         optional: "TEXT",
     };
-    let (name, columns, note) = layout(names);
+    let (name, columns, note) = table_layout(names);
     let table = match names.url_path().filter(|_| !name.contains('.')) {
-        Some(database) => format!("{}.{}", quote::mysql(&database), quote::mysql(&name)),
-        None => quote::path(&name, quote::mysql),
+        Some(database) => format!(
+            "{}.{}",
+            quote::mysql_identifier(&database),
+            quote::mysql_identifier(&name)
+        ),
+        None => quote::qualified_name(&name, quote::mysql_identifier),
     };
-    let user = quote::mysql(&names.user());
+    let user = quote::mysql_identifier(&names.user());
     let key = names.upsert_key();
     // An index holds at most 768 characters. The default collation would treat `a` and `A` as the same key.
     let characters = (768 / key.len().max(1)).min(256);
     let key_text = format!("VARCHAR({characters}) COLLATE utf8mb4_bin NOT NULL");
-    let definitions = definitions_with_key(&columns, quote::mysql, &types, &key, &key_text);
-    vec![Step::code(
+    let definitions = column_definitions_with_key(&columns, quote::mysql_identifier, &types, &key, &key_text);
+    vec![SetupStep::with_code(
         format!(
             "In your database, create the table, and a user that can use only this table. {CHOOSE_PASSWORD}{note}"
         ),
@@ -135,24 +152,24 @@ pub(super) fn mysql(names: &mut Names<'_>) -> Vec<Step> {
     )]
 }
 
-pub(super) fn clickhouse(names: &mut Names<'_>) -> Vec<Step> {
-    let types = Types {
+pub(super) fn clickhouse_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+    let types = DialectTypes {
         key: "String",
         name: "LowCardinality(String)",
         time: "DateTime64(6, 'UTC')",
         json: "String",
         optional: "Nullable(String)",
     };
-    let (name, columns, note) = layout(names);
-    let database = quote::backticks(&names.setting_or("database", "default"));
-    let table = format!("{database}.{}", quote::backticks(&name));
-    let user = quote::backticks(&names.user());
-    let engine = match column_of(&columns, &Part::Id) {
-        Some(id) => format!("ReplacingMergeTree ORDER BY {}", quote::backticks(id)),
+    let (name, columns, note) = table_layout(names);
+    let database = quote::backtick_identifier(&names.setting_or("database", "default"));
+    let table = format!("{database}.{}", quote::backtick_identifier(&name));
+    let user = quote::backtick_identifier(&names.user());
+    let engine = match find_column(&columns, &EventPart::Id) {
+        Some(id) => format!("ReplacingMergeTree ORDER BY {}", quote::backtick_identifier(id)),
         None => "MergeTree ORDER BY tuple()".to_owned(),
     };
-    let definitions = definitions(&columns, quote::backticks, &types);
-    vec![Step::code(
+    let definitions = column_definitions(&columns, quote::backtick_identifier, &types);
+    vec![SetupStep::with_code(
         format!("Create the table, and a user that can only insert into it. {CHOOSE_PASSWORD}{note}"),
         "sql",
         format!(
@@ -163,91 +180,91 @@ pub(super) fn clickhouse(names: &mut Names<'_>) -> Vec<Step> {
     )]
 }
 
-pub(super) fn bigquery(names: &mut Names<'_>) -> Vec<Step> {
-    let types = Types {
+pub(super) fn bigquery_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+    let types = DialectTypes {
         key: "STRING NOT NULL",
         name: "STRING NOT NULL",
         time: "TIMESTAMP NOT NULL",
         json: "STRING",
         optional: "STRING",
     };
-    let (name, columns, note) = layout(names);
-    let home = names.identity("project_id");
-    let project = names.setting("project").or_else(|| home.clone());
+    let (name, columns, note) = table_layout(names);
+    let key_project = names.public_credential_field("project_id");
+    let project = names.setting("project").or_else(|| key_project.clone());
     let path = format!("{}.{name}", names.setting_or("dataset", "shop"));
     let qualified = |separator: char| match &project {
         Some(project) => format!("{project}{separator}{path}"),
         None => path.clone(),
     };
-    let partition = column_of(&columns, &Part::Accepted).map_or_else(String::new, |accepted| {
-        format!(" PARTITION BY DATE({})", quote::backticks(accepted))
+    let partition = find_column(&columns, &EventPart::Accepted).map_or_else(String::new, |accepted| {
+        format!(" PARTITION BY DATE({})", quote::backtick_identifier(accepted))
     });
-    let definitions = definitions(&columns, quote::backticks, &types);
-    let home = home.as_deref().or(project.as_deref());
-    let (email, account) = google_account(names, home);
+    let definitions = column_definitions(&columns, quote::backtick_identifier, &types);
+    let key_project = key_project.as_deref().or(project.as_deref());
+    let (email, account) = google_service_account(names, key_project);
     let grant = |member: &str| {
-        let table = quote::shell(&qualified(':'));
+        let table = quote::shell_argument(&qualified(':'));
         format!("bq add-iam-policy-binding --member={member} \\\n  --role=roles/bigquery.dataEditor {table}")
     };
-    let key = Step::code(
+    let key = SetupStep::with_code(
         "Create a service account with access to this table only. The commands save its key as `key.json`. \
          Use that file as the destination's credential.",
         "sh",
         format!("{account}\n{}", grant(&format!("serviceAccount:{email}"))),
     );
-    let mut steps = vec![Step::code(
+    let mut steps = vec![SetupStep::with_code(
         format!(
             "Create the table in an existing dataset. The Google Cloud project needs a billing account.{note}"
         ),
         "sql",
         format!(
             "CREATE TABLE {} (\n{definitions}\n){partition};",
-            quote::backticks(&qualified('.'))
+            quote::backtick_identifier(&qualified('.'))
         ),
     )];
-    steps.extend(federation::google(names, home, grant, key));
+    steps.extend(federation::google_access_steps(names, key_project, grant, key));
     steps
 }
 
-pub(super) fn snowflake(names: &mut Names<'_>) -> Vec<Step> {
-    let types = Types {
+pub(super) fn snowflake_steps(names: &mut DraftReader<'_>) -> Vec<SetupStep> {
+    let types = DialectTypes {
         key: "VARCHAR NOT NULL",
         name: "VARCHAR NOT NULL",
         time: "TIMESTAMP_TZ NOT NULL",
         json: "VARCHAR",
         optional: "VARCHAR",
     };
-    let ((name, columns, note), user) = (layout(names), names.user());
+    let ((name, columns, note), user) = (table_layout(names), names.user());
     let [database, schema, warehouse, role] = [
         ("database", "shop"),
         ("schema", "PUBLIC"),
         ("warehouse", "COMPUTE_WH"),
         ("role", user.as_str()),
     ]
-    .map(|(setting, fallback)| quote::snowflake(&names.setting_or(setting, fallback)));
-    let table = format!("{database}.{schema}.{}", quote::snowflake(&name));
-    let user = quote::snowflake(&user);
-    let definitions = definitions(&columns, quote::snowflake, &types);
+    .map(|(setting, fallback)| quote::snowflake_identifier(&names.setting_or(setting, fallback)));
+    let table = format!("{database}.{schema}.{}", quote::snowflake_identifier(&name));
+    let user = quote::snowflake_identifier(&user);
+    let definitions = column_definitions(&columns, quote::snowflake_identifier, &types);
     vec![
-        Step::code(
+        SetupStep::with_code(
             "Create a key pair. The first command writes the file `key.pem`, which you use as the destination's \
              private key. The second command prints the public key.",
             "sh",
             "openssl genrsa 2048 | openssl pkcs8 -topk8 -nocrypt -out key.pem\nopenssl rsa -in key.pem -pubout"
                 .to_owned(),
         ),
-        Step::code(
+        SetupStep::with_code(
             format!("Create the table.{note}"),
             "sql",
             format!("CREATE TABLE {table} (\n{definitions}\n);"),
         ),
-        Step::code(
+        SetupStep::with_code(
             "Create a new role. If the role already exists, do not continue: the user would get all of its privileges. \
              Enter an unused name as the destination's role instead.",
             "sql",
             format!("CREATE ROLE {role};"),
         ),
-        Step::code(
+        SetupStep::with_code(
             "Give the role access to the table, and create a user with that role. Replace the placeholder with the \
              public key, without its first and last line.",
             "sql",

@@ -5,8 +5,8 @@ use serde_json::json;
 use super::*;
 
 /// Returns the code of each step that has any.
-fn code(kind: &str, settings: &Value) -> Vec<String> {
-    let draft = Draft {
+fn code_blocks(kind: &str, settings: &Value) -> Vec<String> {
+    let draft = DestinationDraft {
         kind,
         settings: &settings.to_string(),
         credential: "{}",
@@ -14,16 +14,20 @@ fn code(kind: &str, settings: &Value) -> Vec<String> {
         event_type: "order.paid",
         principal: None,
     };
-    let blocks = steps(draft).unwrap().steps.into_iter().map(|step| step.code);
+    let blocks = generate_steps(draft)
+        .unwrap()
+        .steps
+        .into_iter()
+        .map(|step| step.code);
     blocks.filter(|code| !code.is_empty()).collect()
 }
 
 #[test]
-fn a_role_gets_a_trust_policy_that_requires_the_external_id() {
+fn role_trust_policy_requires_external_id() {
     let required = json!({ "StringEquals": { "sts:ExternalId": "acme-1" } });
     for kind in ["s3", "sqs"] {
         for (id, expected) in [("", &Value::Null), ("acme-1", &required)] {
-            let blocks = code(
+            let blocks = code_blocks(
                 kind,
                 &json!({ "role": "arn:aws:iam::42:role/r", "external_id": id }),
             );
@@ -36,8 +40,8 @@ fn a_role_gets_a_trust_policy_that_requires_the_external_id() {
 }
 
 #[test]
-fn creating_the_snowflake_role_is_a_step_that_fails_if_the_role_exists() {
-    let blocks = code("snowflake", &json!({ "role": "sysadmin" }));
+fn snowflake_step_fails_if_role_exists() {
+    let blocks = code_blocks("snowflake", &json!({ "role": "sysadmin" }));
 
     assert!(
         blocks.iter().any(|block| block == r#"CREATE ROLE "SYSADMIN";"#),
@@ -46,15 +50,15 @@ fn creating_the_snowflake_role_is_a_step_that_fails_if_the_role_exists() {
 }
 
 #[test]
-fn every_kafka_command_can_log_in() {
-    let blocks = code("kafka", &json!({ "sasl": "scram-sha-256" }));
+fn every_kafka_command_authenticates() {
+    let blocks = code_blocks("kafka", &json!({ "sasl": "scram-sha-256" }));
 
     assert_eq!(blocks.join("\n").matches("--command-config").count(), 3);
 }
 
 #[test]
-fn the_address_of_a_service_account_has_the_domain_after_the_project() {
-    let commands = code("bigquery", &json!({ "project": "example.com:p1" })).join("\n");
+fn service_account_email_handles_domain_project() {
+    let commands = code_blocks("bigquery", &json!({ "project": "example.com:p1" })).join("\n");
 
     assert!(
         commands.contains("event-writer@p1.example.com.iam."),
@@ -63,29 +67,29 @@ fn the_address_of_a_service_account_has_the_domain_after_the_project() {
 }
 
 #[test]
-fn the_verifier_does_not_decode_a_plain_secret() {
-    assert!(code("webhook", &json!({}))[0].contains(r#"Buffer.from(secret.slice("plain:".length))"#));
+fn verifier_does_not_decode_plain_secret() {
+    assert!(code_blocks("webhook", &json!({}))[0].contains(r#"Buffer.from(secret.slice("plain:".length))"#));
 }
 
 #[test]
-fn the_s3_policy_allows_only_the_tenants_folder_if_the_names_have_one() {
+fn s3_policy_is_limited_to_tenant_folder() {
     for (key, resource) in [
         ("in/{tenant}/{digest}", ":::acme-events/in/acme/*\""),
         ("{date}/{tenant}/{digest}", ":::acme-events/*\""),
     ] {
-        let policy = code("s3", &json!({ "key": key })).join("\n");
+        let policy = code_blocks("s3", &json!({ "key": key })).join("\n");
 
         assert!(policy.contains(resource), "{policy}");
     }
 }
 
 #[test]
-fn a_new_google_bucket_accepts_federated_identities() {
-    assert!(code("gcs", &json!({}))[0].ends_with(" --uniform-bucket-level-access"));
+fn new_gcs_bucket_accepts_federated_identity() {
+    assert!(code_blocks("gcs", &json!({}))[0].ends_with(" --uniform-bucket-level-access"));
 }
 
 #[test]
-fn an_upsert_key_becomes_the_unique_index() {
+fn upsert_key_becomes_unique_index() {
     let columns = json!({ "last": "id", "order": "payload.id", "shop": "tenant" });
     let table = json!({ "columns": columns, "upsert_key": "shop,order" });
     let collection = json!({ "fields": { "order": "payload.id" }, "upsert_key": "tenant,order" });
@@ -100,7 +104,7 @@ fn an_upsert_key_becomes_the_unique_index() {
         ),
         ("mongodb", &collection, r#""key": {"tenant": 1, "order": 1}"#),
     ] {
-        let code = code(kind, settings).join("\n");
+        let code = code_blocks(kind, settings).join("\n");
 
         assert!(code.contains(expected), "{code}");
         assert!(code.matches("PRIMARY KEY").count() <= 1, "{code}");

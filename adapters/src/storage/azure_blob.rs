@@ -10,20 +10,22 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::time::Timestamp;
 use url::Url;
 
-use self::account::{Account, container_of_url, dated, is_url, parts};
-use crate::adapter::{Adapter, Dispatch, Fault, Link};
+use self::account::{
+    StorageAccount, add_date_and_version, container_url_from_sas, is_sas_url, split_connection_string,
+};
+use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault};
 use crate::auth::{entra, tokens};
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind};
-use crate::net::{Answer, Failed, Net, Request};
-use crate::rules::{Class, Effects, On, Rule, rule};
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Text};
-use crate::settings::values::{Given, Values};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::http::{AGENT, HttpDestination};
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
+use crate::settings::InvalidField;
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::{FieldValues, ValidatedConfig};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
 use crate::storage::names;
-use crate::storage::objects::{self, Objects};
-use crate::storage::upload::{self, Rejection, Store, Uploader};
+use crate::storage::objects::{self, ObjectSettings};
+use crate::storage::upload::{self, ObjectStore, UploadRejection, Uploader};
 
 mod account;
 #[cfg(test)]
@@ -34,25 +36,25 @@ mod tests;
 /// The destination type.
 pub struct AzureBlob;
 
-const CONTAINER: Text = Text {
-    words: "a container name: 3 to 63 characters from `a-z`, `0-9` and `-`",
+const CONTAINER: TextFormat = TextFormat {
+    description: "a container name: 3 to 63 characters from `a-z`, `0-9` and `-`",
     check: |text| {
-        let known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-        let fits = (3..=63).contains(&text.len()) && text.bytes().all(known);
-        let wrong = || "must be 3 to 63 characters from `a-z`, `0-9` and `-`".to_owned();
-        fits.then_some(()).ok_or_else(wrong)
+        let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+        let is_valid = (3..=63).contains(&text.len()) && text.bytes().all(is_allowed);
+        let error = || "must be 3 to 63 characters from `a-z`, `0-9` and `-`".to_owned();
+        is_valid.then_some(()).ok_or_else(error)
     },
 };
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "azure_blob",
-    family: Family::Storage,
+    family: DestinationFamily::Storage,
     summary: "Writes events as blobs to an Azure Storage container.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "container",
-            form: Form::Text(CONTAINER),
-            presence: Presence::Required,
+            form: ValueType::Text(CONTAINER),
+            presence: FieldPresence::Required,
             docs: "The container, which must already exist.",
             example: "events",
         },
@@ -65,18 +67,18 @@ static SPEC: Spec = Spec {
         objects::KEY,
         objects::BATCHES,
     ],
-    neutral: &["container", "objects", "format", "key", "batch"],
+    neutral_settings: &["container", "objects", "format", "key", "batch"],
     credential: &[
-        Field {
+        FieldSpec {
             name: "connection_string",
-            form: Form::Secret(Text {
-                words: "a connection string or a SAS URL",
+            form: ValueType::Secret(TextFormat {
+                description: "a connection string or a SAS URL",
                 check: |text| match text {
                     "" => Ok(()),
-                    text => Account::parse(text).map(drop),
+                    text => StorageAccount::parse(text).map(drop),
                 },
             }),
-            presence: Presence::Default(""),
+            presence: FieldPresence::Default(""),
             docs: "A connection string that contains the account key or a shared access signature (SAS). You can also use \
              the container's SAS URL. Required unless `client_id` is set.",
             example: "DefaultEndpointsProtocol=https;AccountName=acme;AccountKey=c2VjcmV0;EndpointSuffix=core.windows.net",
@@ -85,75 +87,79 @@ static SPEC: Spec = Spec {
     ],
     batch: objects::BATCH,
     rate: 0,
-    repeat: objects::REPEAT,
+    deduplication: objects::DEDUPLICATION,
     own_rules: &[upload::RULES, RULES, tokens::RULES, upload::OTHER_412],
 };
 
 /// The rules for Azure's error codes, from
 /// <https://learn.microsoft.com/rest/api/storageservices/blob-service-error-codes>. Microsoft's Python client retries
 /// only 408 and 5xx, which the base rules cover.
-const RULES: &[Rule] = &[
-    Rule {
-        on: On::Code("ServerBusy"),
-        class: Class::Transient(Cause::Throttle),
-        why: "the storage account is throttling requests",
-        effects: Effects::Floors,
+const RULES: &[OutcomeRule] = &[
+    OutcomeRule {
+        condition: Condition::Code("ServerBusy"),
+        class: OutcomeClass::Transient(Cause::Throttle),
+        explanation: "the storage account is throttling requests",
+        effects: RuleEffect::MinimumDelay,
     },
     rule(
-        On::Code("OperationTimedOut"),
-        Class::Transient(Cause::Timeout),
+        Condition::Code("OperationTimedOut"),
+        OutcomeClass::Transient(Cause::Timeout),
         "the upload timed out in Azure Storage",
     ),
     rule(
-        On::Code("ContainerBeingDeleted"),
-        Class::Transient(Cause::Missing),
+        Condition::Code("ContainerBeingDeleted"),
+        OutcomeClass::Transient(Cause::Missing),
         "the container is being deleted, and may be created again",
     ),
     rule(
-        On::Code("AccountBeingCreated"),
-        Class::Transient(Cause::Server),
+        Condition::Code("AccountBeingCreated"),
+        OutcomeClass::Transient(Cause::Server),
         "the storage account is being created",
     ),
     rule(
-        On::Code("AuthorizationPermissionMismatch"),
-        Class::Permanent(Cause::Auth),
+        Condition::Code("AuthorizationPermissionMismatch"),
+        OutcomeClass::Permanent(Cause::Auth),
         "the identity needs the role Storage Blob Data Contributor on the container, or the SAS needs the permission \
          to create blobs",
     ),
     rule(
-        On::Code("ContainerNotFound"),
-        Class::Permanent(Cause::Missing),
+        Condition::Code("ContainerNotFound"),
+        OutcomeClass::Permanent(Cause::Missing),
         "the container does not exist",
     ),
     rule(
-        On::Code("ContainerDisabled"),
-        Class::Permanent(Cause::Missing),
+        Condition::Code("ContainerDisabled"),
+        OutcomeClass::Permanent(Cause::Missing),
         "the container is disabled",
     ),
     rule(
-        On::Code("RequestBodyTooLarge"),
-        Class::Permanent(Cause::TooLarge),
+        Condition::Code("RequestBodyTooLarge"),
+        OutcomeClass::Permanent(Cause::TooLarge),
         "the blob exceeds Azure's size limit",
     ),
 ];
 
 impl Adapter for AzureBlob {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let (container, access) = access(given, net).map_err(|invalid| vec![invalid])?;
-        let configured = Configured {
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let (container, access) = container_url_and_auth(config, net).map_err(|invalid| vec![invalid])?;
+        let configured = BlobContainerClient {
             container,
-            objects: Objects::of(&given.settings)?,
+            objects: ObjectSettings::from_settings(&config.settings)?,
             access,
         };
         Ok(Arc::new(Uploader::new(&SPEC, configured, net)))
     }
 
-    fn secret_parts(&self, credential: &Values) -> Vec<String> {
-        let parts = parts(credential.text("connection_string"));
+    fn secret_parts(&self, credential: &FieldValues) -> Vec<String> {
+        let parts = split_connection_string(credential.text("connection_string"));
         let part = |name: &str| parts.get(name).copied().unwrap_or_default();
         let options = part("sharedaccesssignature").trim_start_matches('?').split('&');
         let signatures = options.filter_map(|option| option.split_once('='));
@@ -162,8 +168,8 @@ impl Adapter for AzureBlob {
         secrets.map(str::to_owned).collect()
     }
 
-    fn identity_field(&self, given: &Given) -> Option<&'static str> {
-        entra::identity_field(given)
+    fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        entra::identity_field(config)
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -177,80 +183,83 @@ impl Adapter for AzureBlob {
         ]
     }
 
-    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
-        is_url(given.credential.text("connection_string"))
+    fn field_requiring_format_3(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        is_sas_url(config.credential.text("connection_string"))
             .then_some("credential.connection_string")
-            .or(objects::format_3_value(&given.settings))
+            .or(objects::field_requiring_format_3(&config.settings))
     }
 }
 
 /// How requests are authorized.
-enum Access {
-    ConnectionString(Box<Account>),
-    Entra(Box<entra::Client>),
+enum BlobAuth {
+    ConnectionString(Box<StorageAccount>),
+    Entra(Box<entra::EntraClient>),
 }
 
 /// Returns the container's URL, and how requests to it are authorized.
-fn access(given: &Given, net: &Net) -> Result<(Url, Access), Invalid> {
-    let name = given.settings.text("container");
-    if let Some(client) = entra::Client::of(given, net)? {
-        let container = endpoint::below(client.service.as_str(), &format!("{name}/"));
-        let container = container.map_err(|why| Invalid::new("settings.endpoint", why))?;
-        return Ok((container, Access::Entra(Box::new(client))));
+fn container_url_and_auth(
+    config: &ValidatedConfig,
+    net: &OutboundNetwork,
+) -> Result<(Url, BlobAuth), InvalidField> {
+    let name = config.settings.text("container");
+    if let Some(client) = entra::EntraClient::from_config(config, net)? {
+        let container = endpoint::join_path(client.service.as_str(), &format!("{name}/"));
+        let container = container.map_err(|reason| InvalidField::new("settings.endpoint", reason))?;
+        return Ok((container, BlobAuth::Entra(Box::new(client))));
     }
-    let wrong = |why: String| Invalid::new("credential.connection_string", why);
-    let text = given.credential.text("connection_string");
+    let invalid = |reason: String| InvalidField::new("credential.connection_string", reason);
+    let text = config.credential.text("connection_string");
     if text.is_empty() {
-        return Err(wrong("required, unless `settings.client_id` is set".to_owned()));
+        return Err(invalid("required, unless `settings.client_id` is set".to_owned()));
     }
-    let account = Account::parse(text).map_err(wrong)?;
-    let container = match is_url(text) {
-        true => container_of_url(&account.endpoint, name),
-        false => endpoint::below(account.endpoint.as_str(), &format!("{name}/"))
-            .map_err(|why| format!("BlobEndpoint: {why}")),
+    let account = StorageAccount::parse(text).map_err(invalid)?;
+    let container = match is_sas_url(text) {
+        true => container_url_from_sas(&account.endpoint, name),
+        false => endpoint::join_path(account.endpoint.as_str(), &format!("{name}/"))
+            .map_err(|reason| format!("BlobEndpoint: {reason}")),
     };
     Ok((
-        container.map_err(wrong)?,
-        Access::ConnectionString(Box::new(account)),
+        container.map_err(invalid)?,
+        BlobAuth::ConnectionString(Box::new(account)),
     ))
 }
 
 /// A configured container.
-struct Configured {
+struct BlobContainerClient {
     container: Url,
-    objects: Objects,
-    access: Access,
+    objects: ObjectSettings,
+    access: BlobAuth,
 }
 
-impl Store for Configured {
-    fn objects(&self) -> &Objects {
+impl ObjectStore for BlobContainerClient {
+    fn object_settings(&self) -> &ObjectSettings {
         &self.objects
     }
 
-    fn rejection(&self, _status: u16, code: &str, _body: &str) -> Option<Rejection> {
+    fn classify_rejection(&self, _status: u16, code: &str, _body: &str) -> Option<UploadRejection> {
         match code {
             // `ConditionNotMet` also means that the blob exists, because it can refer only to the request's own
             // `If-None-Match` condition. Microsoft's client interprets the code in the same way.
-            "BlobAlreadyExists" | "ConditionNotMet" => Some(Rejection::Exists),
+            "BlobAlreadyExists" | "ConditionNotMet" => Some(UploadRejection::Exists),
             "UnauthorizedBlobOverwrite"
             | "BlobImmutableDueToPolicy"
             | "BlobImmutableDueToLegalHold"
             | "LeaseIdMissing"
             | "BlobArchived"
-            | "BlobBeingRehydrated" => Some(Rejection::Locked),
+            | "BlobBeingRehydrated" => Some(UploadRejection::Locked),
             _ => None,
         }
     }
 }
 
-impl HttpKind for Configured {
-    fn batch(&self) -> Batch {
+impl HttpDestination for BlobContainerClient {
+    fn batch_limits(&self) -> BatchLimits {
         self.objects.batch
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        let object = self.objects.object(batch)?;
-        let text = |text: &str| HeaderValue::from_str(text).map_err(|_| Fault::Unsendable);
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
+        let object = self.objects.build_object(batch)?;
+        let text = |text: &str| HeaderValue::from_str(text).map_err(|_| SendFault::Unsendable);
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
@@ -259,51 +268,57 @@ impl HttpKind for Configured {
         for (name, value) in object.metadata {
             // Metadata names must be C# identifiers.
             let name = format!("x-ms-meta-{}", name.replace('-', "_"));
-            let name = HeaderName::try_from(name).map_err(|_| Fault::Unsendable)?;
+            let name = HeaderName::try_from(name).map_err(|_| SendFault::Unsendable)?;
             headers.insert(name, text(value)?);
         }
-        Ok(Request {
+        Ok(HttpRequest {
             method: Method::PUT,
             url: self
                 .container
-                .join(&names::in_url(&object.name))
-                .map_err(|_| Fault::Unsendable)?,
+                .join(&names::encode_for_url(&object.name))
+                .map_err(|_| SendFault::Unsendable)?,
             headers,
             body: object.body,
         })
     }
 
-    fn authorize(&self, request: Request, now: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
-        let unsigned = || Failed {
-            fault: Fault::Unsendable,
+    fn authorize(
+        &self,
+        request: HttpRequest,
+        now: Timestamp,
+    ) -> BoxFuture<'_, Result<HttpRequest, SendError>> {
+        let unsigned = || SendError {
+            fault: SendFault::Unsendable,
             detail: "the request to Azure Storage could not be signed".to_owned(),
         };
         Box::pin(async move {
             match &self.access {
-                Access::ConnectionString(account) => account.prove(request, now).ok_or_else(unsigned),
-                Access::Entra(client) => {
+                BlobAuth::ConnectionString(account) => {
+                    account.sign_request(request, now).ok_or_else(unsigned)
+                }
+                BlobAuth::Entra(client) => {
                     client
-                        .authorized(dated(request, now).ok_or_else(unsigned)?, now)
+                        .authorize(add_date_and_version(request, now).ok_or_else(unsigned)?, now)
                         .await
                 }
             }
         })
     }
 
-    fn replaces_token(&self, refused: &Request) -> bool {
-        matches!(&self.access, Access::Entra(client) if client.bearer.replaces(refused))
+    fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
+        matches!(&self.access, BlobAuth::Entra(client) if client.bearer.invalidate(rejected))
     }
 
-    fn hide_tokens(&self, answer: &mut Answer) {
-        if let Access::Entra(client) = &self.access {
-            client.bearer.hide(answer);
+    fn redact_tokens(&self, response: &mut HttpResponse) {
+        if let BlobAuth::Entra(client) = &self.access {
+            client.bearer.redact_response(response);
         }
     }
 
-    fn probe(&self) -> Request {
+    fn build_probe_request(&self) -> HttpRequest {
         let mut url = self.container.clone();
         url.query_pairs_mut().append_pair("restype", "container");
-        Request {
+        HttpRequest {
             method: Method::HEAD,
             url,
             headers: HeaderMap::new(),
@@ -311,11 +326,11 @@ impl HttpKind for Configured {
         }
     }
 
-    fn code(&self, answer: &Answer) -> Option<String> {
-        if answer.status.is_success() {
+    fn error_code(&self, response: &HttpResponse) -> Option<String> {
+        if response.status.is_success() {
             return None;
         }
-        let code = answer.headers.get("x-ms-error-code")?.to_str().ok()?;
+        let code = response.headers.get("x-ms-error-code")?.to_str().ok()?;
         Some(code.chars().take(64).collect())
     }
 }

@@ -8,27 +8,27 @@ use pushrail_model::event::EventDetails;
 use pushrail_model::ids::{AttemptNumber, DeliveryId};
 use pushrail_model::time::Timestamp;
 
-use crate::adapter::{Dispatch, Fault};
-use crate::net::Request;
+use crate::adapter::{OutgoingEvent, SendFault};
+use crate::net::HttpRequest;
 
 /// Calls `build` with a copy of the batch on another thread. The copy shares the payloads.
-pub(super) async fn request(
-    batch: &[Dispatch<'_>],
-    build: impl FnOnce(&[Dispatch<'_>]) -> Result<Request, Fault> + Send + 'static,
-) -> Result<Request, Fault> {
-    let events: Vec<OwnedEvent> = batch.iter().map(OwnedEvent::of).collect();
+pub(super) async fn build_request(
+    batch: &[OutgoingEvent<'_>],
+    build: impl FnOnce(&[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> + Send + 'static,
+) -> Result<HttpRequest, SendFault> {
+    let events: Vec<OwnedEvent> = batch.iter().map(OwnedEvent::from_borrowed).collect();
     let built = tokio::task::spawn_blocking(move || {
-        let batch: Vec<Dispatch<'_>> = events.iter().map(OwnedEvent::dispatch).collect();
+        let batch: Vec<OutgoingEvent<'_>> = events.iter().map(OwnedEvent::as_outgoing_event).collect();
         build(&batch)
     });
     built.await.unwrap_or_else(|error| match error.try_into_panic() {
         Ok(panic) => resume_unwind(panic),
         // The runtime is shutting down.
-        Err(_) => Err(Fault::Interrupted),
+        Err(_) => Err(SendFault::Interrupted),
     })
 }
 
-/// A [`Dispatch`] that borrows nothing. It has no overrides, because they apply only to webhooks.
+/// A [`OutgoingEvent`] that borrows nothing. It has no overrides, because they apply only to webhooks.
 struct OwnedEvent {
     event_id: String,
     delivery: DeliveryId,
@@ -44,7 +44,7 @@ struct OwnedEvent {
 }
 
 impl OwnedEvent {
-    fn of(dispatch: &Dispatch<'_>) -> Self {
+    fn from_borrowed(dispatch: &OutgoingEvent<'_>) -> Self {
         Self {
             event_id: dispatch.event_id.clone(),
             delivery: dispatch.delivery,
@@ -60,8 +60,8 @@ impl OwnedEvent {
         }
     }
 
-    fn dispatch(&self) -> Dispatch<'_> {
-        Dispatch {
+    fn as_outgoing_event(&self) -> OutgoingEvent<'_> {
+        OutgoingEvent {
             event_id: self.event_id.clone(),
             delivery: self.delivery,
             number: self.number,
@@ -84,19 +84,19 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::samples::dispatch;
+    use crate::samples::sample_event;
 
     #[tokio::test]
-    async fn other_tasks_run_while_a_request_is_built() {
+    async fn building_request_does_not_block_tasks() {
         let (sender, receiver) = mpsc::channel();
-        let batch = [dispatch("evt_1", b"{}")];
-        let building = request(&batch, move |_| {
+        let batch = [sample_event("evt_1", b"{}")];
+        let building = build_request(&batch, move |_| {
             let word: String = receiver.recv_timeout(Duration::from_secs(10)).unwrap_or_default();
-            Err(Fault::Code(word))
+            Err(SendFault::Code(word))
         });
 
         let (built, ()) = futures::join!(building, async { sender.send("ran".to_owned()).unwrap() });
 
-        assert_eq!(built, Err(Fault::Code("ran".to_owned())));
+        assert_eq!(built, Err(SendFault::Code("ran".to_owned())));
     }
 }

@@ -10,13 +10,13 @@ use flate2::Compression;
 use flate2::write::GzEncoder;
 use sha2::{Digest as _, Sha256};
 
-use crate::adapter::{Dispatch, Fault};
+use crate::adapter::{OutgoingEvent, SendFault};
 use crate::envelope;
 use crate::storage::{names, parquet_file};
 
 /// The file format of a batch's object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Format {
+pub(super) enum ObjectFormat {
     /// One line of JSON per event, compressed with gzip.
     NdjsonGzip,
     /// One line of JSON per event.
@@ -25,11 +25,11 @@ pub(super) enum Format {
     Parquet,
 }
 
-impl Format {
+impl ObjectFormat {
     const ALL: [Self; 3] = [Self::NdjsonGzip, Self::Ndjson, Self::Parquet];
 
     /// Returns the format with this name.
-    pub(super) fn named(name: &str) -> Option<Self> {
+    pub(super) fn from_name(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|format| format.name() == name)
     }
 
@@ -43,7 +43,7 @@ impl Format {
     }
 
     /// Returns the format that a query engine would assume for an object with this name.
-    pub(super) fn implied_by(name: &str) -> Option<Self> {
+    pub(super) fn from_file_extension(name: &str) -> Option<Self> {
         match name.rsplit_once('.')?.1 {
             "gz" => Some(Self::NdjsonGzip),
             "ndjson" | "jsonl" | "json" => Some(Self::Ndjson),
@@ -64,7 +64,7 @@ impl Format {
     }
 
     /// Returns the object's content, and the digest for its name.
-    pub(super) fn encode(self, batch: &[Dispatch<'_>]) -> Result<(Bytes, String), Fault> {
+    pub(super) fn encode(self, batch: &[OutgoingEvent<'_>]) -> Result<(Bytes, String), SendFault> {
         let mut hash = match self {
             // This format has no prefix, because released versions name its objects by the lines alone.
             Self::NdjsonGzip => Sha256::new(),
@@ -73,28 +73,28 @@ impl Format {
         let content = match self {
             Self::NdjsonGzip => {
                 let gzip = GzEncoder::new(Vec::new(), Compression::default());
-                let gzip = write_lines(gzip, batch, envelope::json, &mut hash)?;
-                gzip.finish().map_err(|_| Fault::Unsendable)?
+                let gzip = write_lines(gzip, batch, envelope::to_json, &mut hash)?;
+                gzip.finish().map_err(|_| SendFault::Unsendable)?
             }
-            Self::Ndjson => write_lines(Vec::new(), batch, envelope::strict_json, &mut hash)?,
+            Self::Ndjson => write_lines(Vec::new(), batch, envelope::to_strict_json, &mut hash)?,
             Self::Parquet => parquet_file::encode(batch, &mut hash)?,
         };
-        Ok((content.into(), names::digest(hash)))
+        Ok((content.into(), names::short_hex_digest(hash)))
     }
 }
 
 /// Writes one line of JSON per event, and adds the lines to `hash`.
 fn write_lines<W: Write>(
     mut out: W,
-    batch: &[Dispatch<'_>],
-    encode: fn(&Dispatch<'_>) -> Result<Vec<u8>, Fault>,
+    batch: &[OutgoingEvent<'_>],
+    encode: fn(&OutgoingEvent<'_>) -> Result<Vec<u8>, SendFault>,
     hash: &mut Sha256,
-) -> Result<W, Fault> {
+) -> Result<W, SendFault> {
     for dispatch in batch {
         let mut line = encode(dispatch)?;
         line.push(b'\n');
         hash.update(&line);
-        out.write_all(&line).map_err(|_| Fault::Unsendable)?;
+        out.write_all(&line).map_err(|_| SendFault::Unsendable)?;
     }
     Ok(out)
 }

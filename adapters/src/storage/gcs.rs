@@ -12,20 +12,20 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::auth::google::{self, Account, federation};
+use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault};
+use crate::auth::google::{self, GoogleAccount, federation};
 use crate::auth::tokens;
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind};
-use crate::net::{Answer, Failed, Net, Request};
-use crate::rules::{Class, On, Rule, rule};
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Text};
-use crate::settings::values::Given;
-use crate::spec::{Batch, Family, Field, KeylessFields, Presence, Spec};
+use crate::http::{AGENT, HttpDestination};
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::settings::InvalidField;
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec, KeylessFields};
 use crate::storage::names;
-use crate::storage::objects::{self, Objects};
-use crate::storage::upload::{self, CONDITION_FAILED, Rejection, Store, Uploader};
+use crate::storage::objects::{self, ObjectSettings};
+use crate::storage::upload::{self, CONDITION_FAILED, ObjectStore, UploadRejection, Uploader};
 
 const HOST: &str = "https://storage.googleapis.com";
 const SCOPE: &str = "https://www.googleapis.com/auth/devstorage.read_write";
@@ -35,34 +35,35 @@ const UPLOAD: &str = "uploadType=multipart";
 /// The destination type.
 pub struct Gcs;
 
-const BUCKET: Text = Text {
-    words: "a bucket name: 3 to 222 characters from `a-z`, `0-9`, `-`, `_` and `.`",
+const BUCKET: TextFormat = TextFormat {
+    description: "a bucket name: 3 to 222 characters from `a-z`, `0-9`, `-`, `_` and `.`",
     check: |text| {
-        let known = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_.".contains(&byte);
-        let fits = (3..=222).contains(&text.len()) && text.bytes().all(known);
-        let wrong = || "must be 3 to 222 characters from `a-z`, `0-9`, `-`, `_` and `.`".to_owned();
-        fits.then_some(()).ok_or_else(wrong)
+        let is_allowed =
+            |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-_.".contains(&byte);
+        let is_valid = (3..=222).contains(&text.len()) && text.bytes().all(is_allowed);
+        let error = || "must be 3 to 222 characters from `a-z`, `0-9`, `-`, `_` and `.`".to_owned();
+        is_valid.then_some(()).ok_or_else(error)
     },
 };
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "gcs",
-    family: Family::Storage,
+    family: DestinationFamily::Storage,
     summary: "Writes events as objects to a Google Cloud Storage bucket.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "bucket",
-            form: Form::Text(BUCKET),
-            presence: Presence::Required,
+            form: ValueType::Text(BUCKET),
+            presence: FieldPresence::Required,
             docs: "The bucket, which must already exist.",
             example: "acme-events",
         },
         federation::PROVIDER,
         federation::SERVICE_ACCOUNT,
-        Field {
+        FieldSpec {
             name: "endpoint",
-            form: Form::Url,
-            presence: Presence::Default(""),
+            form: ValueType::Url,
+            presence: FieldPresence::Default(""),
             docs: "The URL of a private endpoint or an emulator. The default is Google's public endpoint.",
             example: "https://storage-acme.p.googleapis.com",
         },
@@ -71,11 +72,11 @@ static SPEC: Spec = Spec {
         objects::KEY,
         objects::BATCHES,
     ],
-    neutral: &["bucket", "service_account", "objects", "format", "key", "batch"],
+    neutral_settings: &["bucket", "service_account", "objects", "format", "key", "batch"],
     credential: google::KEY_FILE,
     batch: objects::BATCH,
     rate: 0,
-    repeat: objects::REPEAT,
+    deduplication: objects::DEDUPLICATION,
     own_rules: &[
         upload::RULES,
         RULES,
@@ -87,14 +88,14 @@ static SPEC: Spec = Spec {
 
 /// The rules for Cloud Storage's error reasons. Google's Python client retries only the statuses 408, 429 and 5xx,
 /// which the base rules cover.
-const RULES: &[Rule] = &[rule(
-    On::Code("notFound"),
-    Class::Permanent(Cause::Missing),
+const RULES: &[OutcomeRule] = &[rule(
+    Condition::Code("notFound"),
+    OutcomeClass::Permanent(Cause::Missing),
     "the bucket does not exist",
 )];
 
 impl Adapter for Gcs {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
@@ -102,25 +103,29 @@ impl Adapter for Gcs {
         federation::KEYLESS_FIELDS
     }
 
-    fn identity_field(&self, given: &Given) -> Option<&'static str> {
-        federation::identity_field(given)
+    fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        federation::identity_field(config)
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let settings = &given.settings;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let settings = &config.settings;
         let base = settings.url("endpoint").map_or(HOST, Url::as_str);
         let bucket = settings.text("bucket");
         let url = |path: &str| {
-            let url = endpoint::below(base, path);
-            url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])
+            let url = endpoint::join_path(base, path);
+            url.map_err(|reason| vec![InvalidField::new("settings.endpoint", reason)])
         };
         let upload = url(&format!(
             "upload/storage/v1/b/{bucket}/o?{UPLOAD}&ifGenerationMatch=0"
         ))?;
-        let configured = Configured {
+        let configured = GcsClient {
             bucket: url(&format!("storage/v1/b/{bucket}"))?,
-            objects: Objects::of(settings)?,
-            account: Account::of(given, SCOPE, &upload, net)?,
+            objects: ObjectSettings::from_settings(settings)?,
+            account: GoogleAccount::from_config(config, SCOPE, &upload, net)?,
             upload,
         };
         Ok(Arc::new(Uploader::new(&SPEC, configured, net)))
@@ -134,43 +139,43 @@ impl Adapter for Gcs {
         ]
     }
 
-    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
-        objects::format_3_value(&given.settings)
+    fn field_requiring_format_3(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        objects::field_requiring_format_3(&config.settings)
     }
 }
 
 /// A configured bucket.
-struct Configured {
+struct GcsClient {
     upload: Url,
     bucket: Url,
-    objects: Objects,
-    account: Account,
+    objects: ObjectSettings,
+    account: GoogleAccount,
 }
 
-impl HttpKind for Configured {
-    fn batch(&self) -> Batch {
+impl HttpDestination for GcsClient {
+    fn batch_limits(&self) -> BatchLimits {
         self.objects.batch
     }
 
     /// Builds a multipart upload with two parts: the object's metadata, and its content.
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        let object = self.objects.object(batch)?;
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
+        let object = self.objects.build_object(batch)?;
         let metadata = object.metadata.iter();
         let metadata: Map<String, Value> = metadata
             .map(|(name, value)| ((*name).to_owned(), Value::from(*value)))
             .collect();
-        let mut about = json!({ "name": object.name, "contentType": object.content_type });
-        if let Some(about) = about.as_object_mut().filter(|_| !metadata.is_empty()) {
-            about.insert("metadata".to_owned(), metadata.into());
+        let mut resource = json!({ "name": object.name, "contentType": object.content_type });
+        if let Some(resource) = resource.as_object_mut().filter(|_| !metadata.is_empty()) {
+            resource.insert("metadata".to_owned(), metadata.into());
         }
         // Derive the multipart boundary from the payload's digest. A payload cannot contain its own digest, so it
         // cannot end its part early.
         let boundary = format!(
             "pushrail-{}",
-            names::digest(Sha256::new_with_prefix(&object.body))
+            names::short_hex_digest(Sha256::new_with_prefix(&object.body))
         );
         let mut body = format!(
-            "--{boundary}\r\ncontent-type: application/json; charset=utf-8\r\n\r\n{about}\r\n\
+            "--{boundary}\r\ncontent-type: application/json; charset=utf-8\r\n\r\n{resource}\r\n\
              --{boundary}\r\ncontent-type: {}\r\n\r\n",
             object.content_type
         )
@@ -180,8 +185,8 @@ impl HttpKind for Configured {
         let content_type = HeaderValue::from_str(&format!("multipart/related; boundary={boundary}"));
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
-        headers.insert(CONTENT_TYPE, content_type.map_err(|_| Fault::Unsendable)?);
-        Ok(Request {
+        headers.insert(CONTENT_TYPE, content_type.map_err(|_| SendFault::Unsendable)?);
+        Ok(HttpRequest {
             method: Method::POST,
             url: self.upload.clone(),
             headers,
@@ -189,20 +194,24 @@ impl HttpKind for Configured {
         })
     }
 
-    fn authorize(&self, request: Request, now: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
-        Box::pin(self.account.authorized(request, now))
+    fn authorize(
+        &self,
+        request: HttpRequest,
+        now: Timestamp,
+    ) -> BoxFuture<'_, Result<HttpRequest, SendError>> {
+        Box::pin(self.account.authorize(request, now))
     }
 
-    fn replaces_token(&self, refused: &Request) -> bool {
-        self.account.replaces(refused)
+    fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
+        self.account.invalidate(rejected)
     }
 
-    fn hide_tokens(&self, answer: &mut Answer) {
-        self.account.hide_tokens(answer);
+    fn redact_tokens(&self, response: &mut HttpResponse) {
+        self.account.redact_response(response);
     }
 
-    fn probe(&self) -> Request {
-        Request {
+    fn build_probe_request(&self) -> HttpRequest {
+        HttpRequest {
             method: Method::GET,
             url: self.bucket.clone(),
             headers: HeaderMap::new(),
@@ -210,30 +219,30 @@ impl HttpKind for Configured {
         }
     }
 
-    fn code(&self, answer: &Answer) -> Option<String> {
-        google::error_reason(answer)
+    fn error_code(&self, response: &HttpResponse) -> Option<String> {
+        google::error_reason(response)
     }
 }
 
-impl Store for Configured {
-    fn objects(&self) -> &Objects {
+impl ObjectStore for GcsClient {
+    fn object_settings(&self) -> &ObjectSettings {
         &self.objects
     }
 
     /// Determines why an upload was rejected, from the error reasons in
     /// <https://cloud.google.com/storage/docs/json_api/v1/status-codes>.
-    fn rejection(&self, status: u16, code: &str, body: &str) -> Option<Rejection> {
+    fn classify_rejection(&self, status: u16, code: &str, body: &str) -> Option<UploadRejection> {
         match (status, code) {
             // Check the message too. A policy violation has the same status, reason and location as a failed upload
             // condition, and differs only in its message.
-            (412, "conditionNotMet") if body.contains(CONDITION_FAILED) => Some(Rejection::Exists),
-            (403, "retentionPolicyNotMet" | "objectUnderActiveHold") => Some(Rejection::Locked),
-            (403, _) if forbids_only_replacing(body) => Some(Rejection::Locked),
+            (412, "conditionNotMet") if body.contains(CONDITION_FAILED) => Some(UploadRejection::Exists),
+            (403, "retentionPolicyNotMet" | "objectUnderActiveHold") => Some(UploadRejection::Locked),
+            (403, _) if is_overwrite_denied(body) => Some(UploadRejection::Locked),
             _ => None,
         }
     }
 
-    fn remove_condition(&self, request: &mut Request) {
+    fn remove_condition(&self, request: &mut HttpRequest) {
         request.url.set_query(Some(UPLOAD));
     }
 }
@@ -242,7 +251,7 @@ impl Store for Configured {
 /// mentions a hold on the object, or the delete permission, which an upload needs only to overwrite. The error may
 /// quote an object name, but that cannot cause a false match: the phrases searched for contain spaces, and object names
 /// do not.
-pub(super) fn forbids_only_replacing(body: &str) -> bool {
+pub(super) fn is_overwrite_denied(body: &str) -> bool {
     body.contains("cannot be deleted, overwritten")
         || (body.contains(" storage.objects.delete access") && !body.contains(" storage.objects.create "))
 }
@@ -250,23 +259,26 @@ pub(super) fn forbids_only_replacing(body: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{dispatch, golden, google_key};
+    use crate::samples::{assert_golden, google_key_config, sample_event};
     use crate::settings::values;
 
     #[test]
-    fn an_event_as_an_object_is_the_request_of_the_golden_file() {
+    fn object_upload_matches_golden_file() {
         let settings = serde_json::json!({ "bucket": "acme-events", "objects": "event" });
-        let settings = values::read("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
-        let net = Net::new(crate::net::NetConfig::default()).unwrap();
-        let kind = Configured {
+        let settings = values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
+        let net = OutboundNetwork::new(crate::net::NetConfig::default()).unwrap();
+        let kind = GcsClient {
             upload: endpoint::parse("https://storage.googleapis.com/upload").unwrap(),
             bucket: endpoint::parse("https://storage.googleapis.com/b").unwrap(),
-            objects: Objects::of(&settings).unwrap(),
-            account: Account::of(&google_key(), SCOPE, &HOST.parse().unwrap(), &net).unwrap(),
+            objects: ObjectSettings::from_settings(&settings).unwrap(),
+            account: GoogleAccount::from_config(&google_key_config(), SCOPE, &HOST.parse().unwrap(), &net)
+                .unwrap(),
         };
 
-        let request = kind.request(&[dispatch("evt_1", b"{\"a\": 1}")]).unwrap();
+        let request = kind
+            .build_request(&[sample_event("evt_1", b"{\"a\": 1}")])
+            .unwrap();
 
-        golden("gcs", &String::from_utf8_lossy(&request.body).replace('\r', ""));
+        assert_golden("gcs", &String::from_utf8_lossy(&request.body).replace('\r', ""));
     }
 }

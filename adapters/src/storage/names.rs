@@ -4,9 +4,9 @@
 
 use sha2::{Digest as _, Sha256};
 
-use crate::adapter::{Dispatch, Fault};
-use crate::envelope::moment;
-use crate::settings::template::tenant_in_path;
+use crate::adapter::{OutgoingEvent, SendFault};
+use crate::envelope::to_datetime;
+use crate::settings::template::escape_tenant_for_path;
 
 /// The longest template.
 const BYTES_MAX: usize = 512;
@@ -15,7 +15,7 @@ const DIGEST_BYTES: usize = 16;
 
 /// Whether each object contains a batch of events or a single event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Of {
+pub(super) enum ObjectMode {
     /// A batch.
     Batches,
     /// A single event.
@@ -24,14 +24,14 @@ pub(super) enum Of {
 
 /// A valid template.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Names(String);
+pub(super) struct ObjectNameTemplate(String);
 
-impl Names {
+impl ObjectNameTemplate {
     /// Parses and validates a template.
-    pub(super) fn parse(text: &str, of: Of) -> Result<Self, String> {
-        let (needed, known) = match of {
-            Of::Batches => ("{digest}", ["{digest}", "{type}", "{date}", "{hour}"].as_slice()),
-            Of::Events => ("{id}", ["{id}", "{type}", "{date}", "{hour}"].as_slice()),
+    pub(super) fn parse(text: &str, mode: ObjectMode) -> Result<Self, String> {
+        let (needed, known) = match mode {
+            ObjectMode::Batches => ("{digest}", ["{digest}", "{type}", "{date}", "{hour}"].as_slice()),
+            ObjectMode::Events => ("{id}", ["{id}", "{type}", "{date}", "{hour}"].as_slice()),
         };
         // Put a letter in place of the tenant, so that the text around it cannot join to form another placeholder.
         let bare = known
@@ -59,13 +59,13 @@ impl Names {
 
     /// Returns an object's name. The date and hour in the name come from the time when the object's first event was
     /// accepted, so a retry gets the same name.
-    pub(super) fn name(&self, first: &Dispatch<'_>, digest: &str) -> Result<String, Fault> {
-        let time = moment(first.created)?;
+    pub(super) fn expand(&self, first: &OutgoingEvent<'_>, digest: &str) -> Result<String, SendFault> {
+        let time = to_datetime(first.created)?;
         let name = self.0.replace("{date}", &time.strftime("%Y-%m-%d").to_string());
         let name = name.replace("{hour}", &time.strftime("%H").to_string());
         let name = name
             .replace("{id}", &first.event_id)
-            .replace("{tenant}", &tenant_in_path(first.tenant))
+            .replace("{tenant}", &escape_tenant_for_path(first.tenant))
             .replace("{type}", first.event_type);
         Ok(name.replace("{digest}", digest))
     }
@@ -73,12 +73,12 @@ impl Names {
 
 /// Percent-encodes an object's name for the path of a URL. Of the characters that a name may contain, only `%` has a
 /// meaning there.
-pub(super) fn in_url(name: &str) -> String {
+pub(super) fn encode_for_url(name: &str) -> String {
     name.replace('%', "%25")
 }
 
 /// Returns the first bytes of a SHA-256 hash in hexadecimal, for use in an object's name.
-pub(super) fn digest(hash: Sha256) -> String {
+pub(super) fn short_hex_digest(hash: Sha256) -> String {
     let hash = hash.finalize();
     hash.iter()
         .take(DIGEST_BYTES)
@@ -93,39 +93,39 @@ mod tests {
     use url::Url;
 
     use super::*;
-    use crate::samples::dispatch;
+    use crate::samples::sample_event;
 
     #[test]
-    fn a_template_must_give_each_object_its_own_name() {
-        for (good, of) in [
-            ("events/{date}/{digest}.ndjson.gz", Of::Batches),
-            ("year={date}/{hour}-{digest}", Of::Batches),
-            ("{type}/{digest}", Of::Batches),
-            ("{type}/{id}.json", Of::Events),
-            ("{tenant}/{digest}", Of::Batches),
-            ("{tenant}/{id}", Of::Events),
+    fn template_must_produce_unique_names() {
+        for (good, mode) in [
+            ("events/{date}/{digest}.ndjson.gz", ObjectMode::Batches),
+            ("year={date}/{hour}-{digest}", ObjectMode::Batches),
+            ("{type}/{digest}", ObjectMode::Batches),
+            ("{type}/{id}.json", ObjectMode::Events),
+            ("{tenant}/{digest}", ObjectMode::Batches),
+            ("{tenant}/{id}", ObjectMode::Events),
         ] {
-            assert!(Names::parse(good, of).is_ok(), "{good}");
+            assert!(ObjectNameTemplate::parse(good, mode).is_ok(), "{good}");
         }
-        for (wrong, of) in [
-            ("events/{date}.gz", Of::Batches),
-            ("events/{digest}", Of::Events),
-            ("/{digest}", Of::Batches),
-            ("{digest}{id}", Of::Batches),
-            ("../events/{digest}", Of::Batches),
-            ("ä{digest}", Of::Batches),
-            ("a b{digest}", Of::Batches),
-            ("", Of::Events),
-            ("{tenant}", Of::Batches),
-            ("{ty{tenant}pe}/{digest}", Of::Batches),
-            ("{ten{type}ant}/{digest}", Of::Batches),
+        for (invalid, mode) in [
+            ("events/{date}.gz", ObjectMode::Batches),
+            ("events/{digest}", ObjectMode::Events),
+            ("/{digest}", ObjectMode::Batches),
+            ("{digest}{id}", ObjectMode::Batches),
+            ("../events/{digest}", ObjectMode::Batches),
+            ("ä{digest}", ObjectMode::Batches),
+            ("a b{digest}", ObjectMode::Batches),
+            ("", ObjectMode::Events),
+            ("{tenant}", ObjectMode::Batches),
+            ("{ty{tenant}pe}/{digest}", ObjectMode::Batches),
+            ("{ten{type}ant}/{digest}", ObjectMode::Batches),
         ] {
-            assert!(Names::parse(wrong, of).is_err(), "{wrong}");
+            assert!(ObjectNameTemplate::parse(invalid, mode).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn any_tenant_in_any_template_stays_in_its_place_in_the_bucket() {
+    fn tenant_id_cannot_escape_object_prefix() {
         let samples = [
             "acme {tenant}/{id}",
             "... a/.{tenant}/{tenant}./{id}",
@@ -135,16 +135,18 @@ mod tests {
 
         Fuzzer::new(samples).bytes_max(1024).run_text(|text| {
             let (tenant, template) = text.split_once(' ').unwrap_or(("acme", text));
-            let (Ok(tenant), Ok(names)) = (tenant.parse::<TenantId>(), Names::parse(template, Of::Events))
-            else {
+            let (Ok(tenant), Ok(names)) = (
+                tenant.parse::<TenantId>(),
+                ObjectNameTemplate::parse(template, ObjectMode::Events),
+            ) else {
                 return;
             };
-            let event = Dispatch {
+            let event = OutgoingEvent {
                 tenant: tenant.as_str(),
-                ..dispatch("evt_1", b"")
+                ..sample_event("evt_1", b"")
             };
-            let name = names.name(&event, "").unwrap();
-            let url = bucket.join(&in_url(&name)).unwrap();
+            let name = names.expand(&event, "").unwrap();
+            let url = bucket.join(&encode_for_url(&name)).unwrap();
             let path = percent_encoding::percent_decode_str(url.path()).decode_utf8_lossy();
             assert_eq!(path, format!("/bucket/{name}"));
         });

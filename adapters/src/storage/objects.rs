@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::adapter::{Dispatch, Fault};
-use crate::settings::Invalid;
+use crate::adapter::{OutgoingEvent, SendFault};
+use crate::settings::InvalidField;
 use crate::settings::batch;
-use crate::settings::form::{Form, Text};
-use crate::settings::values::Values;
-use crate::spec::{Batch, Field, Presence};
-use crate::storage::formats::Format;
-use crate::storage::names::{Names, Of};
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::FieldValues;
+use crate::spec::{BatchLimits, FieldPresence, FieldSpec};
+use crate::storage::formats::ObjectFormat;
+use crate::storage::names::{ObjectMode, ObjectNameTemplate};
 
 /// The default batch limits. A batch keeps its order, because an object is stored either completely or not at all.
-pub(super) const BATCH: Batch = Batch {
+pub(super) const BATCH: BatchLimits = BatchLimits {
     events_max: 2_000,
     bytes_max: 8 * 1024 * 1024,
     wait: Duration::from_secs(60),
@@ -26,51 +26,51 @@ const BATCH_NAMES: &str = "events/{date}/{digest}";
 const EVENT_NAMES: &str = "events/{date}/{id}";
 
 /// The `objects` setting, which selects whether each object holds a batch of events or a single event.
-pub(super) const OBJECTS: Field = Field {
+pub(super) const OBJECTS: FieldSpec = FieldSpec {
     name: "objects",
-    form: Form::Choice(&["batch", "event"]),
-    presence: Presence::Default("batch"),
+    form: ValueType::Choice(&["batch", "event"]),
+    presence: FieldPresence::Default("batch"),
     docs: "`batch` writes many events to one file, in the format that `format` selects. `event` writes each payload \
          to its own object, byte for byte.",
     example: "batch",
 };
 /// The setting for the file format of batches.
-pub(super) const FORMAT: Field = Field {
+pub(super) const FORMAT: FieldSpec = FieldSpec {
     name: "format",
-    form: Form::Choice(&[
-        Format::NdjsonGzip.name(),
-        Format::Ndjson.name(),
-        Format::Parquet.name(),
+    form: ValueType::Choice(&[
+        ObjectFormat::NdjsonGzip.name(),
+        ObjectFormat::Ndjson.name(),
+        ObjectFormat::Parquet.name(),
     ]),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "The file format of batches. The default, `ndjson.gz`, is a gzip file with one line of JSON per event. \
            `ndjson` is the same without compression. `parquet` is a table with one row per event.",
     example: "ndjson.gz",
 };
 /// The setting for object names.
-pub(super) const KEY: Field = Field {
+pub(super) const KEY: FieldSpec = FieldSpec {
     name: "key",
-    form: Form::Text(Text {
-        words: "a template with `{digest}` for batches or `{id}` for single events, and optionally `{tenant}`, `{type}`, \
+    form: ValueType::Text(TextFormat {
+        description: "a template with `{digest}` for batches or `{id}` for single events, and optionally `{tenant}`, `{type}`, \
                 `{date}` and `{hour}`",
-        // The template is validated later, in `Objects::of`, because its required placeholders depend on the `objects`
+        // The template is validated later, in `ObjectSettings::of`, because its required placeholders depend on the `objects`
         // setting.
         check: |_| Ok(()),
     }),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "The template for object names. `{date}` and `{hour}` are the UTC date and hour at which the object's first \
            event was accepted. The default is `events/{date}/{id}` for single events. For batches, it is \
            `events/{date}/{digest}` with the format as its extension, such as `.ndjson.gz`.",
     example: "pushrail/{date}/{digest}.ndjson.gz",
 };
 /// The setting for the size of a batch.
-pub(super) const BATCHES: Field = batch::field(r#"{"events":"2000","bytes":"8MiB","wait":"1m"}"#);
+pub(super) const BATCHES: FieldSpec = batch::field_spec(r#"{"events":"2000","bytes":"8MiB","wait":"1m"}"#);
 /// Describes how an object store detects duplicates.
-pub(super) const REPEAT: &str = "a batch's object name contains a digest of its content, so a retry writes to the same object; if each event \
+pub(super) const DEDUPLICATION: &str = "a batch's object name contains a digest of its content, so a retry writes to the same object; if each event \
      has its own object, a retry overwrites that object if the store allows it";
 
 /// Returns `settings.key` if the template has `{tenant}`, which nodes with data format 2 reject.
-pub(super) fn format_3_value(settings: &Values) -> Option<&'static str> {
+pub(super) fn field_requiring_format_3(settings: &FieldValues) -> Option<&'static str> {
     settings
         .text(KEY.name)
         .contains("{tenant}")
@@ -78,15 +78,15 @@ pub(super) fn format_3_value(settings: &Values) -> Option<&'static str> {
 }
 
 /// The settings that determine how events become objects: their names, and whether each holds a batch or one event.
-pub(super) struct Objects {
-    names: Names,
-    of: Of,
-    format: Format,
-    pub(super) batch: Batch,
+pub(super) struct ObjectSettings {
+    names: ObjectNameTemplate,
+    mode: ObjectMode,
+    format: ObjectFormat,
+    pub(super) batch: BatchLimits,
 }
 
 /// An object to upload.
-pub(super) struct Object<'a> {
+pub(super) struct UploadObject<'a> {
     pub(super) name: String,
     pub(super) content_type: &'a str,
     /// The custom metadata that is stored with the object.
@@ -94,28 +94,31 @@ pub(super) struct Object<'a> {
     pub(super) body: Bytes,
 }
 
-impl Objects {
+impl ObjectSettings {
     /// Reads the settings.
-    pub(super) fn of(settings: &Values) -> Result<Self, Vec<Invalid>> {
-        let (of, batch) = match settings.text("objects") {
-            "event" => (Of::Events, Batch::SINGLE),
-            _ => (Of::Batches, batch::of(settings, BATCH)),
+    pub(super) fn from_settings(settings: &FieldValues) -> Result<Self, Vec<InvalidField>> {
+        let (mode, batch) = match settings.text("objects") {
+            "event" => (ObjectMode::Events, BatchLimits::SINGLE),
+            _ => (ObjectMode::Batches, batch::from_settings(settings, BATCH)),
         };
-        let chosen = Format::named(settings.text("format"));
-        let format = chosen.unwrap_or(Format::NdjsonGzip);
-        let key = match (settings.text("key"), of) {
-            ("", Of::Events) => EVENT_NAMES.to_owned(),
-            ("", Of::Batches) => format!("{BATCH_NAMES}.{}", format.name()),
+        let chosen = ObjectFormat::from_name(settings.text("format"));
+        let format = chosen.unwrap_or(ObjectFormat::NdjsonGzip);
+        let key = match (settings.text("key"), mode) {
+            ("", ObjectMode::Events) => EVENT_NAMES.to_owned(),
+            ("", ObjectMode::Batches) => format!("{BATCH_NAMES}.{}", format.name()),
             (key, _) => key.to_owned(),
         };
-        let names = Names::parse(&key, of).map_err(|why| vec![Invalid::new("settings.key", why)])?;
+        let names = ObjectNameTemplate::parse(&key, mode)
+            .map_err(|reason| vec![InvalidField::new("settings.key", reason)])?;
         // A destination that released versions accept can have any extension.
-        if chosen.is_some() || (matches!(of, Of::Batches) && format_3_value(settings).is_some()) {
-            check_format(format, of, &key).map_err(|invalid| vec![invalid])?;
+        if chosen.is_some()
+            || (matches!(mode, ObjectMode::Batches) && field_requiring_format_3(settings).is_some())
+        {
+            check_format(format, mode, &key).map_err(|invalid| vec![invalid])?;
         }
         Ok(Self {
             names,
-            of,
+            mode,
             format,
             batch,
         })
@@ -123,15 +126,18 @@ impl Objects {
 
     /// Returns whether the name includes a digest of the content, so that two objects with the same name must have the
     /// same content.
-    pub(super) fn name_covers_content(&self) -> bool {
-        self.of == Of::Batches
+    pub(super) fn is_content_addressed(&self) -> bool {
+        self.mode == ObjectMode::Batches
     }
 
     /// Returns the object for these events.
-    pub(super) fn object<'a>(&self, batch: &'a [Dispatch<'_>]) -> Result<Object<'a>, Fault> {
-        match (self.of, batch) {
-            (Of::Events, [dispatch]) => Ok(Object {
-                name: self.names.name(dispatch, "")?,
+    pub(super) fn build_object<'a>(
+        &self,
+        batch: &'a [OutgoingEvent<'_>],
+    ) -> Result<UploadObject<'a>, SendFault> {
+        match (self.mode, batch) {
+            (ObjectMode::Events, [dispatch]) => Ok(UploadObject {
+                name: self.names.expand(dispatch, "")?,
                 content_type: dispatch.content_type,
                 metadata: vec![
                     ("event-id", &dispatch.event_id),
@@ -139,32 +145,32 @@ impl Objects {
                 ],
                 body: dispatch.body.clone(),
             }),
-            (Of::Batches, [first, ..]) => {
+            (ObjectMode::Batches, [first, ..]) => {
                 let (body, digest) = self.format.encode(batch)?;
-                Ok(Object {
-                    name: self.names.name(first, &digest)?,
+                Ok(UploadObject {
+                    name: self.names.expand(first, &digest)?,
                     content_type: self.format.content_type(),
                     metadata: Vec::new(),
                     body,
                 })
             }
-            (Of::Events | Of::Batches, _) => Err(Fault::Unsendable),
+            (ObjectMode::Events | ObjectMode::Batches, _) => Err(SendFault::Unsendable),
         }
     }
 }
 
 /// Checks that the other settings agree with the format.
-fn check_format(format: Format, of: Of, key: &str) -> Result<(), Invalid> {
+fn check_format(format: ObjectFormat, mode: ObjectMode, key: &str) -> Result<(), InvalidField> {
     let name = format.name();
-    if of == Of::Events {
-        let why = format!("`{name}` applies only to batches, but `settings.objects` is `event`");
-        return Err(Invalid::new("settings.format", why));
+    if mode == ObjectMode::Events {
+        let reason = format!("`{name}` applies only to batches, but `settings.objects` is `event`");
+        return Err(InvalidField::new("settings.format", reason));
     }
-    if Format::implied_by(key).is_some_and(|implied| implied != format) {
-        let why = format!(
+    if ObjectFormat::from_file_extension(key).is_some_and(|implied| implied != format) {
+        let reason = format!(
             "`{key}` has the extension of a different format; end it with `.{name}`, or set `format`"
         );
-        return Err(Invalid::new("settings.key", why));
+        return Err(InvalidField::new("settings.key", reason));
     }
     Ok(())
 }

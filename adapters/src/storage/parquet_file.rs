@@ -12,7 +12,7 @@ use parquet::file::writer::{SerializedFileWriter, SerializedRowGroupWriter};
 use parquet::schema::parser::parse_message_type;
 use sha2::{Digest as _, Sha256};
 
-use crate::adapter::{Dispatch, Fault};
+use crate::adapter::{OutgoingEvent, SendFault};
 
 /// The columns. Exactly one of `payload` and `payload_bytes` is set, because a string must be valid UTF-8.
 const SCHEMA: &str = "message event {
@@ -33,36 +33,36 @@ const SCHEMA: &str = "message event {
 }";
 
 /// Returns the file, and adds the values of all columns to `hash`.
-pub(super) fn encode(batch: &[Dispatch<'_>], hash: &mut Sha256) -> Result<Vec<u8>, Fault> {
-    write(batch, hash).map_err(|_| Fault::Unsendable)
+pub(super) fn encode(batch: &[OutgoingEvent<'_>], hash: &mut Sha256) -> Result<Vec<u8>, SendFault> {
+    write_file(batch, hash).map_err(|_| SendFault::Unsendable)
 }
 
-fn write(batch: &[Dispatch<'_>], hash: &mut Sha256) -> Result<Vec<u8>, ParquetError> {
+fn write_file(batch: &[OutgoingEvent<'_>], hash: &mut Sha256) -> Result<Vec<u8>, ParquetError> {
     let schema = Arc::new(parse_message_type(SCHEMA)?);
-    let mut file = SerializedFileWriter::new(Vec::new(), schema, Arc::new(properties()))?;
+    let mut file = SerializedFileWriter::new(Vec::new(), schema, Arc::new(writer_properties()))?;
     let group = file.next_row_group()?;
-    write_columns(Columns { batch, group, hash })?;
+    write_columns(RowGroupColumnWriter { batch, group, hash })?;
     file.into_inner()
 }
 
-fn write_columns(mut columns: Columns<'_>) -> Result<(), ParquetError> {
+fn write_columns(mut columns: RowGroupColumnWriter<'_>) -> Result<(), ParquetError> {
     // Order: the columns are written in the order of the schema.
-    columns.required(|event| event.event_id.as_str().into())?;
-    columns.required(|event| event.event_type.into())?;
-    columns.times()?;
-    columns.required(|event| event.tenant.into())?;
-    columns.required(|event| event.content_type.into())?;
-    columns.optional(|event| {
+    columns.write_required(|event| event.event_id.as_str().into())?;
+    columns.write_required(|event| event.event_type.into())?;
+    columns.write_times()?;
+    columns.write_required(|event| event.tenant.into())?;
+    columns.write_required(|event| event.content_type.into())?;
+    columns.write_optional(|event| {
         let key = event.details.ordering_key.as_str();
         (!key.is_empty()).then(|| key.into())
     })?;
-    columns.attributes()?;
-    columns.optional(|event| is_text(event).then(|| event.body.clone().into()))?;
-    columns.optional(|event| (!is_text(event)).then(|| event.body.clone().into()))?;
+    columns.write_attributes()?;
+    columns.write_optional(|event| has_utf8_payload(event).then(|| event.body.clone().into()))?;
+    columns.write_optional(|event| (!has_utf8_payload(event)).then(|| event.body.clone().into()))?;
     columns.group.close().map(drop)
 }
 
-fn properties() -> WriterProperties {
+fn writer_properties() -> WriterProperties {
     let mut builder = WriterProperties::builder()
         .set_compression(Compression::SNAPPY)
         .set_column_dictionary_enabled("id".into(), false);
@@ -75,53 +75,59 @@ fn properties() -> WriterProperties {
     builder.build()
 }
 
-fn is_text(event: &Dispatch<'_>) -> bool {
+fn has_utf8_payload(event: &OutgoingEvent<'_>) -> bool {
     std::str::from_utf8(&event.body).is_ok()
 }
 
 /// Writes the columns of a row group, one after the other.
-struct Columns<'a> {
-    batch: &'a [Dispatch<'a>],
+struct RowGroupColumnWriter<'a> {
+    batch: &'a [OutgoingEvent<'a>],
     group: SerializedRowGroupWriter<'a, Vec<u8>>,
     hash: &'a mut Sha256,
 }
 
 /// Parquet's description of a column's structure. A list is empty if the column does not need it.
 #[derive(Default)]
-struct Levels {
+struct ColumnLevels {
     /// For each position, 1 if it has a value, and 0 for a null or an empty map.
     definition: Vec<i16>,
     /// For each position, 0 if it starts a row, and 1 if it continues the row's map.
     repetition: Vec<i16>,
 }
 
-impl Columns<'_> {
-    fn required(&mut self, value: impl Fn(&Dispatch<'_>) -> ByteArray) -> Result<(), ParquetError> {
+impl RowGroupColumnWriter<'_> {
+    fn write_required(
+        &mut self,
+        value: impl Fn(&OutgoingEvent<'_>) -> ByteArray,
+    ) -> Result<(), ParquetError> {
         let values: Vec<ByteArray> = self.batch.iter().map(value).collect();
-        self.strings(&values, &Levels::default())
+        self.write_strings(&values, &ColumnLevels::default())
     }
 
-    fn optional(&mut self, value: impl Fn(&Dispatch<'_>) -> Option<ByteArray>) -> Result<(), ParquetError> {
-        let (mut values, mut levels) = (Vec::new(), Levels::default());
+    fn write_optional(
+        &mut self,
+        value: impl Fn(&OutgoingEvent<'_>) -> Option<ByteArray>,
+    ) -> Result<(), ParquetError> {
+        let (mut values, mut levels) = (Vec::new(), ColumnLevels::default());
         for value in self.batch.iter().map(value) {
             levels.definition.push(i16::from(value.is_some()));
             values.extend(value);
         }
-        self.strings(&values, &levels)
+        self.write_strings(&values, &levels)
     }
 
-    fn times(&mut self) -> Result<(), ParquetError> {
+    fn write_times(&mut self) -> Result<(), ParquetError> {
         let micros = self.batch.iter().map(|event| i64::try_from(event.time().0));
         let micros: Vec<i64> = micros.collect::<Result<_, _>>()?;
         for time in &micros {
             self.hash.update(time.to_be_bytes());
         }
-        self.write::<Int64Type>(&micros, &Levels::default())
+        self.write_column::<Int64Type>(&micros, &ColumnLevels::default())
     }
 
     /// Writes the two columns of the map: its keys and its values.
-    fn attributes(&mut self) -> Result<(), ParquetError> {
-        let (mut keys, mut values, mut levels) = (Vec::new(), Vec::new(), Levels::default());
+    fn write_attributes(&mut self) -> Result<(), ParquetError> {
+        let (mut keys, mut values, mut levels) = (Vec::new(), Vec::new(), ColumnLevels::default());
         for event in self.batch {
             if event.details.attributes.is_empty() {
                 levels.definition.push(0);
@@ -134,13 +140,13 @@ impl Columns<'_> {
                 values.push(ByteArray::from(value.as_str()));
             }
         }
-        self.strings(&keys, &levels)?;
-        self.strings(&values, &levels)
+        self.write_strings(&keys, &levels)?;
+        self.write_strings(&values, &levels)
     }
 
     /// Writes a column of strings or bytes. Its counts and lengths are hashed too, so that moving a value or a part of
     /// one to another row changes the digest.
-    fn strings(&mut self, values: &[ByteArray], levels: &Levels) -> Result<(), ParquetError> {
+    fn write_strings(&mut self, values: &[ByteArray], levels: &ColumnLevels) -> Result<(), ParquetError> {
         for list in [&levels.definition, &levels.repetition] {
             self.hash.update((list.len() as u64).to_be_bytes());
             for level in list {
@@ -152,10 +158,14 @@ impl Columns<'_> {
             self.hash.update((value.len() as u64).to_be_bytes());
             self.hash.update(value.data());
         }
-        self.write::<ByteArrayType>(values, levels)
+        self.write_column::<ByteArrayType>(values, levels)
     }
 
-    fn write<T: DataType>(&mut self, values: &[T::T], levels: &Levels) -> Result<(), ParquetError> {
+    fn write_column<T: DataType>(
+        &mut self,
+        values: &[T::T],
+        levels: &ColumnLevels,
+    ) -> Result<(), ParquetError> {
         let missing = || ParquetError::General("the schema has no further column".to_owned());
         let mut column = self.group.next_column()?.ok_or_else(missing)?;
         let [definition, repetition] = [&levels.definition, &levels.repetition]

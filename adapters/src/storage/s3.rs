@@ -14,22 +14,22 @@ use pushrail_model::time::Timestamp;
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, Fault, Link};
+use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault};
 use crate::auth::aws;
-use crate::auth::aws::signer::Signer;
+use crate::auth::aws::signer::AwsSigner;
 use crate::auth::tokens;
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind};
+use crate::http::{AGENT, HttpDestination};
 use crate::net::client_certificate::{self, alerts};
 use crate::net::trust;
-use crate::net::{Answer, Failed, Net, Request};
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Text};
-use crate::settings::values::Given;
-use crate::spec::{Batch, Family, Field, KeylessFields, Presence, Spec};
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::settings::InvalidField;
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec, KeylessFields};
 use crate::storage::names;
-use crate::storage::objects::{self, Objects};
-use crate::storage::upload::{self, Rejection, Store, Uploader};
+use crate::storage::objects::{self, ObjectSettings};
+use crate::storage::upload::{self, ObjectStore, UploadRejection, Uploader};
 
 mod rules;
 #[cfg(test)]
@@ -38,29 +38,29 @@ mod tests;
 /// The destination type.
 pub struct S3;
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "s3",
-    family: Family::Storage,
+    family: DestinationFamily::Storage,
     summary: "Writes events as objects to a bucket in Amazon S3 or a compatible store.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "bucket",
-            form: Form::Text(BUCKET),
-            presence: Presence::Required,
+            form: ValueType::Text(BUCKET),
+            presence: FieldPresence::Required,
             docs: "The bucket, which must already exist.",
             example: "acme-events",
         },
-        Field {
+        FieldSpec {
             name: "region",
-            form: Form::Text(aws::REGION),
-            presence: Presence::Default("us-east-1"),
+            form: ValueType::Text(aws::REGION),
+            presence: FieldPresence::Default("us-east-1"),
             docs: "The bucket's region. Most S3-compatible stores accept any value.",
             example: "eu-central-1",
         },
-        Field {
+        FieldSpec {
             name: "endpoint",
-            form: Form::Url,
-            presence: Presence::Default(""),
+            form: ValueType::Url,
+            presence: FieldPresence::Default(""),
             docs: "The URL of an S3-compatible store, without the bucket name. The default is Amazon's endpoint for \
                  the region.",
             example: "https://minio.example.com",
@@ -72,24 +72,24 @@ static SPEC: Spec = Spec {
         objects::OBJECTS,
         objects::FORMAT,
         objects::KEY,
-        Field {
+        FieldSpec {
             name: "storage_class",
-            form: Form::Text(CLASS),
-            presence: Presence::Default(""),
+            form: ValueType::Text(CLASS),
+            presence: FieldPresence::Default(""),
             docs: "The storage class of the objects. The default is the store's standard class.",
             example: "STANDARD_IA",
         },
-        Field {
+        FieldSpec {
             name: "encryption",
-            form: Form::Choice(&["AES256", "aws:kms", "aws:kms:dsse"]),
-            presence: Presence::Default(""),
+            form: ValueType::Choice(&["AES256", "aws:kms", "aws:kms:dsse"]),
+            presence: FieldPresence::Default(""),
             docs: "The server-side encryption to request with each upload. By default the bucket's configuration applies.",
             example: "aws:kms",
         },
-        Field {
+        FieldSpec {
             name: "kms_key_id",
-            form: Form::Text(KMS_KEY),
-            presence: Presence::Default(""),
+            form: ValueType::Text(KMS_KEY),
+            presence: FieldPresence::Default(""),
             docs: "The KMS key that encrypts the objects. If you set it, `encryption` defaults to `aws:kms`. If you \
                  leave it empty and set `encryption` to `aws:kms`, S3 uses Amazon's managed key, even if the bucket \
                  has a default key.",
@@ -97,7 +97,7 @@ static SPEC: Spec = Spec {
         },
         objects::BATCHES,
     ],
-    neutral: &[
+    neutral_settings: &[
         "bucket",
         "objects",
         "format",
@@ -108,7 +108,9 @@ static SPEC: Spec = Spec {
         "batch",
     ],
     credential: &[
-        aws::access_key_id("The access key of a user that has the `s3:PutObject` permission on the bucket."),
+        aws::access_key_id_field(
+            "The access key of a user that has the `s3:PutObject` permission on the bucket.",
+        ),
         aws::SECRET_ACCESS_KEY,
         aws::SESSION_TOKEN,
         client_certificate::CERTIFICATE,
@@ -116,7 +118,7 @@ static SPEC: Spec = Spec {
     ],
     batch: objects::BATCH,
     rate: 0,
-    repeat: objects::REPEAT,
+    deduplication: objects::DEDUPLICATION,
     own_rules: &[
         alerts::RULES,
         upload::RULES,
@@ -127,21 +129,29 @@ static SPEC: Spec = Spec {
 };
 
 impl Adapter for S3 {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        client_certificate::require_https(given, "endpoint")?;
-        Ok(Arc::new(Uploader::new(&SPEC, Configured::of(given, net)?, net)))
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        client_certificate::require_https(config, "endpoint")?;
+        Ok(Arc::new(Uploader::new(
+            &SPEC,
+            S3Client::from_config(config, net)?,
+            net,
+        )))
     }
 
     fn keyless_fields(&self) -> KeylessFields {
         aws::KEYLESS_FIELDS
     }
 
-    fn identity_field(&self, given: &Given) -> Option<&'static str> {
-        aws::identity_field(given)
+    fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        aws::identity_field(config)
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -152,58 +162,58 @@ impl Adapter for S3 {
         ]
     }
 
-    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
-        aws::format_3_value(given).or(objects::format_3_value(&given.settings))
+    fn field_requiring_format_3(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        aws::field_requiring_format_3(config).or(objects::field_requiring_format_3(&config.settings))
     }
 }
 
-const KMS_KEY: Text = Text {
-    words: "a key's ID, alias or ARN: up to 2,048 visible ASCII characters",
+const KMS_KEY: TextFormat = TextFormat {
+    description: "a key's ID, alias or ARN: up to 2,048 visible ASCII characters",
     check: |text| {
-        let fits = text.len() <= 2048 && text.bytes().all(|byte| byte.is_ascii_graphic());
-        let wrong = || "must be up to 2,048 visible ASCII characters, without spaces".to_owned();
-        fits.then_some(()).ok_or_else(wrong)
+        let is_valid = text.len() <= 2048 && text.bytes().all(|byte| byte.is_ascii_graphic());
+        let error = || "must be up to 2,048 visible ASCII characters, without spaces".to_owned();
+        is_valid.then_some(()).ok_or_else(error)
     },
 };
 
-const BUCKET: Text = Text {
-    words: "a bucket name: 3 to 63 characters from `a-z`, `0-9`, `-` and `.`",
+const BUCKET: TextFormat = TextFormat {
+    description: "a bucket name: 3 to 63 characters from `a-z`, `0-9`, `-` and `.`",
     check: |text| {
-        let known =
+        let is_allowed =
             |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || byte == b'.';
-        let fits = (3..=63).contains(&text.len()) && text.bytes().all(known) && !text.contains("..");
-        let wrong = || "must be 3 to 63 characters from `a-z`, `0-9`, `-` and `.`".to_owned();
-        fits.then_some(()).ok_or_else(wrong)
+        let is_valid = (3..=63).contains(&text.len()) && text.bytes().all(is_allowed) && !text.contains("..");
+        let error = || "must be 3 to 63 characters from `a-z`, `0-9`, `-` and `.`".to_owned();
+        is_valid.then_some(()).ok_or_else(error)
     },
 };
 
-const CLASS: Text = Text {
-    words: "a storage class: at most 64 letters, digits, `-` and `_`",
+const CLASS: TextFormat = TextFormat {
+    description: "a storage class: at most 64 letters, digits, `-` and `_`",
     check: |text| {
-        let known = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
-        let fits = text.len() <= 64 && text.bytes().all(known);
-        let wrong = || "must be at most 64 letters, digits, `-` and `_`".to_owned();
-        fits.then_some(()).ok_or_else(wrong)
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
+        let is_valid = text.len() <= 64 && text.bytes().all(is_allowed);
+        let error = || "must be at most 64 letters, digits, `-` and `_`".to_owned();
+        is_valid.then_some(()).ok_or_else(error)
     },
 };
 
 /// Returns the bucket's URL. For Amazon, the bucket is normally in the host name. For a custom endpoint, it is in the
 /// path.
-fn base(bucket: &str, region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<Invalid>> {
+fn base_url(bucket: &str, region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<InvalidField>> {
     let url = match endpoint {
-        Some(endpoint) => endpoint::below(endpoint.as_str(), &format!("{bucket}/")),
+        Some(endpoint) => endpoint::join_path(endpoint.as_str(), &format!("{bucket}/")),
         // The wildcard certificate for `*.s3` does not cover a bucket name that contains a dot.
         None if bucket.contains('.') => {
-            endpoint::parse(&format!("https://s3.{}/{bucket}/", aws::domain(region)?))
+            endpoint::parse(&format!("https://s3.{}/{bucket}/", aws::region_domain(region)?))
         }
-        None => endpoint::parse(&format!("https://{bucket}.s3.{}/", aws::domain(region)?)),
+        None => endpoint::parse(&format!("https://{bucket}.s3.{}/", aws::region_domain(region)?)),
     };
-    url.map_err(|why| vec![Invalid::new("settings.endpoint", why)])
+    url.map_err(|reason| vec![InvalidField::new("settings.endpoint", reason)])
 }
 
 /// Returns the bucket's URL with the bucket in the host name. Returns `None` unless `endpoint` is a domain name without
 /// a path.
-fn bucket_host(bucket: &str, endpoint: &Url) -> Option<Url> {
+fn virtual_hosted_url(bucket: &str, endpoint: &Url) -> Option<Url> {
     let domain = endpoint.domain().filter(|_| endpoint.path() == "/")?;
     let mut url = endpoint.clone();
     url.set_host(Some(&format!("{bucket}.{domain}"))).ok()?;
@@ -211,54 +221,54 @@ fn bucket_host(bucket: &str, endpoint: &Url) -> Option<Url> {
 }
 
 /// Returns whether this is a regional endpoint of Alibaba OSS, which does not accept the bucket in the path.
-fn is_alibabas(endpoint: &Url) -> bool {
+fn is_alibaba_endpoint(endpoint: &Url) -> bool {
     let domain = endpoint.domain().unwrap_or_default();
     domain.trim_start_matches("s3.").starts_with("oss-") && domain.ends_with(".aliyuncs.com")
 }
 
 /// Percent-encodes an object name, as the request signature requires. Unlike a URL, the signature needs `=` encoded.
-fn encoded(name: &str) -> String {
-    names::in_url(name).replace('=', "%3D")
+fn encode_object_name(name: &str) -> String {
+    names::encode_for_url(name).replace('=', "%3D")
 }
 
 /// A configured bucket.
-struct Configured {
+struct S3Client {
     base: Url,
     /// The bucket's URL with the bucket in the host name, as an alternative to `base`. It is `None` if the endpoint
     /// does not allow that form.
     bucket_host: Option<Url>,
     /// Whether the store requires `bucket_host`.
     needs_bucket_host: AtomicBool,
-    objects: Objects,
+    objects: ObjectSettings,
     class: String,
     encryption: String,
     kms_key: String,
-    signer: Signer,
+    signer: AwsSigner,
 }
 
-impl Configured {
-    fn of(given: &Given, net: &Net) -> Result<Self, Vec<Invalid>> {
-        let settings = &given.settings;
+impl S3Client {
+    fn from_config(config: &ValidatedConfig, net: &OutboundNetwork) -> Result<Self, Vec<InvalidField>> {
+        let settings = &config.settings;
         let (region, endpoint) = (settings.text("region"), settings.url("endpoint"));
         let (bucket, kms_key) = (settings.text("bucket"), settings.text("kms_key_id"));
         let encryption = match (settings.text("encryption"), kms_key) {
             (encryption, "") => encryption,
             ("", _) => "aws:kms",
             ("AES256", _) => {
-                let why = "requires `settings.encryption` to be `aws:kms` or `aws:kms:dsse`, not `AES256`";
-                return Err(vec![Invalid::new("settings.kms_key_id", why)]);
+                let reason = "requires `settings.encryption` to be `aws:kms` or `aws:kms:dsse`, not `AES256`";
+                return Err(vec![InvalidField::new("settings.kms_key_id", reason)]);
             }
             (encryption, _) => encryption,
         };
         Ok(Self {
-            base: base(bucket, region, endpoint)?,
-            bucket_host: endpoint.and_then(|endpoint| bucket_host(bucket, endpoint)),
-            needs_bucket_host: AtomicBool::new(endpoint.is_some_and(is_alibabas)),
-            objects: Objects::of(settings)?,
+            base: base_url(bucket, region, endpoint)?,
+            bucket_host: endpoint.and_then(|endpoint| virtual_hosted_url(bucket, endpoint)),
+            needs_bucket_host: AtomicBool::new(endpoint.is_some_and(is_alibaba_endpoint)),
+            objects: ObjectSettings::from_settings(settings)?,
             class: settings.text("storage_class").to_owned(),
             encryption: encryption.to_owned(),
             kms_key: kms_key.to_owned(),
-            signer: Signer::of(given, region, endpoint, net)?,
+            signer: AwsSigner::from_config(config, region, endpoint, net)?,
         })
     }
 
@@ -271,16 +281,16 @@ impl Configured {
     }
 }
 
-impl Store for Configured {
-    fn objects(&self) -> &Objects {
+impl ObjectStore for S3Client {
+    fn object_settings(&self) -> &ObjectSettings {
         &self.objects
     }
 
-    fn rejection(&self, status: u16, code: &str, body: &str) -> Option<Rejection> {
-        rules::rejection(status, code, body)
+    fn classify_rejection(&self, status: u16, code: &str, body: &str) -> Option<UploadRejection> {
+        rules::classify_rejection(status, code, body)
     }
 
-    fn readdress(&self, request: &Request, code: &str) -> Option<Request> {
+    fn with_alternate_url(&self, request: &HttpRequest, code: &str) -> Option<HttpRequest> {
         let bucket_host = self
             .bucket_host
             .as_ref()
@@ -288,26 +298,26 @@ impl Store for Configured {
         let name = request.url.as_str().strip_prefix(self.base.as_str())?;
         let url = bucket_host.join(name).ok()?;
         self.needs_bucket_host.store(true, Ordering::Relaxed);
-        Some(Request {
+        Some(HttpRequest {
             url,
             ..request.clone()
         })
     }
 }
 
-impl HttpKind for Configured {
-    fn batch(&self) -> Batch {
+impl HttpDestination for S3Client {
+    fn batch_limits(&self) -> BatchLimits {
         self.objects.batch
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        let object = self.objects.object(batch)?;
-        let text = |text: &str| HeaderValue::from_str(text).map_err(|_| Fault::Unsendable);
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
+        let object = self.objects.build_object(batch)?;
+        let text = |text: &str| HeaderValue::from_str(text).map_err(|_| SendFault::Unsendable);
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(IF_NONE_MATCH, HeaderValue::from_static("*"));
         headers.insert(CONTENT_TYPE, text(object.content_type)?);
-        if aws::is_amazons(&self.base) {
+        if aws::is_aws_endpoint(&self.base) {
             let digest = STANDARD.encode(Sha256::digest(&object.body));
             headers.insert("x-amz-checksum-sha256", text(&digest)?);
         } else {
@@ -324,38 +334,43 @@ impl HttpKind for Configured {
             }
         }
         for (name, value) in object.metadata {
-            let name = HeaderName::try_from(format!("x-amz-meta-{name}")).map_err(|_| Fault::Unsendable)?;
+            let name =
+                HeaderName::try_from(format!("x-amz-meta-{name}")).map_err(|_| SendFault::Unsendable)?;
             headers.insert(name, text(value)?);
         }
-        Ok(Request {
+        Ok(HttpRequest {
             method: Method::PUT,
             url: self
                 .bucket_url()
-                .join(&encoded(&object.name))
-                .map_err(|_| Fault::Unsendable)?,
+                .join(&encode_object_name(&object.name))
+                .map_err(|_| SendFault::Unsendable)?,
             headers,
             body: object.body,
         })
     }
 
-    fn authorize(&self, request: Request, now: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
-        Box::pin(self.signer.signed(request, "s3", now))
+    fn authorize(
+        &self,
+        request: HttpRequest,
+        now: Timestamp,
+    ) -> BoxFuture<'_, Result<HttpRequest, SendError>> {
+        Box::pin(self.signer.sign_request(request, "s3", now))
     }
 
-    fn rejects_token(&self, answer: &Answer) -> bool {
-        aws::rejects_keys(answer)
+    fn is_token_rejection(&self, response: &HttpResponse) -> bool {
+        aws::is_temporary_key_rejection(response)
     }
 
-    fn replaces_token(&self, refused: &Request) -> bool {
-        self.signer.replaces(refused)
+    fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
+        self.signer.invalidate(rejected)
     }
 
-    fn hide_tokens(&self, answer: &mut Answer) {
-        self.signer.hide(answer);
+    fn redact_tokens(&self, response: &mut HttpResponse) {
+        self.signer.redact_response(response);
     }
 
-    fn probe(&self) -> Request {
-        Request {
+    fn build_probe_request(&self) -> HttpRequest {
+        HttpRequest {
             method: Method::HEAD,
             url: self.bucket_url().clone(),
             headers: HeaderMap::new(),
@@ -363,7 +378,7 @@ impl HttpKind for Configured {
         }
     }
 
-    fn code(&self, answer: &Answer) -> Option<String> {
-        aws::error_code(answer)
+    fn error_code(&self, response: &HttpResponse) -> Option<String> {
+        aws::error_code(response)
     }
 }

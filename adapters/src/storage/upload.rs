@@ -14,16 +14,16 @@ use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use pushrail_model::time::{Span, Timestamp};
 use tokio::time::{Instant, timeout_at};
 
-use crate::adapter::{Dispatch, EXISTED, Fault, Link, Reply};
-use crate::envelope::moment;
-use crate::http::shown::ShownRequest;
-use crate::http::{HttpKind, HttpLink};
-use crate::net::{Net, Request};
-use crate::rules::{Class, On, Rule, classify, rule};
+use crate::adapter::{ALREADY_EXISTED_DETAIL, DestinationClient, OutgoingEvent, SendFault, SendResult};
+use crate::envelope::to_datetime;
+use crate::http::preview::RequestPreview;
+use crate::http::{HttpDestination, HttpDestinationClient};
+use crate::net::{HttpRequest, OutboundNetwork};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, classify, rule};
 use crate::send::GRACE;
-use crate::spec::{Batch, Spec};
+use crate::spec::{AdapterSpec, BatchLimits};
 use crate::storage::background;
-use crate::storage::objects::Objects;
+use crate::storage::objects::ObjectSettings;
 
 /// Part of the error message that Amazon, Google, MinIO and Cloudflare return when a condition in the request, such as
 /// `If-None-Match`, is not met.
@@ -33,31 +33,31 @@ const OBJECT_EXISTS: &str = "object exists";
 const TEST_OBJECT_EXISTS: &str = "test object exists";
 
 /// The rules for the codes that this module reports.
-pub(super) const RULES: &[Rule] = &[
+pub(super) const RULES: &[OutcomeRule] = &[
     rule(
-        On::Code(OBJECT_EXISTS),
-        Class::Delivered,
+        Condition::Code(OBJECT_EXISTS),
+        OutcomeClass::Delivered,
         "the store reported that the object already exists",
     ),
     rule(
-        On::Code(TEST_OBJECT_EXISTS),
-        Class::Permanent(Cause::Rejected),
+        Condition::Code(TEST_OBJECT_EXISTS),
+        OutcomeClass::Permanent(Cause::Rejected),
         "the store reported that the test event's object already exists, although its name is new and random",
     ),
 ];
 
 /// The rule for a 412 response that does not prove that the object exists. The cause `Auth` marks it as a problem of
 /// the whole destination, so the node does not split the batch.
-pub(super) const OTHER_412: &[Rule] = &[rule(
-    On::Status(412, 412),
-    Class::Permanent(Cause::Auth),
+pub(super) const OTHER_412: &[OutcomeRule] = &[rule(
+    Condition::Status(412, 412),
+    OutcomeClass::Permanent(Cause::Auth),
     "a policy of the bucket or organization rejected the upload, for example because the upload does not use \
      the required encryption",
 )];
 
 /// The reasons for a rejected upload that need special handling.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Rejection {
+pub(super) enum UploadRejection {
     /// The object exists, and the upload's condition prevented overwriting it.
     Exists,
     /// The object exists, and this credential or bucket does not allow replacing it.
@@ -66,32 +66,32 @@ pub(super) enum Rejection {
     NoConditions,
 }
 
-/// An object store. Its [`HttpKind::request`] is an upload that does not replace an existing object.
-pub(super) trait Store: HttpKind + 'static {
+/// An object store. Its [`HttpDestination::build_request`] is an upload that does not replace an existing object.
+pub(super) trait ObjectStore: HttpDestination + 'static {
     /// Returns how events become objects.
-    fn objects(&self) -> &Objects;
+    fn object_settings(&self) -> &ObjectSettings;
 
     /// Determines from a response's status, error code and body why the store rejected an upload.
-    fn rejection(&self, status: u16, code: &str, body: &str) -> Option<Rejection>;
+    fn classify_rejection(&self, status: u16, code: &str, body: &str) -> Option<UploadRejection>;
 
     /// Makes an upload unconditional, so that it overwrites an existing object.
-    fn remove_condition(&self, request: &mut Request) {
+    fn remove_condition(&self, request: &mut HttpRequest) {
         request.headers.remove(IF_NONE_MATCH);
     }
 
     /// Returns a copy of the upload request with a different URL, if the error code means that the store requires
     /// another form of URL.
-    fn readdress(&self, _request: &Request, _code: &str) -> Option<Request> {
+    fn with_alternate_url(&self, _request: &HttpRequest, _code: &str) -> Option<HttpRequest> {
         None
     }
 }
 
 /// A link to an object store.
 pub(super) struct Uploader<S> {
-    spec: &'static Spec,
-    http: Arc<HttpLink<S>>,
+    spec: &'static AdapterSpec,
+    http: Arc<HttpDestinationClient<S>>,
     /// The time limit for all requests of one attempt.
-    within: Duration,
+    time_limit: Duration,
     /// Whether the store is known not to support conditional uploads: it rejected an upload's condition, and then
     /// accepted the same upload without the condition.
     unconditional: AtomicBool,
@@ -99,61 +99,61 @@ pub(super) struct Uploader<S> {
 
 /// The start time and the deadline of one attempt.
 #[derive(Clone, Copy)]
-struct Times {
+struct AttemptTimes {
     now: Option<Timestamp>,
     deadline: Instant,
 }
 
 #[async_trait]
-impl<S: Store> Link for Uploader<S> {
-    fn batch(&self) -> Batch {
-        self.http.batch()
+impl<S: ObjectStore> DestinationClient for Uploader<S> {
+    fn batch_limits(&self) -> BatchLimits {
+        self.http.batch_limits()
     }
 
-    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
+    async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
         let start = Instant::now();
         let http = Arc::clone(&self.http);
-        let request = background::request(batch, move |batch| http.kind.request(batch)).await;
+        let request = background::build_request(batch, move |batch| http.kind.build_request(batch)).await;
         let reply = match request {
             Ok(request) => self.upload(request, batch).await,
-            Err(fault) => Reply::failed(fault, why_unsendable(batch)),
+            Err(fault) => SendResult::from_fault(fault, unsendable_reason(batch)),
         };
-        Reply {
-            took: Span::from_duration(start.elapsed()),
+        SendResult {
+            duration: Span::from_duration(start.elapsed()),
             ..reply
         }
     }
 
-    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
-        self.http.show(batch)
+    fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
+        self.http.preview_request(batch)
     }
 
-    async fn probe(&self) -> Reply {
+    async fn probe(&self) -> SendResult {
         self.http.probe().await
     }
 }
 
-impl<S: Store> Uploader<S> {
-    pub(super) fn new(spec: &'static Spec, kind: S, net: &Net) -> Self {
+impl<S: ObjectStore> Uploader<S> {
+    pub(super) fn new(spec: &'static AdapterSpec, kind: S, net: &OutboundNetwork) -> Self {
         Self {
             spec,
-            http: Arc::new(HttpLink {
+            http: Arc::new(HttpDestinationClient {
                 kind,
-                connections: net.connections(),
+                connections: net.new_http_connections(),
             }),
-            within: net.streams().total_timeout,
+            time_limit: net.stream_connector().total_timeout,
             unconditional: AtomicBool::new(false),
         }
     }
 
-    async fn upload(&self, mut request: Request, batch: &[Dispatch<'_>]) -> Reply {
+    async fn upload(&self, mut request: HttpRequest, batch: &[OutgoingEvent<'_>]) -> SendResult {
         let store = &self.http.kind;
-        let times = Times {
+        let times = AttemptTimes {
             now: batch.first().map(|first| first.now),
-            deadline: Instant::now() + self.within,
+            deadline: Instant::now() + self.time_limit,
         };
         // A test event's id is random, so its object cannot already exist.
-        let is_test = batch.iter().any(Dispatch::is_test);
+        let is_test = batch.iter().any(OutgoingEvent::is_test);
         let is_conditional = !self.unconditional.load(Ordering::Relaxed);
         if !is_conditional {
             store.remove_condition(&mut request);
@@ -161,85 +161,98 @@ impl<S: Store> Uploader<S> {
         // A token request may precede the upload, so limit both together. The later deadline lets a single request
         // report its own timeout, which names the server.
         let deadline = times.deadline + GRACE / 2;
-        let mut first = self.exchange(request.clone(), Times { deadline, ..times }).await;
-        if let Some(readdressed) = store.readdress(&request, code(&first)) {
+        let mut first = self
+            .send_before_deadline(request.clone(), AttemptTimes { deadline, ..times })
+            .await;
+        if let Some(readdressed) = store.with_alternate_url(&request, error_code(&first)) {
             request = readdressed;
-            first = self.exchange(request.clone(), times).await;
+            first = self.send_before_deadline(request.clone(), times).await;
         }
 
-        let rejection = self.rejection(&first, is_conditional);
+        let rejection = self.classify_rejection(&first, is_conditional);
         let needs_second = match rejection {
-            Some(Rejection::NoConditions) => true,
+            Some(UploadRejection::NoConditions) => true,
             _ if is_test => false,
-            Some(Rejection::Exists) => !store.objects().name_covers_content(),
-            Some(Rejection::Locked) => false,
+            Some(UploadRejection::Exists) => !store.object_settings().is_content_addressed(),
+            Some(UploadRejection::Locked) => false,
             // A bucket policy can also cause a 412. Repeat the upload without its condition, so that it either succeeds
             // or fails with its real error.
             None => is_conditional && first.observed.status == Some(412),
         };
         if !needs_second {
-            return self.conclude(first, rejection, is_test);
+            return self.final_result(first, rejection, is_test);
         }
 
         store.remove_condition(&mut request);
-        let second = self.exchange(request, times).await;
+        let second = self.send_before_deadline(request, times).await;
         match (rejection, classify(self.spec, &second)) {
-            (Some(Rejection::NoConditions), Outcome::Delivered) => {
+            (Some(UploadRejection::NoConditions), Outcome::Delivered) => {
                 self.unconditional.store(true, Ordering::Relaxed);
                 second
             }
             // The object exists, but overwriting it failed permanently. Report the response to the first, conditional
             // upload, which says that the object exists. Do this for any permanent failure, because no error code
             // identifies a bucket policy that forbids overwrites.
-            (Some(Rejection::Exists), Outcome::Failed(failure))
+            (Some(UploadRejection::Exists), Outcome::Failed(failure))
                 if failure.class == FailureClass::Permanent =>
             {
-                self.conclude(first, rejection, is_test)
+                self.final_result(first, rejection, is_test)
             }
             _ => {
-                let rejection = self.rejection(&second, false);
-                self.conclude(second, rejection, is_test)
+                let rejection = self.classify_rejection(&second, false);
+                self.final_result(second, rejection, is_test)
             }
         }
     }
 
     /// Sends a request within the attempt's time limit.
-    async fn exchange(&self, request: Request, times: Times) -> Reply {
-        let reply = timeout_at(times.deadline, self.http.exchange(request, times.now, 0)).await;
+    async fn send_before_deadline(&self, request: HttpRequest, times: AttemptTimes) -> SendResult {
+        let reply = timeout_at(times.deadline, self.http.send_request(request, times.now, 0)).await;
         reply.unwrap_or_else(|_| {
-            Reply::failed(Fault::Timeout, &format!("no response within {:?}", self.within))
+            SendResult::from_fault(
+                SendFault::Timeout,
+                &format!("no response within {:?}", self.time_limit),
+            )
         })
     }
 
     /// Returns the attempt's reply. If the response means that the object exists, its error code is replaced with
     /// `OBJECT_EXISTS` or `TEST_OBJECT_EXISTS`.
-    fn conclude(&self, mut reply: Reply, rejection: Option<Rejection>, is_test: bool) -> Reply {
-        if !matches!(rejection, Some(Rejection::Exists | Rejection::Locked)) {
+    fn final_result(
+        &self,
+        mut reply: SendResult,
+        rejection: Option<UploadRejection>,
+        is_test: bool,
+    ) -> SendResult {
+        if !matches!(rejection, Some(UploadRejection::Exists | UploadRejection::Locked)) {
             return reply;
         }
-        let (code, meaning) = match (is_test, self.http.kind.objects().name_covers_content()) {
+        let (code, meaning) = match (is_test, self.http.kind.object_settings().is_content_addressed()) {
             (true, _) => (TEST_OBJECT_EXISTS, "the test object was not stored"),
             (false, true) => (OBJECT_EXISTS, "an object with the same content exists"),
-            (false, false) => (OBJECT_EXISTS, EXISTED),
+            (false, false) => (OBJECT_EXISTS, ALREADY_EXISTED_DETAIL),
         };
-        reply.fault = Some(Fault::Code(code.to_owned()));
+        reply.fault = Some(SendFault::Code(code.to_owned()));
         reply.observed.detail = format!("{meaning} ({})", reply.observed.detail);
         reply
     }
 
     /// Determines why an upload was rejected. For an unconditional upload, only `Locked` is reported, because the other
     /// reasons refer to the upload's condition.
-    fn rejection(&self, reply: &Reply, is_conditional: bool) -> Option<Rejection> {
+    fn classify_rejection(&self, reply: &SendResult, is_conditional: bool) -> Option<UploadRejection> {
         let status = reply.observed.status.filter(|status| *status >= 400)?;
         let body = String::from_utf8_lossy(&reply.observed.excerpt);
-        let rejection = self.http.kind.rejection(status, code(reply), &body);
-        rejection.filter(|rejection| is_conditional || *rejection == Rejection::Locked)
+        let rejection = self
+            .http
+            .kind
+            .classify_rejection(status, error_code(reply), &body);
+        rejection.filter(|rejection| is_conditional || *rejection == UploadRejection::Locked)
     }
 }
 
 /// Explains why no request could be built for these events.
-fn why_unsendable(batch: &[Dispatch<'_>]) -> &'static str {
-    match batch.iter().any(|event| moment(event.time()).is_err()) {
+fn unsendable_reason(batch: &[OutgoingEvent<'_>]) -> &'static str {
+    match batch.iter().any(|event| to_datetime(event.time()).is_err()) {
         true => {
             "the event's time is later than 9999-12-30T22:00:00Z, the latest that a line of JSON can hold"
         }
@@ -248,9 +261,9 @@ fn why_unsendable(batch: &[Dispatch<'_>]) -> &'static str {
 }
 
 /// Returns the store's error code, or an empty string.
-fn code(reply: &Reply) -> &str {
+fn error_code(reply: &SendResult) -> &str {
     match &reply.fault {
-        Some(Fault::Code(code)) => code,
+        Some(SendFault::Code(code)) => code,
         _ => "",
     }
 }

@@ -14,25 +14,25 @@ use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use self::link::BigQueryLink;
-use crate::adapter::{Adapter, Dispatch, EventReply, Fault, Link};
-use crate::auth::google::{self, Account, federation};
+use self::client::BigQueryClient;
+use crate::adapter::{Adapter, DestinationClient, EventSendResult, OutgoingEvent, SendFault};
+use crate::auth::google::{self, GoogleAccount, federation};
 use crate::auth::tokens;
-use crate::cells::{self, Cell, Kind, Types};
+use crate::cells::{self, CellValue, ColumnKind, ColumnTypes};
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind, HttpLink};
-use crate::net::{Answer, Failed, Net, Request};
+use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
 use crate::quote;
-use crate::rules::{OTHER_CODE, Rule};
-use crate::settings::Invalid;
-use crate::settings::columns::Columns;
-use crate::settings::form::{Form, Text};
-use crate::settings::values::Given;
+use crate::rules::{OTHER_CODE, OutcomeRule};
+use crate::settings::InvalidField;
+use crate::settings::columns::ColumnMapping;
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
-use crate::spec::{Batch, Family, Field, KeylessFields, Presence, Spec};
-use crate::warehouses::{permanent, shortened, transient, unless_status_decides};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec, KeylessFields};
+use crate::warehouses::{code_for_classification, permanent_rule, transient_rule, truncate_code};
 
-mod link;
+mod client;
 mod schema;
 #[cfg(test)]
 mod tests;
@@ -45,7 +45,7 @@ const SCOPE: &str = "https://www.googleapis.com/auth/bigquery";
 const RESPONSE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// The default batch limits. Google recommends 500 rows and allows 10 MB per request. Each row succeeds or fails on its
 /// own, so a batch does not keep its order.
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 500,
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::from_secs(1),
@@ -64,75 +64,75 @@ const NO_COLUMN: &str = "no such field";
 /// The destination type.
 pub struct BigQuery;
 
-const NAME: Text = Text {
-    words: "a name of letters, digits, `_`, `-` and `$`",
+const NAME: TextFormat = TextFormat {
+    description: "a name of letters, digits, `_`, `-` and `$`",
     check: |text| {
-        let known = |letter: char| letter.is_alphanumeric() || "_-$".contains(letter);
-        let fits = (1..=1024).contains(&text.len()) && text.chars().all(known);
-        let wrong = || "must be a name of letters, digits, `_`, `-` and `$`".to_owned();
-        fits.then_some(()).ok_or_else(wrong)
+        let is_allowed = |character: char| character.is_alphanumeric() || "_-$".contains(character);
+        let is_valid = (1..=1024).contains(&text.len()) && text.chars().all(is_allowed);
+        let error = || "must be a name of letters, digits, `_`, `-` and `$`".to_owned();
+        is_valid.then_some(()).ok_or_else(error)
     },
 };
 
 /// The format of a project id. The ids of older projects start with a domain, as in `example.com:shop`.
-const PROJECT: Text = Text {
-    words: "a project ID of up to 256 letters, digits, `-`, `_`, `.` and `:`",
+const PROJECT: TextFormat = TextFormat {
+    description: "a project ID of up to 256 letters, digits, `-`, `_`, `.` and `:`",
     check: |text| {
-        let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
-        let fits = text.len() <= 256 && text.bytes().all(known) && !text.starts_with('.');
-        let wrong = || {
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte);
+        let is_valid = text.len() <= 256 && text.bytes().all(is_allowed) && !text.starts_with('.');
+        let error = || {
             "must be a project ID of up to 256 letters, digits, `-`, `_`, `.` and `:`, such as acme-prod"
                 .to_owned()
         };
-        fits.then_some(()).ok_or_else(wrong)
+        is_valid.then_some(()).ok_or_else(error)
     },
 };
 
-const TABLE: Text = Text {
-    words: "a name of letters, digits, `_`, `-` and `$`, in which `{type}` is replaced by the event's type, with `_` \
+const TABLE: TextFormat = TextFormat {
+    description: "a name of letters, digits, `_`, `-` and `$`, in which `{type}` is replaced by the event's type, with `_` \
          in place of the type's dots",
     check: |text| (NAME.check)(&text.replace("{type}", "type")),
 };
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "bigquery",
-    family: Family::Warehouses,
+    family: DestinationFamily::Warehouses,
     summary: "Writes events as rows to a BigQuery table.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "project",
-            form: Form::Text(PROJECT),
-            presence: Presence::Default(""),
+            form: ValueType::Text(PROJECT),
+            presence: FieldPresence::Default(""),
             docs: "The project that contains the dataset. The default is the key file's project, so it is required without a key file.",
             example: "acme-prod",
         },
-        Field {
+        FieldSpec {
             name: "dataset",
-            form: Form::Text(NAME),
-            presence: Presence::Required,
+            form: ValueType::Text(NAME),
+            presence: FieldPresence::Required,
             docs: "The dataset that contains the table.",
             example: "shop",
         },
-        Field {
+        FieldSpec {
             name: "table",
-            form: Form::Text(TABLE),
-            presence: Presence::Required,
+            form: ValueType::Text(TABLE),
+            presence: FieldPresence::Required,
             docs: "The table that receives the rows. It must already exist.",
             example: "events",
         },
         columns::FIELD,
         federation::PROVIDER,
         federation::SERVICE_ACCOUNT,
-        Field {
+        FieldSpec {
             name: "endpoint",
-            form: Form::Url,
-            presence: Presence::Default(""),
+            form: ValueType::Url,
+            presence: FieldPresence::Default(""),
             docs: "The URL of an emulator or a private endpoint. The default is Google's public endpoint.",
             example: "https://bigquery-acme.p.googleapis.com",
         },
-        batch::field(r#"{"events":"500","bytes":"4MiB","wait":"1s"}"#),
+        batch::field_spec(r#"{"events":"500","bytes":"4MiB","wait":"1s"}"#),
     ],
-    neutral: &[
+    neutral_settings: &[
         "service_account",
         "project",
         "dataset",
@@ -143,7 +143,7 @@ static SPEC: Spec = Spec {
     credential: google::KEY_FILE,
     batch: BATCH,
     rate: 0,
-    repeat: "BigQuery drops a duplicate row that arrives within about a minute of the original; use the column \
+    deduplication: "BigQuery drops a duplicate row that arrives within about a minute of the original; use the column \
          `event_id` to recognize later duplicates",
     own_rules: &[RULES, google::RULES, tokens::RULES, OTHER_CODE],
 };
@@ -151,45 +151,45 @@ static SPEC: Spec = Spec {
 /// The rules for BigQuery's error reasons. Google's Python client retries `rateLimitExceeded`, `backendError`,
 /// `internalError` and `badGateway`. Those are not listed here, because `google::RULES` and the base rule for status
 /// 502 cover them.
-const RULES: &[Rule] = &[
-    transient(
+const RULES: &[OutcomeRule] = &[
+    transient_rule(
         "stopped",
         Cause::FailedWithBatch,
         "BigQuery did not store this row, because it rejected another row in the same request",
     ),
-    transient(
+    transient_rule(
         NOT_READY,
         Cause::Server,
         "the table or a column does not accept streamed rows yet, probably because it is new",
     ),
-    transient(
+    transient_rule(
         "tableUnavailable",
         Cause::Server,
         "the table is temporarily unavailable",
     ),
-    transient("timeout", Cause::Timeout, "BigQuery did not finish in time"),
-    transient(
+    transient_rule("timeout", Cause::Timeout, "BigQuery did not finish in time"),
+    transient_rule(
         UNREADABLE,
         Cause::Server,
         "the response does not say which rows BigQuery stored",
     ),
-    permanent(
+    permanent_rule(
         NO_COLUMN,
         Cause::Missing,
         "the table lacks a column that is listed in the `columns` setting",
     ),
-    permanent("invalid", Cause::Rejected, "a value does not fit its column"),
-    permanent(
+    permanent_rule("invalid", Cause::Rejected, "a value does not fit its column"),
+    permanent_rule(
         "notFound",
         Cause::Missing,
         "the project, dataset or table does not exist",
     ),
-    permanent(
+    permanent_rule(
         "accessDenied",
         Cause::Auth,
         "the service account or federated identity does not have permission to write to the table",
     ),
-    permanent(
+    permanent_rule(
         "billingNotEnabled",
         Cause::Auth,
         "the project has no billing account; BigQuery requires billing for streaming inserts",
@@ -197,7 +197,7 @@ const RULES: &[Rule] = &[
 ];
 
 impl Adapter for BigQuery {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
@@ -209,38 +209,42 @@ impl Adapter for BigQuery {
         federation::KEYLESS_FIELDS
     }
 
-    fn identity_field(&self, given: &Given) -> Option<&'static str> {
-        federation::identity_field(given)
+    fn identity_field(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        federation::identity_field(config)
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let settings = &given.settings;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let settings = &config.settings;
         let (field, project) = match settings.text("project") {
-            "" => ("credential.project_id", given.credential.text("project_id")),
+            "" => ("credential.project_id", config.credential.text("project_id")),
             project => ("settings.project", project),
         };
         if project.is_empty() {
-            let why = "required, unless the credential is a key file that names a project";
-            return Err(vec![Invalid::new("settings.project", why)]);
+            let reason = "required, unless the credential is a key file that names a project";
+            return Err(vec![InvalidField::new("settings.project", reason)]);
         }
-        (PROJECT.check)(project).map_err(|why| vec![Invalid::new(field, why)])?;
+        (PROJECT.check)(project).map_err(|reason| vec![InvalidField::new(field, reason)])?;
         let endpoint = settings.url("endpoint");
         let dataset = settings.text("dataset");
         let tables = format!("bigquery/v2/projects/{project}/datasets/{dataset}/tables/");
-        let tables = endpoint::below(endpoint.map_or(HOST, Url::as_str), &tables);
-        let tables = tables.map_err(|why| vec![Invalid::new("settings.endpoint", why)])?;
-        let http = HttpLink {
-            kind: Configured {
+        let tables = endpoint::join_path(endpoint.map_or(HOST, Url::as_str), &tables);
+        let tables = tables.map_err(|reason| vec![InvalidField::new("settings.endpoint", reason)])?;
+        let http = HttpDestinationClient {
+            kind: BigQueryApi {
                 table: settings.text("table").to_owned(),
-                columns: columns::read(&settings.map("columns"))?,
-                account: Account::of(given, SCOPE, &tables, net)?,
+                columns: columns::parse_setting(&settings.map("columns"))?,
+                account: GoogleAccount::from_config(config, SCOPE, &tables, net)?,
                 tables,
-                batch: batch::of(settings, BATCH),
+                batch: batch::from_settings(settings, BATCH),
             },
-            connections: net.connections(),
+            connections: net.new_http_connections(),
         };
-        let time_limit = net.streams().total_timeout;
-        Ok(Arc::new(BigQueryLink {
+        let time_limit = net.stream_connector().total_timeout;
+        Ok(Arc::new(BigQueryClient {
             http,
             time_limit,
             types: Default::default(),
@@ -249,25 +253,25 @@ impl Adapter for BigQuery {
 }
 
 /// The settings of one destination.
-struct Configured {
+struct BigQueryApi {
     /// The base URL of the dataset's tables, which ends with a slash.
     tables: Url,
     table: String,
-    columns: Columns,
-    account: Account,
-    batch: Batch,
+    columns: ColumnMapping,
+    account: GoogleAccount,
+    batch: BatchLimits,
 }
 
 /// The response to an accepted `insertAll` request.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
-struct Inserted {
+struct InsertAllResponse {
     #[serde(default)]
-    insert_errors: Vec<Row>,
+    insert_errors: Vec<RejectedRow>,
 }
 
 #[derive(Deserialize)]
-struct Row {
+struct RejectedRow {
     index: usize,
     #[serde(default)]
     errors: Vec<RowError>,
@@ -283,7 +287,7 @@ struct RowError {
     message: String,
 }
 
-impl Configured {
+impl BigQueryApi {
     fn url(&self, path: &str) -> Url {
         let mut url = self.tables.clone();
         url.set_path(&format!("{}{path}", self.tables.path()));
@@ -291,8 +295,8 @@ impl Configured {
     }
 
     /// Returns the request `tables.get`.
-    fn get(&self, table: &str) -> Request {
-        Request {
+    fn get_table_request(&self, table: &str) -> HttpRequest {
+        HttpRequest {
             method: Method::GET,
             url: self.url(table),
             headers: HeaderMap::new(),
@@ -301,31 +305,38 @@ impl Configured {
     }
 
     /// Returns the request `tabledata.insertAll`.
-    fn insert(&self, batch: &[Dispatch<'_>], types: &Types) -> Result<Request, Failed> {
-        let rows = batch.iter().map(|dispatch| self.row(dispatch, types));
+    fn insert_request(
+        &self,
+        batch: &[OutgoingEvent<'_>],
+        types: &ColumnTypes,
+    ) -> Result<HttpRequest, SendError> {
+        let rows = batch.iter().map(|dispatch| self.encode_row(dispatch, types));
         let rows = rows.collect::<Result<Vec<_>, _>>()?.join(",");
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
-        Ok(Request {
+        Ok(HttpRequest {
             method: Method::POST,
-            url: self.url(&format!("{}/insertAll", template::table(&self.table, batch))),
+            url: self.url(&format!(
+                "{}/insertAll",
+                template::expand_table_name(&self.table, batch)
+            )),
             headers,
             body: format!(r#"{{"rows":[{rows}],"skipInvalidRows":true}}"#).into(),
         })
     }
 
     /// Encodes one event as text, because a `serde_json::Value` would round the numbers of a record.
-    fn row(&self, dispatch: &Dispatch<'_>, types: &Types) -> Result<String, Failed> {
-        let row = cells::row(&self.columns, types, dispatch, |at| at.to_string())?;
+    fn encode_row(&self, dispatch: &OutgoingEvent<'_>, types: &ColumnTypes) -> Result<String, SendError> {
+        let row = cells::build_row(&self.columns, types, dispatch, |at| at.to_string())?;
         let mut members = Vec::new();
         for (column, cell) in self.columns.keys().zip(row) {
             // BigQuery rejects null for an array, and stores an omitted array as an empty one.
             let is_array = types
                 .get(column)
-                .is_some_and(|of| matches!(of.kind, Kind::List(_)));
-            if !(is_array && cell == Cell::Null) {
-                members.push(format!("{}:{}", quote::json(column), cell.into_json()));
+                .is_some_and(|column_type| matches!(column_type.kind, ColumnKind::List(_)));
+            if !(is_array && cell == CellValue::Null) {
+                members.push(format!("{}:{}", quote::json_string(column), cell.into_json()));
             }
         }
         let mut id = dispatch.event_id.clone();
@@ -336,50 +347,55 @@ impl Configured {
             id.push('-');
             id.extend(digest.iter().take(16).map(|byte| format!("{byte:02x}")));
         }
-        let (id, members) = (quote::json(&id), members.join(","));
+        let (id, members) = (quote::json_string(&id), members.join(","));
         Ok(format!(r#"{{"insertId":{id},"json":{{{members}}}}}"#))
     }
 }
 
-impl HttpKind for Configured {
-    fn batch(&self) -> Batch {
+impl HttpDestination for BigQueryApi {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        self.insert(batch, &Types::new()).map_err(|failed| failed.fault)
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
+        self.insert_request(batch, &ColumnTypes::new())
+            .map_err(|failed| failed.fault)
     }
 
-    fn authorize(&self, request: Request, now: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
-        Box::pin(self.account.authorized(request, now))
+    fn authorize(
+        &self,
+        request: HttpRequest,
+        now: Timestamp,
+    ) -> BoxFuture<'_, Result<HttpRequest, SendError>> {
+        Box::pin(self.account.authorize(request, now))
     }
 
-    fn replaces_token(&self, refused: &Request) -> bool {
-        self.account.replaces(refused)
+    fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
+        self.account.invalidate(rejected)
     }
 
-    fn hide_tokens(&self, answer: &mut Answer) {
-        self.account.hide_tokens(answer);
+    fn redact_tokens(&self, response: &mut HttpResponse) {
+        self.account.redact_response(response);
     }
 
-    fn probe(&self) -> Request {
-        self.get(&self.table)
+    fn build_probe_request(&self) -> HttpRequest {
+        self.get_table_request(&self.table)
     }
 
-    fn answer_bytes(&self) -> usize {
+    fn response_bytes_max(&self) -> usize {
         RESPONSE_BYTES_MAX
     }
 
-    fn code(&self, response: &Answer) -> Option<String> {
-        let is_whole = || serde_json::from_slice::<Inserted>(&response.excerpt).is_ok();
+    fn error_code(&self, response: &HttpResponse) -> Option<String> {
+        let is_whole = || serde_json::from_slice::<InsertAllResponse>(&response.excerpt).is_ok();
         match response.status.is_success() {
             true => (!is_whole()).then(|| UNREADABLE.to_owned()),
-            false => unless_status_decides(&SPEC, &google::error_reason(response)?, response.status),
+            false => code_for_classification(&SPEC, &google::error_reason(response)?, response.status),
         }
     }
 
-    fn events(&self, response: &Answer, events: usize) -> Vec<EventReply> {
-        let inserted = serde_json::from_slice::<Inserted>(&response.excerpt).ok();
+    fn parse_event_results(&self, response: &HttpResponse, events: usize) -> Vec<EventSendResult> {
+        let inserted = serde_json::from_slice::<InsertAllResponse>(&response.excerpt).ok();
         let inserted =
             inserted.filter(|inserted| response.status.is_success() && !inserted.insert_errors.is_empty());
         let Some(inserted) = inserted else {
@@ -391,22 +407,22 @@ impl HttpKind for Configured {
             .map(|row| (row.index, row.errors.into_iter().next().unwrap_or_default()))
             .collect();
         if errors.keys().any(|index| *index >= events) {
-            let unreadable = EventReply {
-                fault: Some(Fault::EventCode(UNREADABLE.to_owned())),
+            let unreadable = EventSendResult {
+                fault: Some(SendFault::EventCode(UNREADABLE.to_owned())),
                 detail: "BigQuery reported an error for a row number that is not in the request".to_owned(),
             };
             return vec![unreadable; events];
         }
-        let reply = |place| match errors.get(&place) {
-            None => EventReply::default(),
+        let reply = |index| match errors.get(&index) {
+            None => EventSendResult::default(),
             Some(RowError {
                 reason,
                 location,
                 message,
-            }) => EventReply {
-                fault: Some(Fault::EventCode(match message.starts_with(NO_COLUMN) {
+            }) => EventSendResult {
+                fault: Some(SendFault::EventCode(match message.starts_with(NO_COLUMN) {
                     true => NO_COLUMN.to_owned(),
-                    false => shortened(reason),
+                    false => truncate_code(reason),
                 })),
                 detail: format!("BigQuery rejected the row: {reason} {location}: {message}"),
             },

@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-use crate::adapter::Reply;
-use crate::cells::Types;
-use crate::net::{Failed, Request};
-use crate::settings::columns::{self, Columns};
+use crate::adapter::SendResult;
+use crate::cells::ColumnTypes;
+use crate::net::{HttpRequest, SendError};
+use crate::settings::columns::{self, ColumnMapping};
 
 /// How long a table's column types are cached. They are read again sooner if a row is rejected.
 const AGE_MAX: Duration = Duration::from_secs(60);
@@ -19,29 +19,29 @@ const TABLES_MAX: usize = 256;
 #[derive(Default)]
 pub(super) struct TableCache<T>(Mutex<HashMap<String, (Instant, T)>>);
 
-impl TableCache<Types> {
+impl TableCache<ColumnTypes> {
     /// Builds a batch's request. `describe` is awaited only if a column stores a field of the payload, and the table's
     /// types are not cached or a field does not fit them. The table may have changed in that case.
-    pub(super) async fn request(
+    pub(super) async fn build_request(
         &self,
         table: &str,
-        columns: &Columns,
-        describe: impl Future<Output = Result<Types, Box<Reply>>>,
-        build: impl Fn(&Types) -> Result<Request, Failed>,
-    ) -> Result<Request, Box<Reply>> {
+        columns: &ColumnMapping,
+        describe: impl Future<Output = Result<ColumnTypes, Box<SendResult>>>,
+        build: impl Fn(&ColumnTypes) -> Result<HttpRequest, SendError>,
+    ) -> Result<HttpRequest, Box<SendResult>> {
         if let Some(Ok(request)) = self.get(table).map(|types| build(&types)) {
             return Ok(request);
         }
-        let mut types = Types::new();
-        if columns::has_fields(columns) {
+        let mut types = ColumnTypes::new();
+        if columns::has_payload_fields(columns) {
             types = describe.await?;
             self.insert(table.to_owned(), types.clone());
         }
-        build(&types).map_err(|failed| Box::new(Reply::failed(failed.fault, &failed.detail)))
+        build(&types).map_err(|failed| Box::new(SendResult::from_fault(failed.fault, &failed.detail)))
     }
 
     /// Discards a table's types if the server rejected a row, which may be because the table has changed.
-    pub(super) fn remove_if_failed(&self, table: &str, reply: &Reply) {
+    pub(super) fn remove_if_failed(&self, table: &str, reply: &SendResult) {
         if reply.fault.is_some() || reply.events.iter().any(|event| event.fault.is_some()) {
             self.remove(table);
         }
@@ -50,13 +50,13 @@ impl TableCache<Types> {
 
 impl<T: Clone> TableCache<T> {
     pub(super) fn get(&self, table: &str) -> Option<T> {
-        let tables = self.tables();
+        let tables = self.lock_tables();
         let (read, description) = tables.get(table)?;
         (read.elapsed() < AGE_MAX).then(|| description.clone())
     }
 
     pub(super) fn insert(&self, table: String, description: T) {
-        let mut tables = self.tables();
+        let mut tables = self.lock_tables();
         if tables.len() >= TABLES_MAX {
             tables.clear();
         }
@@ -64,10 +64,10 @@ impl<T: Clone> TableCache<T> {
     }
 
     pub(super) fn remove(&self, table: &str) {
-        self.tables().remove(table);
+        self.lock_tables().remove(table);
     }
 
-    fn tables(&self) -> MutexGuard<'_, HashMap<String, (Instant, T)>> {
+    fn lock_tables(&self) -> MutexGuard<'_, HashMap<String, (Instant, T)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -7,25 +7,25 @@ use http::header::{CONTENT_TYPE, USER_AGENT};
 use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use url::Url;
 
-use self::layout::Layout;
-use self::link::ClickHouseLink;
-use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::http::{AGENT, HttpKind, HttpLink};
+use self::client::ClickHouseClient;
+use self::layout::RowLayout;
+use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault};
+use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::client_certificate::{self, alerts};
 use crate::net::trust;
-use crate::net::{Answer, Failed, Net, Request};
-use crate::quote::backticks as quoted;
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::quote::backtick_identifier as quoted;
 use crate::rules::OTHER_CODE;
-use crate::settings::Invalid;
-use crate::settings::columns::Columns;
-use crate::settings::form::{Form, Text};
-use crate::settings::values::Given;
+use crate::settings::InvalidField;
+use crate::settings::columns::ColumnMapping;
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::warehouses::unless_status_decides;
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::warehouses::code_for_classification;
 
+mod client;
 mod layout;
-mod link;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -38,7 +38,7 @@ const EXCEPTION: &str = "x-clickhouse-exception-code";
 /// The size limit of a response, which is enough for a `DESCRIBE TABLE` with several thousand columns.
 const RESPONSE_BYTES_MAX: usize = 1024 * 1024;
 
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 1_000,
     bytes_max: 4 * 1024 * 1024,
     wait: std::time::Duration::from_secs(1),
@@ -49,49 +49,49 @@ const BATCH: Batch = Batch {
 /// The destination type.
 pub struct ClickHouse;
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "clickhouse",
-    family: Family::Warehouses,
+    family: DestinationFamily::Warehouses,
     summary: "Writes events as rows to a ClickHouse table.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "url",
-            form: Form::Url,
-            presence: Presence::Required,
+            form: ValueType::Url,
+            presence: FieldPresence::Required,
             docs: "The URL of the server's HTTP interface, which is usually on port 8443 or 8123.",
             example: "https://clickhouse.example.com:8443",
         },
-        Field {
+        FieldSpec {
             name: "database",
-            form: Form::Text(Form::NAME),
-            presence: Presence::Default("default"),
+            form: ValueType::Text(ValueType::NAME),
+            presence: FieldPresence::Default("default"),
             docs: "The database that contains the table.",
             example: "analytics",
         },
-        Field {
+        FieldSpec {
             name: "table",
-            form: Form::Text(template::TABLE),
-            presence: Presence::Required,
+            form: ValueType::Text(template::TABLE),
+            presence: FieldPresence::Required,
             docs: "The table that receives the rows. It must already exist.",
             example: "events",
         },
         columns::FIELD,
         trust::CA_CERTIFICATE,
-        batch::field(r#"{"events":"1000","bytes":"4MiB","wait":"1s"}"#),
+        batch::field_spec(r#"{"events":"1000","bytes":"4MiB","wait":"1s"}"#),
     ],
-    neutral: &["database", "table", "columns", "batch"],
+    neutral_settings: &["database", "table", "columns", "batch"],
     credential: &[
-        Field {
+        FieldSpec {
             name: "user",
-            form: Form::Text(HEADER),
-            presence: Presence::Default("default"),
+            form: ValueType::Text(HEADER),
+            presence: FieldPresence::Default("default"),
             docs: "The ClickHouse user, who needs only the `INSERT` privilege on the table.",
             example: "pushrail",
         },
-        Field {
+        FieldSpec {
             name: "password",
-            form: Form::Secret(HEADER),
-            presence: Presence::Default(""),
+            form: ValueType::Secret(HEADER),
+            presence: FieldPresence::Default(""),
             docs: "The user's password. If you omit it and set both `user` and `client_certificate`, the certificate is \
                  the login.",
             example: "correct horse",
@@ -101,42 +101,46 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "to remove duplicates, create the table with the `ReplacingMergeTree` engine, ordered by the column \
+    deduplication: "to remove duplicates, create the table with the `ReplacingMergeTree` engine, ordered by the column \
          `event_id`; ClickHouse then eventually keeps one row for each event",
     own_rules: &[alerts::RULES, rules::RULES, OTHER_CODE],
 };
 
 impl Adapter for ClickHouse {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        client_certificate::require_https(given, "url")?;
-        let settings = &given.settings;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        client_certificate::require_https(config, "url")?;
+        let settings = &config.settings;
         let url = settings.url("url");
         let url = url
-            .ok_or_else(|| vec![Invalid::new("settings.url", "required")])?
+            .ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?
             .clone();
-        let columns = columns::read(&settings.map("columns"))?;
+        let columns = columns::parse_setting(&settings.map("columns"))?;
         let mut headers = HeaderMap::new();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         for (name, field) in [(USER, "user"), (KEY, "password")] {
-            let value = HeaderValue::from_str(given.credential.text(field));
-            let wrong = || {
-                vec![Invalid::new(
+            let value = HeaderValue::from_str(config.credential.text(field));
+            let error = || {
+                vec![InvalidField::new(
                     format!("credential.{field}"),
                     "must be visible ASCII characters only",
                 )]
             };
-            let mut value = value.map_err(|_| wrong())?;
+            let mut value = value.map_err(|_| error())?;
             // Mask only the password. The user name often equals the name of a database, which must stay readable in
             // error messages.
             value.set_sensitive(field == "password");
             headers.insert(name, value);
         }
-        let credential = &given.credential;
-        if client_certificate::is_in(credential)
+        let credential = &config.credential;
+        if client_certificate::is_configured(credential)
             && credential.is_set("user")
             && !credential.is_set("password")
         {
@@ -149,28 +153,31 @@ impl Adapter for ClickHouse {
             (database, _) => database,
         };
         let database = database.to_owned();
-        let http = HttpLink {
-            kind: Configured {
+        let http = HttpDestinationClient {
+            kind: ClickHouseApi {
                 url,
                 database,
                 table: settings.text("table").to_owned(),
                 columns,
                 headers,
-                batch: batch::of(settings, BATCH),
+                batch: batch::from_settings(settings, BATCH),
             },
-            connections: net.connections(),
+            connections: net.new_http_connections(),
         };
-        Ok(Arc::new(ClickHouseLink::new(http, net.streams().total_timeout)))
+        Ok(Arc::new(ClickHouseClient::new(
+            http,
+            net.stream_connector().total_timeout,
+        )))
     }
 }
 
 /// The format of a credential field whose value is sent in an HTTP header.
-const HEADER: Text = Text {
-    words: "printable ASCII without leading or trailing spaces",
+const HEADER: TextFormat = TextFormat {
+    description: "printable ASCII without leading or trailing spaces",
     check: |text| {
         let visible = text.bytes().all(|byte| (b' '..=b'~').contains(&byte)) && text.trim() == text;
-        let wrong = || "must be printable ASCII without leading or trailing spaces".to_owned();
-        visible.then_some(()).ok_or_else(wrong)
+        let error = || "must be printable ASCII without leading or trailing spaces".to_owned();
+        visible.then_some(()).ok_or_else(error)
     },
 };
 
@@ -180,27 +187,33 @@ fn with_query(mut url: Url, query: &str) -> Url {
 }
 
 /// The settings of one destination.
-struct Configured {
+struct ClickHouseApi {
     url: Url,
     database: String,
     table: String,
-    columns: Columns,
+    columns: ColumnMapping,
     headers: HeaderMap,
-    batch: Batch,
+    batch: BatchLimits,
 }
 
-impl Configured {
-    fn insert(&self, batch: &[Dispatch<'_>], layout: &Layout) -> Result<Request, Failed> {
-        let rows = batch.iter().map(|dispatch| layout.row(&self.columns, dispatch));
+impl ClickHouseApi {
+    fn insert_request(
+        &self,
+        batch: &[OutgoingEvent<'_>],
+        layout: &RowLayout,
+    ) -> Result<HttpRequest, SendError> {
+        let rows = batch
+            .iter()
+            .map(|dispatch| layout.encode_row(&self.columns, dispatch));
         let body = rows.collect::<Result<String, _>>()?;
-        let table = self.qualified(&template::table(&self.table, batch));
+        let table = self.qualified_table_name(&template::expand_table_name(&self.table, batch));
         let columns: Vec<String> = self.columns.keys().map(|column| quoted(column)).collect();
         let insert = format!("INSERT INTO {table} ({}) FORMAT JSONEachRow", columns.join(", "));
         let mut url = with_query(self.url.clone(), &insert);
-        url.query_pairs_mut().extend_pairs(layout.settings());
+        url.query_pairs_mut().extend_pairs(layout.insert_settings());
         let mut headers = self.headers.clone();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/x-ndjson"));
-        Ok(Request {
+        Ok(HttpRequest {
             method: Method::POST,
             url,
             headers,
@@ -208,15 +221,15 @@ impl Configured {
         })
     }
 
-    fn describe(&self, table: &str) -> Request {
-        self.get(&format!(
+    fn describe_request(&self, table: &str) -> HttpRequest {
+        self.query_request(&format!(
             "DESCRIBE TABLE {} FORMAT JSONEachRow",
-            self.qualified(table)
+            self.qualified_table_name(table)
         ))
     }
 
-    fn get(&self, query: &str) -> Request {
-        Request {
+    fn query_request(&self, query: &str) -> HttpRequest {
+        HttpRequest {
             method: Method::GET,
             url: with_query(self.url.clone(), query),
             headers: self.headers.clone(),
@@ -224,32 +237,32 @@ impl Configured {
         }
     }
 
-    fn qualified(&self, table: &str) -> String {
+    fn qualified_table_name(&self, table: &str) -> String {
         format!("{}.{}", quoted(&self.database), quoted(table))
     }
 }
 
-impl HttpKind for Configured {
-    fn batch(&self) -> Batch {
+impl HttpDestination for ClickHouseApi {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        self.insert(batch, &Layout::default())
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
+        self.insert_request(batch, &RowLayout::default())
             .map_err(|failed| failed.fault)
     }
 
-    fn probe(&self) -> Request {
-        self.get("SELECT 1")
+    fn build_probe_request(&self) -> HttpRequest {
+        self.query_request("SELECT 1")
     }
 
-    fn answer_bytes(&self) -> usize {
+    fn response_bytes_max(&self) -> usize {
         RESPONSE_BYTES_MAX
     }
 
     /// Returns ClickHouse's error code, which is normally in a header. The code appears only in the body if the server
     /// is old, or had already sent its headers when the error occurred.
-    fn code(&self, response: &Answer) -> Option<String> {
+    fn error_code(&self, response: &HttpResponse) -> Option<String> {
         let text = String::from_utf8_lossy(&response.excerpt);
         if response.status.is_success() && text.trim_start().starts_with('<') {
             return Some(rules::UNREADABLE.to_owned());
@@ -268,6 +281,6 @@ impl HttpKind for Configured {
         if code == "252" && text.contains("Too many partitions") {
             return Some(rules::PARTITIONS.to_owned());
         }
-        unless_status_decides(&SPEC, code, response.status)
+        code_for_classification(&SPEC, code, response.status)
     }
 }

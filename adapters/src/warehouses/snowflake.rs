@@ -11,25 +11,27 @@ use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use url::Url;
 
-use self::link::SnowflakeLink;
-use crate::adapter::{Adapter, Dispatch, EXISTED, EventReply, Fault, Link};
-use crate::auth::sign::jwt::Key;
-use crate::cells::{self, Types};
+use self::client::SnowflakeClient;
+use crate::adapter::{
+    ALREADY_EXISTED_DETAIL, Adapter, DestinationClient, EventSendResult, OutgoingEvent, SendFault,
+};
+use crate::auth::sign::jwt::RsaSigningKey;
+use crate::cells::{self, ColumnTypes};
 use crate::http::endpoint;
-use crate::http::{AGENT, HttpKind, HttpLink};
-use crate::net::{Answer, Failed, Net, Request};
-use crate::quote::{snowflake as quoted, snowflake_stored as stored_name};
-use crate::rules::{OTHER_CODE, On};
-use crate::settings::Invalid;
-use crate::settings::columns::{Columns, Part};
-use crate::settings::form::{Form, Text};
-use crate::settings::values::Given;
+use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
+use crate::net::{HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::quote::{snowflake_identifier as quoted, snowflake_stored_name as stored_name};
+use crate::rules::{Condition, OTHER_CODE};
+use crate::settings::InvalidField;
+use crate::settings::columns::{ColumnMapping, EventPart};
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, columns, template};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
-use crate::warehouses::{shortened, unless_status_decides};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::warehouses::{code_for_classification, truncate_code};
 
+mod client;
 mod key;
-mod link;
 mod rules;
 #[cfg(test)]
 mod tests;
@@ -42,12 +44,12 @@ const TIMEOUT_MARGIN_MAX: Duration = Duration::from_secs(5);
 /// second request only hides the network latency, and more requests would not help.
 const CONCURRENCY: u32 = 2;
 /// How long a signed token is valid.
-const TOKEN_TIME: Duration = Duration::from_secs(3600);
+const TOKEN_LIFETIME: Duration = Duration::from_secs(3600);
 /// The size limit of a response. An error can repeat the value that it rejects.
 const RESPONSE_BYTES_MAX: usize = 512 * 1024;
 /// The default batch limits. Each statement costs warehouse time, so events wait long for a batch to fill. A batch
 /// keeps its order, because a statement is atomic.
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 500,
     bytes_max: 4 * 1024 * 1024,
     wait: Duration::from_secs(10),
@@ -58,75 +60,75 @@ const BATCH: Batch = Batch {
 /// The destination type.
 pub struct Snowflake;
 
-const ACCOUNT: Text = Text {
-    words: "an account identifier, such as `acme-prod` or `xy12345.eu-central-1`",
+const ACCOUNT: TextFormat = TextFormat {
+    description: "an account identifier, such as `acme-prod` or `xy12345.eu-central-1`",
     check: |text| {
-        let known = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-        let fits = (1..=200).contains(&text.len()) && text.bytes().all(known);
-        let wrong = || "must be an account identifier, such as acme-prod or xy12345.eu-central-1".to_owned();
-        fits.then_some(()).ok_or_else(wrong)
+        let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+        let is_valid = (1..=200).contains(&text.len()) && text.bytes().all(is_allowed);
+        let error = || "must be an account identifier, such as acme-prod or xy12345.eu-central-1".to_owned();
+        is_valid.then_some(()).ok_or_else(error)
     },
 };
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "snowflake",
-    family: Family::Warehouses,
+    family: DestinationFamily::Warehouses,
     summary: "Writes events as rows to a Snowflake table.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "account",
-            form: Form::Text(ACCOUNT),
-            presence: Presence::Required,
+            form: ValueType::Text(ACCOUNT),
+            presence: FieldPresence::Required,
             docs: "The part of the account's host name before `.snowflakecomputing.com`.",
             example: "acme-prod",
         },
-        Field {
+        FieldSpec {
             name: "database",
-            form: Form::Text(Form::NAME),
-            presence: Presence::Required,
+            form: ValueType::Text(ValueType::NAME),
+            presence: FieldPresence::Required,
             docs: "The database that contains the schema.",
             example: "SHOP",
         },
-        Field {
+        FieldSpec {
             name: "schema",
-            form: Form::Text(Form::NAME),
-            presence: Presence::Default("PUBLIC"),
+            form: ValueType::Text(ValueType::NAME),
+            presence: FieldPresence::Default("PUBLIC"),
             docs: "The schema that contains the table.",
             example: "EVENTS",
         },
-        Field {
+        FieldSpec {
             name: "table",
-            form: Form::Text(template::TABLE),
-            presence: Presence::Required,
+            form: ValueType::Text(template::TABLE),
+            presence: FieldPresence::Required,
             docs: "The table that receives the rows. It must already exist.",
             example: "EVENTS",
         },
-        Field {
+        FieldSpec {
             name: "warehouse",
-            form: Form::Text(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Text(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The warehouse that runs the SQL statements that write the rows. The default is the user's default \
                  warehouse.",
             example: "LOADING",
         },
-        Field {
+        FieldSpec {
             name: "role",
-            form: Form::Text(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Text(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The Snowflake role that is used to write to the table. The default is the user's default role.",
             example: "PUSHRAIL",
         },
         columns::FIELD,
-        Field {
+        FieldSpec {
             name: "endpoint",
-            form: Form::Url,
-            presence: Presence::Default(""),
+            form: ValueType::Url,
+            presence: FieldPresence::Default(""),
             docs: "An alternative URL for the account, such as its private connectivity URL.",
             example: "https://acme-prod.privatelink.snowflakecomputing.com",
         },
-        batch::field(r#"{"events":"500","bytes":"4MiB","wait":"10s"}"#),
+        batch::field_spec(r#"{"events":"500","bytes":"4MiB","wait":"10s"}"#),
     ],
-    neutral: &[
+    neutral_settings: &[
         "database",
         "schema",
         "table",
@@ -136,40 +138,40 @@ static SPEC: Spec = Spec {
         "batch",
     ],
     credential: &[
-        Field {
+        FieldSpec {
             name: "user",
-            form: Form::Text(Form::NAME),
-            presence: Presence::Required,
+            form: ValueType::Text(ValueType::NAME),
+            presence: FieldPresence::Required,
             docs: "The Snowflake user, who needs the `USAGE` privilege on the warehouse, database and schema, and the \
                  `SELECT` and `INSERT` privileges on the table.",
             example: "PUSHRAIL",
         },
-        Field {
+        FieldSpec {
             name: "private_key",
-            form: Form::Secret(Text {
-                words: "a private RSA key in PEM format",
-                check: key::check,
+            form: ValueType::Secret(TextFormat {
+                description: "a private RSA key in PEM format",
+                check: key::validate,
             }),
-            presence: Presence::Required,
+            presence: FieldPresence::Required,
             docs: "The private key that matches the user's `RSA_PUBLIC_KEY`.",
             example: "-----BEGIN PRIVATE KEY-----",
         },
-        Field {
+        FieldSpec {
             name: "passphrase",
-            form: Form::Secret(Form::PHRASE),
-            presence: Presence::Default(""),
+            form: ValueType::Secret(ValueType::FREE_TEXT),
+            presence: FieldPresence::Default(""),
             docs: "The passphrase of the private key. It is used only if the key is encrypted.",
             example: "correct horse",
         },
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "an event whose id is already in the table is not written again",
+    deduplication: "an event whose id is already in the table is not written again",
     own_rules: &[rules::RULES, OTHER_CODE],
 };
 
 impl Adapter for Snowflake {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
@@ -181,30 +183,34 @@ impl Adapter for Snowflake {
         &["credential.passphrase"]
     }
 
-    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
-        key::is_encrypted(given.credential.text("private_key")).then_some("credential.private_key")
+    fn field_requiring_format_3(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        key::is_encrypted(config.credential.text("private_key")).then_some("credential.private_key")
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        let settings = &given.settings;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        let settings = &config.settings;
         let account = settings.text("account");
-        let own = format!("https://{}.snowflakecomputing.com", account.replace('_', "-"));
-        let endpoint = settings.url("endpoint").map_or(own.as_str(), Url::as_str);
-        let url = endpoint::below(endpoint, "api/v2/statements");
+        let default_url = format!("https://{}.snowflakecomputing.com", account.replace('_', "-"));
+        let endpoint = settings.url("endpoint").map_or(default_url.as_str(), Url::as_str);
+        let url = endpoint::join_path(endpoint, "api/v2/statements");
         let field = match settings.url("endpoint") {
             Some(_) => "settings.endpoint",
             None => "settings.account",
         };
-        let [pem, passphrase] = ["private_key", "passphrase"].map(|name| given.credential.text(name));
-        let key = key::read(pem, passphrase).map_err(|invalid| vec![invalid])?;
+        let [pem, passphrase] = ["private_key", "passphrase"].map(|name| config.credential.text(name));
+        let key = key::parse_and_decrypt(pem, passphrase).map_err(|invalid| vec![invalid])?;
         // Snowflake's authentication tokens name the account without its region, so remove the region.
-        let known = account.split('.').next().unwrap_or_default();
-        let user = format!("{known}.{}", given.credential.text("user")).to_uppercase();
-        let columns = columns::read(&settings.map("columns"))?;
-        let time_limit = net.streams().total_timeout;
-        let http = HttpLink {
-            kind: Configured {
-                url: url.map_err(|why| vec![Invalid::new(field, why)])?,
+        let account_name = account.split('.').next().unwrap_or_default();
+        let user = format!("{account_name}.{}", config.credential.text("user")).to_uppercase();
+        let columns = columns::parse_setting(&settings.map("columns"))?;
+        let time_limit = net.stream_connector().total_timeout;
+        let http = HttpDestinationClient {
+            kind: SnowflakeApi {
+                url: url.map_err(|reason| vec![InvalidField::new(field, reason)])?,
                 issuer: format!("{user}.{}", key.fingerprint()),
                 user,
                 key,
@@ -213,12 +219,12 @@ impl Adapter for Snowflake {
                     .map(|name| (name, stored_name(settings.text(name))))
                     .into(),
                 columns,
-                batch: batch::of(settings, BATCH),
+                batch: batch::from_settings(settings, BATCH),
                 timeout_seconds: timeout_seconds(time_limit),
             },
-            connections: net.connections(),
+            connections: net.new_http_connections(),
         };
-        Ok(Arc::new(SnowflakeLink {
+        Ok(Arc::new(SnowflakeClient {
             http,
             time_limit,
             types: Default::default(),
@@ -241,7 +247,7 @@ fn headers() -> HeaderMap {
     headers
 }
 
-/// Returns the `requestId`, a UUID, for one attempt. [`Net`] may send the same request twice. With `retry=true`,
+/// Returns the `requestId`, a UUID, for one attempt. [`OutboundNetwork`] may send the same request twice. With `retry=true`,
 /// Snowflake recognizes the repeated id and does not run the statement again.
 ///
 /// Invariant: no two attempts have the same id. Otherwise Snowflake would skip a replay as a repeat, and the replay
@@ -251,43 +257,47 @@ fn request_id(body: &[u8], now: Timestamp) -> String {
     hash.update(now.0.to_be_bytes());
     hash.update(body);
     let mut id = String::new();
-    for (place, byte) in hash.finalize().iter().take(16).enumerate() {
-        let dash = if [4, 6, 8, 10].contains(&place) { "-" } else { "" };
+    for (index, byte) in hash.finalize().iter().take(16).enumerate() {
+        let dash = if [4, 6, 8, 10].contains(&index) { "-" } else { "" };
         id.push_str(&format!("{dash}{byte:02x}"));
     }
     id
 }
 
 /// The settings of one destination.
-struct Configured {
+struct SnowflakeApi {
     url: Url,
     user: String,
     issuer: String,
-    key: Key,
+    key: RsaSigningKey,
     /// Database, schema and table.
     path: [String; 3],
     context: Vec<(&'static str, String)>,
-    columns: Columns,
-    batch: Batch,
+    columns: ColumnMapping,
+    batch: BatchLimits,
     timeout_seconds: u64,
 }
 
-impl Configured {
-    fn table(&self, batch: &[Dispatch<'_>]) -> String {
+impl SnowflakeApi {
+    fn qualified_table_name(&self, batch: &[OutgoingEvent<'_>]) -> String {
         let [database, schema, table] = &self.path;
-        let table = template::table(table, batch);
+        let table = template::expand_table_name(table, batch);
         [database, schema, &table].map(|name| quoted(name)).join(".")
     }
 
-    fn insert(&self, batch: &[Dispatch<'_>], types: &Types) -> Result<Request, Failed> {
+    fn insert_request(
+        &self,
+        batch: &[OutgoingEvent<'_>],
+        types: &ColumnTypes,
+    ) -> Result<HttpRequest, SendError> {
         let mut bindings = Map::new();
         for dispatch in batch {
-            for cell in cells::row(&self.columns, types, dispatch, |at| at.to_string())? {
-                let place = (bindings.len() + 1).to_string();
-                bindings.insert(place, json!({ "type": "TEXT", "value": cell.into_text() }));
+            for cell in cells::build_row(&self.columns, types, dispatch, |at| at.to_string())? {
+                let index = (bindings.len() + 1).to_string();
+                bindings.insert(index, json!({ "type": "TEXT", "value": cell.into_text() }));
             }
         }
-        let mut request = self.submit(&self.statement(batch, types), bindings);
+        let mut request = self.statement_request(&self.build_statement(batch, types), bindings);
         let now = batch.first().map_or(Timestamp(0), |dispatch| dispatch.now);
         let id = request_id(&request.body, now);
         request
@@ -298,33 +308,33 @@ impl Configured {
         Ok(request)
     }
 
-    fn statement(&self, batch: &[Dispatch<'_>], types: &Types) -> String {
+    fn build_statement(&self, batch: &[OutgoingEvent<'_>], types: &ColumnTypes) -> String {
         let names: Vec<String> = self.columns.keys().map(|column| quoted(column)).collect();
-        let given: Vec<String> = (1..=names.len())
-            .map(|place| format!("new.column{place}"))
+        let source_columns: Vec<String> = (1..=names.len())
+            .map(|index| format!("new.column{index}"))
             .collect();
         let row = format!("({})", vec!["?"; names.len()].join(", "));
         let rows = vec![row; batch.len()].join(", ");
-        let selected = self.selected(types);
-        let (names_list, given_list) = (names.join(", "), given.join(", "));
-        let mut columns = self.columns.iter().zip(&given);
-        let id = columns.find(|((_, part), _)| **part == Part::Id);
+        let selected = self.select_list(types);
+        let (names_list, source_list) = (names.join(", "), source_columns.join(", "));
+        let mut columns = self.columns.iter().zip(&source_columns);
+        let id = columns.find(|((_, part), _)| **part == EventPart::Id);
         match id {
-            Some(((column, _), given)) => format!(
-                "MERGE INTO {table} AS old USING (SELECT {selected} FROM VALUES {rows}) AS new ON old.{id} = {given} \
-                 WHEN NOT MATCHED THEN INSERT ({names_list}) VALUES ({given_list})",
-                table = self.table(batch),
+            Some(((column, _), source_column)) => format!(
+                "MERGE INTO {table} AS old USING (SELECT {selected} FROM VALUES {rows}) AS new ON old.{id} = {source_column} \
+                 WHEN NOT MATCHED THEN INSERT ({names_list}) VALUES ({source_list})",
+                table = self.qualified_table_name(batch),
                 id = quoted(column),
             ),
             None => format!(
                 "INSERT INTO {} ({names_list}) SELECT {selected} FROM VALUES {rows}",
-                self.table(batch)
+                self.qualified_table_name(batch)
             ),
         }
     }
 
     /// Returns the select list for the bound values, which are all strings.
-    fn selected(&self, types: &Types) -> String {
+    fn select_list(&self, types: &ColumnTypes) -> String {
         if !types.values().any(types::is_variant) {
             return "*".to_owned();
         }
@@ -337,7 +347,7 @@ impl Configured {
         selected.collect::<Vec<_>>().join(", ")
     }
 
-    fn submit(&self, statement: &str, bindings: Map<String, Value>) -> Request {
+    fn statement_request(&self, statement: &str, bindings: Map<String, Value>) -> HttpRequest {
         let mut body = json!({ "statement": statement, "timeout": self.timeout_seconds });
         if let Some(body) = body.as_object_mut() {
             for (name, value) in self.context.iter().filter(|(_, value)| !value.is_empty()) {
@@ -347,7 +357,7 @@ impl Configured {
                 body.insert("bindings".to_owned(), bindings.into());
             }
         }
-        Request {
+        HttpRequest {
             method: Method::POST,
             url: self.url.clone(),
             headers: headers(),
@@ -356,28 +366,33 @@ impl Configured {
     }
 }
 
-impl HttpKind for Configured {
-    fn batch(&self) -> Batch {
+impl HttpDestination for SnowflakeApi {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        self.insert(batch, &Types::new()).map_err(|failed| failed.fault)
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
+        self.insert_request(batch, &ColumnTypes::new())
+            .map_err(|failed| failed.fault)
     }
 
-    fn authorize(&self, mut request: Request, now: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
+    fn authorize(
+        &self,
+        mut request: HttpRequest,
+        now: Timestamp,
+    ) -> BoxFuture<'_, Result<HttpRequest, SendError>> {
         Box::pin(async move {
             let seconds = now.0 / 1_000_000;
             let claims = json!({
                 "iss": self.issuer,
                 "sub": self.user,
                 "iat": seconds,
-                "exp": seconds + TOKEN_TIME.as_secs(),
+                "exp": seconds + TOKEN_LIFETIME.as_secs(),
             });
-            let token = self.key.token(None, &claims);
+            let token = self.key.sign_token(None, &claims);
             let value = token.and_then(|token| HeaderValue::from_str(&format!("Bearer {token}")).ok());
-            let mut value = value.ok_or_else(|| Failed {
-                fault: Fault::Unsendable,
+            let mut value = value.ok_or_else(|| SendError {
+                fault: SendFault::Unsendable,
                 detail: "Pushrail could not sign a token with the private key".to_owned(),
             })?;
             value.set_sensitive(true);
@@ -390,17 +405,20 @@ impl HttpKind for Configured {
         })
     }
 
-    fn probe(&self) -> Request {
-        self.submit(&format!("SELECT 1 FROM {} LIMIT 0", self.table(&[])), Map::new())
+    fn build_probe_request(&self) -> HttpRequest {
+        self.statement_request(
+            &format!("SELECT 1 FROM {} LIMIT 0", self.qualified_table_name(&[])),
+            Map::new(),
+        )
     }
 
-    fn answer_bytes(&self) -> usize {
+    fn response_bytes_max(&self) -> usize {
         RESPONSE_BYTES_MAX
     }
 
     /// Returns the error code by which to classify a response. For a failed statement, this is Snowflake's `code` if a
     /// rule lists that code, and otherwise the `sqlState`.
-    fn code(&self, response: &Answer) -> Option<String> {
+    fn error_code(&self, response: &HttpResponse) -> Option<String> {
         let status = response.status;
         if status == StatusCode::ACCEPTED {
             return Some(rules::RUNNING.to_owned());
@@ -417,22 +435,22 @@ impl HttpKind for Configured {
             status == StatusCode::UNPROCESSABLE_ENTITY || (status.is_success() && is_error);
         let has_rule = || {
             SPEC.rules()
-                .any(|rule| matches!(rule.on, On::Code(known) if known == code))
+                .any(|rule| matches!(rule.condition, Condition::Code(known) if known == code))
         };
         if statement_failed && state_is_error && !has_rule() {
-            Some(shortened(&format!("sqlState {state} ({code})")))
+            Some(truncate_code(&format!("sqlState {state} ({code})")))
         } else if statement_failed && !code.is_empty() {
-            Some(shortened(code))
+            Some(truncate_code(code))
         } else if status.is_success() || code.is_empty() {
             None
         } else {
-            unless_status_decides(&SPEC, code, status)
+            code_for_classification(&SPEC, code, status)
         }
     }
 
     /// Adds the number of rows that already existed to each event's result. A `MERGE` returns only how many rows it
     /// inserted, and not which rows.
-    fn events(&self, response: &Answer, events: usize) -> Vec<EventReply> {
+    fn parse_event_results(&self, response: &HttpResponse, events: usize) -> Vec<EventSendResult> {
         let existed = || {
             let body = pushrail_model::json::parse(&response.excerpt).ok()?;
             let in_result = body
@@ -441,14 +459,14 @@ impl HttpKind for Configured {
             let inserted = in_result.or_else(|| body.pointer("/stats/numRowsInserted")?.as_u64())?;
             events.checked_sub(usize::try_from(inserted).ok()?)
         };
-        let merged = self.columns.values().any(|part| *part == Part::Id)
+        let merged = self.columns.values().any(|part| *part == EventPart::Id)
             && response.status.is_success()
-            && self.code(response).is_none();
+            && self.error_code(response).is_none();
         match merged.then(existed).flatten() {
             None | Some(0) => Vec::new(),
             Some(existed) => {
-                let detail = format!("{existed} of {events} rows {EXISTED}");
-                vec![EventReply { fault: None, detail }; events]
+                let detail = format!("{existed} of {events} rows {ALREADY_EXISTED_DETAIL}");
+                vec![EventSendResult { fault: None, detail }; events]
             }
         }
     }

@@ -16,33 +16,33 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use url::Url;
 
-use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::auth::oauth::{self, Client};
-use crate::auth::sign::standard_webhooks::Secret;
+use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault};
+use crate::auth::oauth::{self, OAuthClient};
+use crate::auth::sign::standard_webhooks::SigningSecret;
 use crate::auth::tokens;
 use crate::envelope;
-use crate::forwarding::{self, Forwarding};
-use crate::http::{AGENT, HttpKind, HttpLink};
+use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::client_certificate::{self, alerts};
 use crate::net::trust;
-use crate::net::{Failed, Net, Request};
+use crate::net::{HttpRequest, OutboundNetwork, SendError};
 use crate::retry_statuses;
-use crate::rules::{Class, On, Rule, rule};
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Members, Text};
-use crate::settings::values::Given;
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::settings::InvalidField;
+use crate::settings::value_type::{MapFormat, TextFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
 use crate::settings::{batch, template};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::trace_forwarding::{self, TraceForwarding};
 use crate::webhooks::GONE;
-use crate::webhooks::headers::{self, Visibility};
-use crate::webhooks::signatures::Signatures;
+use crate::webhooks::headers::{self, HeaderVisibility};
+use crate::webhooks::signatures::WebhookSigner;
 use crate::webhooks::webhook::HEADERS;
 
 #[cfg(test)]
 mod tests;
 mod uri;
 
-const BATCH: Batch = Batch {
+const BATCH: BatchLimits = BatchLimits {
     events_max: 100,
     bytes_max: 1024 * 1024,
     wait: Duration::from_secs(1),
@@ -69,63 +69,63 @@ const RESERVED: &[&str] = &[
 /// The `cloudevents` destination type.
 pub struct CloudEvents;
 
-static SPEC: Spec = Spec {
+static SPEC: AdapterSpec = AdapterSpec {
     kind: "cloudevents",
-    family: Family::Webhooks,
+    family: DestinationFamily::Webhooks,
     summary: "Posts events as CloudEvents 1.0 over HTTP, in structured, binary or batch mode.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "url",
-            form: Form::Url,
-            presence: Presence::Required,
+            form: ValueType::Url,
+            presence: FieldPresence::Required,
             docs: "The URL to which events are posted.",
             example: "https://broker.example.com/acme/default",
         },
-        Field {
+        FieldSpec {
             name: "mode",
-            form: Form::Choice(&["structured", "binary", "batch"]),
-            presence: Presence::Default("structured"),
+            form: ValueType::Choice(&["structured", "binary", "batch"]),
+            presence: FieldPresence::Default("structured"),
             docs: "How events are encoded. `structured` sends a JSON object with the payload in `data`, or in \
                  `data_base64` for binary data. `binary` sends the payload as the body and the attributes as \
                  headers. `batch` sends an array of structured events.",
             example: "binary",
         },
-        Field {
+        FieldSpec {
             name: "source",
             form: template::NAME,
-            presence: Presence::Default("/pushrail/{tenant}"),
+            presence: FieldPresence::Default("/pushrail/{tenant}"),
             docs: "The CloudEvents `source` of the events. If an event was published with an attribute named \
                  `source`, that attribute is used instead.",
             example: "https://shop.example.com/{tenant}",
         },
-        Field {
+        FieldSpec {
             name: "type",
             form: template::NAME,
-            presence: Presence::Default("{type}"),
+            presence: FieldPresence::Default("{type}"),
             docs: "The CloudEvents `type` attribute of the events. The CloudEvents specification recommends a reverse \
                  domain name as a prefix.",
             example: "com.example.{type}",
         },
-        Field {
+        FieldSpec {
             name: "headers",
-            form: Form::Map(Members {
-                words: HEADERS,
-                check: |members| headers::read(members, Visibility::Public).map(drop),
+            form: ValueType::Map(MapFormat {
+                description: HEADERS,
+                check: |members| headers::parse(members, HeaderVisibility::Public).map(drop),
             }),
-            presence: Presence::Default("{}"),
+            presence: FieldPresence::Default("{}"),
             docs: "Headers to send with every request. Put secret headers in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
         retry_statuses::FIELD,
-        forwarding::FIELD,
+        trace_forwarding::FIELD,
         oauth::TOKEN_URL,
         oauth::SCOPE,
         oauth::AUDIENCE,
         oauth::TOKEN_PARAMETERS,
         trust::CA_CERTIFICATE,
-        batch::field(r#"{"events":"100","bytes":"1MiB","wait":"1s"}"#),
+        batch::field_spec(r#"{"events":"100","bytes":"1MiB","wait":"1s"}"#),
     ],
-    neutral: &[
+    neutral_settings: &[
         "mode",
         "source",
         "type",
@@ -138,26 +138,26 @@ static SPEC: Spec = Spec {
         "batch",
     ],
     credential: &[
-        Field {
+        FieldSpec {
             name: "headers",
-            form: Form::Map(Members {
-                words: HEADERS,
-                check: |members| headers::read(members, Visibility::Secret).map(drop),
+            form: ValueType::Map(MapFormat {
+                description: HEADERS,
+                check: |members| headers::parse(members, HeaderVisibility::Secret).map(drop),
             }),
-            presence: Presence::Default("{}"),
+            presence: FieldPresence::Default("{}"),
             docs: "Secret headers for every request. They override headers of the same name in the settings.",
             example: r#"{"authorization":"Bearer 3f0a"}"#,
         },
-        Field {
+        FieldSpec {
             name: "secret",
-            form: Form::Secret(Text {
-                words: Secret::FORM.words,
+            form: ValueType::Secret(TextFormat {
+                description: SigningSecret::FORM.description,
                 check: |text| match text {
                     "" => Ok(()),
-                    text => Secret::parse(text).map(drop),
+                    text => SigningSecret::parse(text).map(drop),
                 },
             }),
-            presence: Presence::Default(""),
+            presence: FieldPresence::Default(""),
             docs: "The signing secret. If it is set, Pushrail signs each request in the same way as for a `webhook` \
                  destination.",
             example: "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
@@ -169,18 +169,18 @@ static SPEC: Spec = Spec {
     ],
     batch: BATCH,
     rate: 0,
-    repeat: "the CloudEvents attribute `id` is the event's id, which stays the same in retries and replays",
+    deduplication: "the CloudEvents attribute `id` is the event's id, which stays the same in retries and replays",
     own_rules: &[alerts::RULES, tokens::RULES, GONE, RULES],
 };
 
-const RULES: &[Rule] = &[rule(
-    On::Status(415, 415),
-    Class::Permanent(Cause::Missing),
+const RULES: &[OutcomeRule] = &[rule(
+    Condition::Status(415, 415),
+    OutcomeClass::Permanent(Cause::Missing),
     "the receiver does not accept CloudEvents in the `mode` that this destination uses",
 )];
 
 impl Adapter for CloudEvents {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
@@ -188,75 +188,79 @@ impl Adapter for CloudEvents {
         &["settings.retry_statuses", "settings.token_parameters"]
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        client_certificate::require_https(given, "url")?;
-        let settings = &given.settings;
-        let mut headers = headers::read(&settings.map("headers"), Visibility::Public)?;
-        headers.extend(headers::read(
-            &given.credential.map("headers"),
-            Visibility::Secret,
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        client_certificate::require_https(config, "url")?;
+        let settings = &config.settings;
+        let mut headers = headers::parse(&settings.map("headers"), HeaderVisibility::Public)?;
+        headers.extend(headers::parse(
+            &config.credential.map("headers"),
+            HeaderVisibility::Secret,
         )?);
         headers.entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
         let url = settings.url("url");
         let mode = match settings.text("mode") {
-            "binary" => Mode::Binary,
-            "batch" => Mode::Batch,
-            _ => Mode::Structured,
+            "binary" => ContentMode::Binary,
+            "batch" => ContentMode::Batch,
+            _ => ContentMode::Structured,
         };
-        Ok(Arc::new(HttpLink {
-            kind: Configured {
+        Ok(Arc::new(HttpDestinationClient {
+            kind: CloudEventsClient {
                 url: url
-                    .ok_or_else(|| vec![Invalid::new("settings.url", "required")])?
+                    .ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?
                     .clone(),
                 mode,
                 source: settings.text("source").to_owned(),
                 event_type: settings.text("type").to_owned(),
                 headers,
-                forwarding: Forwarding::of(settings),
-                signatures: Signatures::of(given)?,
-                client: Client::of(given, net)?,
+                forwarding: TraceForwarding::from_settings(settings),
+                signatures: WebhookSigner::from_config(config)?,
+                client: OAuthClient::from_config(config, net)?,
                 batch: match mode {
-                    Mode::Batch => batch::of(settings, BATCH),
-                    Mode::Structured | Mode::Binary => Batch::SINGLE,
+                    ContentMode::Batch => batch::from_settings(settings, BATCH),
+                    ContentMode::Structured | ContentMode::Binary => BatchLimits::SINGLE,
                 },
             },
-            connections: net.connections(),
+            connections: net.new_http_connections(),
         }))
     }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Mode {
+enum ContentMode {
     Structured,
     Binary,
     Batch,
 }
 
 /// A configured receiver.
-struct Configured {
+struct CloudEventsClient {
     url: Url,
-    mode: Mode,
+    mode: ContentMode,
     source: String,
     event_type: String,
     headers: HeaderMap,
-    forwarding: Forwarding,
-    signatures: Signatures,
-    client: Option<Client>,
-    batch: Batch,
+    forwarding: TraceForwarding,
+    signatures: WebhookSigner,
+    client: Option<OAuthClient>,
+    batch: BatchLimits,
 }
 
 /// An event in the JSON format.
 #[derive(Serialize)]
-struct Event<'a> {
+struct StructuredEvent<'a> {
     #[serde(flatten)]
     context: BTreeMap<String, String>,
     #[serde(flatten)]
-    data: Data<'a>,
+    data: EventData<'a>,
 }
 
 #[derive(Serialize)]
-enum Data<'a> {
+enum EventData<'a> {
     #[serde(rename = "data")]
     Json(&'a RawValue),
     #[serde(rename = "data")]
@@ -265,35 +269,39 @@ enum Data<'a> {
     Bytes(String),
 }
 
-impl Configured {
+impl CloudEventsClient {
     /// Builds the context attributes. The event's own attributes become extensions.
-    fn context(&self, dispatch: &Dispatch<'_>) -> Result<BTreeMap<String, String>, Fault> {
+    fn context_attributes(
+        &self,
+        dispatch: &OutgoingEvent<'_>,
+    ) -> Result<BTreeMap<String, String>, SendFault> {
         let attributes = &dispatch.details.attributes;
         // Order: insert the attributes whose names are already valid last, so that they replace any attribute whose
         // name is converted to the same name. For example, `user_id` is converted to `userid`, so an attribute named
         // `userid` replaces it.
-        let (exact, others): (Vec<_>, Vec<_>) =
-            attributes.iter().partition(|(name, _)| **name == extension(name));
+        let (exact, others): (Vec<_>, Vec<_>) = attributes
+            .iter()
+            .partition(|(name, _)| **name == extension_name(name));
         let extensions = others.into_iter().chain(exact);
         let mut context: BTreeMap<String, String> = extensions
-            .map(|(name, value)| (extension(name), value.clone()))
+            .map(|(name, value)| (extension_name(name), value.clone()))
             .filter(|(name, _)| (1..=NAME_MAX).contains(&name.len()) && !RESERVED.contains(&name.as_str()))
             .collect();
         let own = |name: &str| attributes.get(name).filter(|value| !value.is_empty()).cloned();
         let mut set = |name: &str, value: String| context.insert(name.to_owned(), value);
         set("specversion", "1.0".to_owned());
         set("id", dispatch.event_id.clone());
-        let source = own("source").unwrap_or_else(|| template::fill(&self.source, dispatch));
-        set("source", uri::reference(&source));
-        set("type", template::fill(&self.event_type, dispatch));
-        set("time", envelope::moment(dispatch.time())?.to_string());
+        let source = own("source").unwrap_or_else(|| template::expand(&self.source, dispatch));
+        set("source", uri::encode_reference(&source));
+        set("type", template::expand(&self.event_type, dispatch));
+        set("time", envelope::to_datetime(dispatch.time())?.to_string());
         if let Some(subject) = own("subject") {
             set("subject", subject);
         }
         if let Some(schema) = own("dataschema") {
             // `dataschema` must be an absolute URI, and a receiver may reject the event otherwise.
-            match uri::scheme(&schema) {
-                Some(_) => set("dataschema", uri::reference(&schema)),
+            match uri::split_scheme(&schema) {
+                Some(_) => set("dataschema", uri::encode_reference(&schema)),
                 None => set("dataschemaref", schema),
             };
         }
@@ -306,8 +314,8 @@ impl Configured {
         Ok(context)
     }
 
-    fn event<'a>(&self, dispatch: &'a Dispatch<'_>) -> Result<Event<'a>, Fault> {
-        let mut context = self.context(dispatch)?;
+    fn build_event<'a>(&self, dispatch: &'a OutgoingEvent<'_>) -> Result<StructuredEvent<'a>, SendFault> {
+        let mut context = self.context_attributes(dispatch)?;
         if !dispatch.content_type.is_empty() {
             context.insert("datacontenttype".to_owned(), dispatch.content_type.to_owned());
         }
@@ -316,61 +324,63 @@ impl Configured {
         let is_json = media.ends_with("/json") || media.ends_with("+json");
         let data = match (std::str::from_utf8(&dispatch.body), is_json) {
             (Ok(text), true) => match serde_json::from_str(text) {
-                Ok(json) => Data::Json(json),
+                Ok(json) => EventData::Json(json),
                 // Send invalid JSON as `data_base64`. As a string in `data`, it would be mistaken for a payload that is
                 // a JSON string.
-                Err(_) => Data::Bytes(STANDARD.encode(text)),
+                Err(_) => EventData::Bytes(STANDARD.encode(text)),
             },
-            (Ok(text), false) => Data::Text(text),
-            (Err(_), _) => Data::Bytes(STANDARD.encode(&dispatch.body)),
+            (Ok(text), false) => EventData::Text(text),
+            (Err(_), _) => EventData::Bytes(STANDARD.encode(&dispatch.body)),
         };
-        Ok(Event { context, data })
+        Ok(StructuredEvent { context, data })
     }
 }
 
 /// Converts an attribute's name to the lower-case letters and digits that the specification allows.
-fn extension(name: &str) -> String {
+fn extension_name(name: &str) -> String {
     let allowed = name.chars().filter(char::is_ascii_alphanumeric);
     allowed.map(|next| next.to_ascii_lowercase()).collect()
 }
 
-impl HttpKind for Configured {
+impl HttpDestination for CloudEventsClient {
     fn accepts_any_body(&self) -> bool {
         true
     }
 
-    fn batch(&self) -> Batch {
+    fn batch_limits(&self) -> BatchLimits {
         self.batch
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
-        let header = |text: &str| HeaderValue::from_str(text).map_err(|_| Fault::Unsendable);
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
+        let header = |text: &str| HeaderValue::from_str(text).map_err(|_| SendFault::Unsendable);
         let mut headers = self.headers.clone();
         let (content_type, body) = match (self.mode, batch) {
-            (Mode::Batch, batch) => {
-                let events = batch.iter().map(|dispatch| self.event(dispatch));
+            (ContentMode::Batch, batch) => {
+                let events = batch.iter().map(|dispatch| self.build_event(dispatch));
                 let events = events.collect::<Result<Vec<_>, _>>()?;
-                let body = serde_json::to_vec(&events).map_err(|_| Fault::Unsendable)?;
+                let body = serde_json::to_vec(&events).map_err(|_| SendFault::Unsendable)?;
                 (
                     "application/cloudevents-batch+json; charset=utf-8",
                     Bytes::from(body),
                 )
             }
-            (Mode::Structured, [dispatch]) => {
-                let body = serde_json::to_vec(&self.event(dispatch)?).map_err(|_| Fault::Unsendable)?;
+            (ContentMode::Structured, [dispatch]) => {
+                let body =
+                    serde_json::to_vec(&self.build_event(dispatch)?).map_err(|_| SendFault::Unsendable)?;
                 ("application/cloudevents+json; charset=utf-8", Bytes::from(body))
             }
-            (Mode::Binary, [dispatch]) => {
-                for (name, value) in self.context(dispatch)? {
-                    let name = HeaderName::try_from(format!("ce-{name}")).map_err(|_| Fault::Unsendable)?;
-                    headers.insert(name, header(&headers::encoded(&value))?);
+            (ContentMode::Binary, [dispatch]) => {
+                for (name, value) in self.context_attributes(dispatch)? {
+                    let name =
+                        HeaderName::try_from(format!("ce-{name}")).map_err(|_| SendFault::Unsendable)?;
+                    headers.insert(name, header(&headers::percent_encode_value(&value))?);
                 }
                 (dispatch.content_type, dispatch.body.clone())
             }
-            (Mode::Structured | Mode::Binary, _) => return Err(Fault::Unsendable),
+            (ContentMode::Structured | ContentMode::Binary, _) => return Err(SendFault::Unsendable),
         };
         // A batch belongs to no single trace, so its trace contexts are only in its events.
-        if let (Mode::Structured | Mode::Binary, [dispatch]) = (self.mode, batch) {
+        if let (ContentMode::Structured | ContentMode::Binary, [dispatch]) = (self.mode, batch) {
             self.forwarding
                 .add_headers(dispatch.details.trace.as_deref(), &mut headers);
         }
@@ -383,7 +393,7 @@ impl HttpKind for Configured {
             self.signatures
                 .sign(&mut headers, &id, first.now.0 / 1_000_000, &body)?;
         }
-        Ok(Request {
+        Ok(HttpRequest {
             method: Method::POST,
             url: self.url.clone(),
             headers,
@@ -391,8 +401,8 @@ impl HttpKind for Configured {
         })
     }
 
-    fn probe(&self) -> Request {
-        Request {
+    fn build_probe_request(&self) -> HttpRequest {
+        HttpRequest {
             method: Method::HEAD,
             url: self.url.clone(),
             headers: self.headers.clone(),
@@ -400,13 +410,13 @@ impl HttpKind for Configured {
         }
     }
 
-    fn authorize(&self, request: Request, _: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
-        Box::pin(Client::authorized(self.client.as_ref(), request))
+    fn authorize(&self, request: HttpRequest, _: Timestamp) -> BoxFuture<'_, Result<HttpRequest, SendError>> {
+        Box::pin(OAuthClient::authorize(self.client.as_ref(), request))
     }
 
-    fn replaces_token(&self, refused: &Request) -> bool {
+    fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
         self.client
             .as_ref()
-            .is_some_and(|client| client.replaces(refused))
+            .is_some_and(|client| client.invalidate(rejected))
     }
 }

@@ -4,7 +4,7 @@ use http::{HeaderMap, HeaderName, HeaderValue};
 use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::{Map, Value};
 
-use crate::settings::Invalid;
+use crate::settings::InvalidField;
 
 /// The most headers in one list.
 pub(crate) const HEADERS_MAX: usize = 32;
@@ -51,7 +51,7 @@ const SECRET: &[&str] = &["authorization", "cookie"];
 
 /// Who can read a list of headers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Visibility {
+pub(crate) enum HeaderVisibility {
     /// The list is in the settings, so anyone who can view the destination can read it.
     Public,
     /// The list is in the credential, which is never shown.
@@ -59,64 +59,71 @@ pub(crate) enum Visibility {
 }
 
 /// Parses and validates a map of header names to values. An error about a single header includes that header's name.
-pub(crate) fn read(members: &Map<String, Value>, visibility: Visibility) -> Result<HeaderMap, Vec<Invalid>> {
+pub(crate) fn parse(
+    members: &Map<String, Value>,
+    visibility: HeaderVisibility,
+) -> Result<HeaderMap, Vec<InvalidField>> {
     let mut headers = HeaderMap::new();
-    let mut wrong = Vec::new();
+    let mut errors = Vec::new();
     let mut bytes = 0;
-    for (given, value) in members {
-        match header(given, value, visibility, &headers) {
+    for (raw_name, value) in members {
+        match parse_header(raw_name, value, visibility, &headers) {
             Ok((name, value)) => {
                 bytes += name.as_str().len() + value.len();
                 headers.insert(name, value);
             }
-            Err(why) => wrong.push(Invalid {
-                field: format!(".{}", given.chars().take(NAME_BYTES_MAX).collect::<String>()),
-                why,
+            Err(reason) => errors.push(InvalidField {
+                field: format!(".{}", raw_name.chars().take(NAME_BYTES_MAX).collect::<String>()),
+                reason,
             }),
         }
     }
-    let mut whole = |why: String| {
-        wrong.push(Invalid {
+    let mut add_list_error = |reason: String| {
+        errors.push(InvalidField {
             field: String::new(),
-            why,
+            reason,
         });
     };
     if members.len() > HEADERS_MAX {
-        whole(format!(
+        add_list_error(format!(
             "must have at most {HEADERS_MAX} headers, not {}",
             members.len()
         ));
     }
     if bytes > TOTAL_BYTES_MAX {
-        whole(format!(
+        add_list_error(format!(
             "header names and values may have at most {TOTAL_BYTES_MAX} bytes in total, not {bytes}"
         ));
     }
-    if wrong.is_empty() { Ok(headers) } else { Err(wrong) }
+    if errors.is_empty() {
+        Ok(headers)
+    } else {
+        Err(errors)
+    }
 }
 
-fn header(
-    given: &str,
+fn parse_header(
+    raw_name: &str,
     value: &Value,
-    visibility: Visibility,
+    visibility: HeaderVisibility,
     before: &HeaderMap,
 ) -> Result<(HeaderName, HeaderValue), String> {
-    if given.is_empty() || given.len() > NAME_BYTES_MAX {
+    if raw_name.is_empty() || raw_name.len() > NAME_BYTES_MAX {
         return Err(format!(
             "a header name must have 1 to {NAME_BYTES_MAX} bytes, not {}",
-            given.len()
+            raw_name.len()
         ));
     }
-    let name = HeaderName::from_bytes(given.as_bytes())
+    let name = HeaderName::from_bytes(raw_name.as_bytes())
         .map_err(|_| "a header name may contain only letters, digits and !#$%&'*+-.^_`|~".to_owned())?;
     let reserved = RESERVED.iter().find(|(known, _)| name.as_str() == *known);
     let by_prefix = RESERVED_PREFIXES
         .iter()
         .find(|(prefix, _)| name.as_str().starts_with(prefix));
-    if let Some((_, why)) = reserved.or(by_prefix) {
-        return Err(format!("this header is reserved: {why}"));
+    if let Some((_, reason)) = reserved.or(by_prefix) {
+        return Err(format!("this header is reserved: {reason}"));
     }
-    if visibility == Visibility::Public && SECRET.contains(&name.as_str()) {
+    if visibility == HeaderVisibility::Public && SECRET.contains(&name.as_str()) {
         return Err(
             "anyone who can view the destination could read this header; set it in `credential.headers`"
                 .to_owned(),
@@ -142,13 +149,13 @@ fn header(
         );
     }
     let mut value = HeaderValue::from_str(text).map_err(|_| "not a valid header value".to_owned())?;
-    value.set_sensitive(visibility == Visibility::Secret);
+    value.set_sensitive(visibility == HeaderVisibility::Secret);
     Ok((name, value))
 }
 
 /// Percent-encodes a header value as CloudEvents requires. This encodes double quotes, percent signs, and every
 /// character that is not visible ASCII.
-pub(crate) fn encoded(text: &str) -> String {
+pub(crate) fn percent_encode_value(text: &str) -> String {
     const OTHERS: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'%');
     utf8_percent_encode(text, OTHERS).to_string()
 }
@@ -157,27 +164,30 @@ pub(crate) fn encoded(text: &str) -> String {
 mod tests {
     use super::*;
 
-    fn list(pairs: &[(&str, &str)]) -> Map<String, Value> {
+    fn header_map(pairs: &[(&str, &str)]) -> Map<String, Value> {
         let pairs = pairs.iter();
         pairs
             .map(|(name, value)| ((*name).to_owned(), Value::String((*value).to_owned())))
             .collect()
     }
 
-    fn rejected(pairs: &[(&str, &str)], visibility: Visibility) -> Vec<(String, String)> {
-        let wrong = read(&list(pairs), visibility).unwrap_err();
-        wrong.into_iter().map(|one| (one.field, one.why)).collect()
+    fn validation_errors(pairs: &[(&str, &str)], visibility: HeaderVisibility) -> Vec<(String, String)> {
+        let errors = parse(&header_map(pairs), visibility).unwrap_err();
+        errors
+            .into_iter()
+            .map(|error| (error.field, error.reason))
+            .collect()
     }
 
     #[test]
-    fn a_custom_header_is_accepted_unchanged() {
-        let headers = read(
-            &list(&[
+    fn accepts_custom_header_unchanged() {
+        let headers = parse(
+            &header_map(&[
                 ("X-Tenant", "acme"),
                 ("x-empty", ""),
                 ("accept", "application/json"),
             ]),
-            Visibility::Public,
+            HeaderVisibility::Public,
         )
         .unwrap();
 
@@ -187,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reserved_name_is_rejected_in_any_case() {
+    fn rejects_reserved_name_in_any_case() {
         for name in [
             "Host",
             "HOST",
@@ -210,8 +220,8 @@ mod tests {
             "Proxy-Authorization",
             "proxy-connection",
         ] {
-            for visibility in [Visibility::Public, Visibility::Secret] {
-                let rejected = rejected(&[(name, "x")], visibility);
+            for visibility in [HeaderVisibility::Public, HeaderVisibility::Secret] {
+                let rejected = validation_errors(&[(name, "x")], visibility);
 
                 assert_eq!(rejected.len(), 1);
                 assert_eq!(rejected[0].0, format!(".{name}"));
@@ -221,21 +231,28 @@ mod tests {
     }
 
     #[test]
-    fn secret_headers_are_allowed_only_in_the_credential() {
+    fn secret_headers_require_credential() {
         for name in ["Authorization", "cookie"] {
             assert!(
-                rejected(&[(name, "Bearer x")], Visibility::Public)[0]
+                validation_errors(&[(name, "Bearer x")], HeaderVisibility::Public)[0]
                     .1
                     .contains("credential.headers")
             );
-            assert!(read(&list(&[(name, "Bearer x")]), Visibility::Secret).unwrap()[name].is_sensitive());
+            assert!(
+                parse(&header_map(&[(name, "Bearer x")]), HeaderVisibility::Secret).unwrap()[name]
+                    .is_sensitive()
+            );
         }
     }
 
     #[test]
-    fn names_and_values_that_no_request_can_carry_are_rejected() {
+    fn rejects_invalid_header_names_and_values() {
         for name in ["", "x y", "x:y", "x\r\ny", "ä", &"x".repeat(129)] {
-            assert_eq!(rejected(&[(name, "x")], Visibility::Public).len(), 1, "{name:?}");
+            assert_eq!(
+                validation_errors(&[(name, "x")], HeaderVisibility::Public).len(),
+                1,
+                "{name:?}"
+            );
         }
         for value in [
             " x",
@@ -248,7 +265,7 @@ mod tests {
             "ä",
             &"x".repeat(4097),
         ] {
-            let rejected = rejected(&[("x-one", value)], Visibility::Public);
+            let rejected = validation_errors(&[("x-one", value)], HeaderVisibility::Public);
             assert_eq!(rejected.len(), 1, "{value:?}");
             assert_eq!(rejected[0].0, ".x-one");
             assert!(!rejected[0].1.contains("evil"), "a value is never repeated");
@@ -256,27 +273,31 @@ mod tests {
         let mut numbers = Map::new();
         numbers.insert("x-one".to_owned(), Value::from(7));
         assert!(
-            read(&numbers, Visibility::Public).unwrap_err()[0]
-                .why
+            parse(&numbers, HeaderVisibility::Public).unwrap_err()[0]
+                .reason
                 .contains("string")
         );
         assert!(
-            rejected(&[("X-One", "a"), ("x-one", "b")], Visibility::Public)[0]
+            validation_errors(&[("X-One", "a"), ("x-one", "b")], HeaderVisibility::Public)[0]
                 .1
                 .contains("twice")
         );
     }
 
     #[test]
-    fn a_list_is_bounded_in_number_and_bytes() {
+    fn limits_header_count_and_size() {
         let many: Vec<String> = (0..33).map(|number| format!("x-{number}")).collect();
         let many: Vec<(&str, &str)> = many.iter().map(|name| (name.as_str(), "")).collect();
         let long = "x".repeat(4000);
 
-        assert!(read(&list(&many[..32]), Visibility::Public).is_ok());
-        assert!(rejected(&many, Visibility::Public)[0].1.contains("32"));
+        assert!(parse(&header_map(&many[..32]), HeaderVisibility::Public).is_ok());
         assert!(
-            rejected(&[("x-a", &long), ("x-b", &long)], Visibility::Public)[0]
+            validation_errors(&many, HeaderVisibility::Public)[0]
+                .1
+                .contains("32")
+        );
+        assert!(
+            validation_errors(&[("x-a", &long), ("x-b", &long)], HeaderVisibility::Public)[0]
                 .1
                 .contains("6144")
         );

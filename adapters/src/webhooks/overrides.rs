@@ -8,21 +8,21 @@ use serde_json::Value;
 use url::Url;
 
 use crate::http::endpoint;
-use crate::webhooks::headers::{self, Visibility};
+use crate::webhooks::headers::{self, HeaderVisibility};
 
 /// The URL, method and headers that a transform set for one request. For anything that the transform did not set, the
 /// destination's settings apply.
 #[derive(Clone, Debug)]
-pub struct Overrides {
+pub struct RequestOverrides {
     pub(super) url: Option<Url>,
     pub(super) method: Option<Method>,
     pub(super) headers: HeaderMap,
 }
 
-impl Overrides {
+impl RequestOverrides {
     /// Validates the URL, method and headers that a transform set. An empty URL or method means no change. An error
     /// names the invalid field.
-    pub fn parse(url: &str, method: &str, given: &BTreeMap<String, String>) -> Result<Self, String> {
+    pub fn parse(url: &str, method: &str, raw_headers: &BTreeMap<String, String>) -> Result<Self, String> {
         let url = (!url.is_empty()).then(|| endpoint::parse(url));
         let method = match method.to_ascii_uppercase().as_str() {
             "" => None,
@@ -31,19 +31,19 @@ impl Overrides {
             "PATCH" => Some(Method::PATCH),
             _ => return Err(format!("method: must be POST, PUT or PATCH, not `{method:.20}`")),
         };
-        let members = given
+        let members = raw_headers
             .iter()
             .map(|(name, value)| (name.clone(), Value::from(value.as_str())));
-        let mut headers = headers::read(&members.collect(), Visibility::Secret).map_err(|wrong| {
-            let first = wrong
+        let mut headers = headers::parse(&members.collect(), HeaderVisibility::Secret).map_err(|errors| {
+            let first = errors
                 .first()
-                .map(|first| format!("headers{}: {}", first.field, first.why));
+                .map(|first| format!("headers{}: {}", first.field, first.reason));
             first.unwrap_or_default()
         })?;
         // The headers are recorded with the attempt, so they are not marked as sensitive.
         headers.values_mut().for_each(|value| value.set_sensitive(false));
         Ok(Self {
-            url: url.transpose().map_err(|why| format!("url: {why}"))?,
+            url: url.transpose().map_err(|reason| format!("url: {reason}"))?,
             method,
             headers,
         })

@@ -7,68 +7,68 @@ use http::header::USER_AGENT;
 use http::{HeaderValue, Method};
 use pushrail_model::time::Timestamp;
 
-use crate::adapter::{Adapter, Dispatch, Fault, Link};
-use crate::auth::oauth::{self, Client};
-use crate::auth::sign::standard_webhooks::Secret;
+use crate::adapter::{Adapter, DestinationClient, OutgoingEvent, SendFault};
+use crate::auth::oauth::{self, OAuthClient};
+use crate::auth::sign::standard_webhooks::SigningSecret;
 use crate::auth::tokens;
-use crate::forwarding;
-use crate::http::{AGENT, HttpKind, HttpLink};
+use crate::http::{AGENT, HttpDestination, HttpDestinationClient};
 use crate::net::client_certificate::{self, alerts};
 use crate::net::trust;
-use crate::net::{Failed, Net, Request};
+use crate::net::{HttpRequest, OutboundNetwork, SendError};
 use crate::retry_statuses;
-use crate::settings::form::{Form, Members};
-use crate::settings::values::Given;
-use crate::settings::{Credential, Invalid};
-use crate::spec::{Batch, Family, Field, Presence, Spec};
+use crate::settings::value_type::{MapFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
+use crate::settings::{Credential, InvalidField};
+use crate::spec::{AdapterSpec, BatchLimits, DestinationFamily, FieldPresence, FieldSpec};
+use crate::trace_forwarding;
 use crate::webhooks::GONE;
-use crate::webhooks::headers::{self, Visibility};
-use crate::webhooks::outline::{About, Outline};
-use crate::webhooks::signatures::{self, Signatures};
+use crate::webhooks::headers::{self, HeaderVisibility};
+use crate::webhooks::request_template::{EventHeaderValues, RequestTemplate};
+use crate::webhooks::signatures::{self, WebhookSigner};
 
 pub(super) const HEADERS: &str = "an object of up to 32 header names and values, 6 KiB in total";
 
 /// The `webhook` destination type.
 pub struct Webhook;
 
-pub(super) static SPEC: Spec = Spec {
+pub(super) static SPEC: AdapterSpec = AdapterSpec {
     kind: "webhook",
-    family: Family::Webhooks,
+    family: DestinationFamily::Webhooks,
     summary: "Sends each payload in an HTTP request with a Standard Webhooks signature.",
     settings: &[
-        Field {
+        FieldSpec {
             name: "url",
-            form: Form::Url,
-            presence: Presence::Required,
+            form: ValueType::Url,
+            presence: FieldPresence::Required,
             docs: "The URL to which events are sent. Its host must have a public IP address, unless the operator of \
                  this service allows other addresses.",
             example: "https://example.com/hooks/pushrail",
         },
-        Field {
+        FieldSpec {
             name: "method",
-            form: Form::Choice(&["POST", "PUT", "PATCH"]),
-            presence: Presence::Default("POST"),
+            form: ValueType::Choice(&["POST", "PUT", "PATCH"]),
+            presence: FieldPresence::Default("POST"),
             docs: "The HTTP method of the requests.",
             example: "PUT",
         },
-        Field {
+        FieldSpec {
             name: "headers",
-            form: Form::Map(Members {
-                words: HEADERS,
-                check: |members| headers::read(members, Visibility::Public).map(drop),
+            form: ValueType::Map(MapFormat {
+                description: HEADERS,
+                check: |members| headers::parse(members, HeaderVisibility::Public).map(drop),
             }),
-            presence: Presence::Default("{}"),
+            presence: FieldPresence::Default("{}"),
             docs: "Headers to send with every request. You cannot set a header that Pushrail sets itself. Put \
                  `authorization` and `cookie` in the credential.",
             example: r#"{"x-tenant":"acme"}"#,
         },
-        Field {
+        FieldSpec {
             name: "attribute_headers",
-            form: Form::Map(Members {
-                words: "an object that maps up to 32 header names to attribute names",
-                check: |members| headers::read(members, Visibility::Public).map(drop),
+            form: ValueType::Map(MapFormat {
+                description: "an object that maps up to 32 header names to attribute names",
+                check: |members| headers::parse(members, HeaderVisibility::Public).map(drop),
             }),
-            presence: Presence::Default("{}"),
+            presence: FieldPresence::Default("{}"),
             docs: "Headers whose values come from the event's attributes. If an event lacks an attribute, its header \
                  is omitted. Spaces, double quotes, percent signs and non-ASCII characters in the values are \
                  percent-encoded.",
@@ -78,14 +78,14 @@ pub(super) static SPEC: Spec = Spec {
         signatures::SIGNATURE_HEADERS,
         signatures::SIGNED_TEXT,
         retry_statuses::FIELD,
-        forwarding::FIELD,
+        trace_forwarding::FIELD,
         oauth::TOKEN_URL,
         oauth::SCOPE,
         oauth::AUDIENCE,
         oauth::TOKEN_PARAMETERS,
         trust::CA_CERTIFICATE,
     ],
-    neutral: &[
+    neutral_settings: &[
         "method",
         "headers",
         "attribute_headers",
@@ -99,22 +99,22 @@ pub(super) static SPEC: Spec = Spec {
         "token_parameters",
     ],
     credential: &[
-        Field {
+        FieldSpec {
             name: "secret",
-            form: Form::Secret(Secret::FORM),
-            presence: Presence::Made,
+            form: ValueType::Secret(SigningSecret::FORM),
+            presence: FieldPresence::Generated,
             docs: "The signing secret, which the receiver uses to verify requests. During a rotation, requests are \
                  signed with both the old and the new secret. To reuse a secret from another webhook sender, enter \
                  it unchanged if it is from Svix, or prefix it with `plain:` if it is a plain string.",
             example: "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw",
         },
-        Field {
+        FieldSpec {
             name: "headers",
-            form: Form::Map(Members {
-                words: HEADERS,
-                check: |members| headers::read(members, Visibility::Secret).map(drop),
+            form: ValueType::Map(MapFormat {
+                description: HEADERS,
+                check: |members| headers::parse(members, HeaderVisibility::Secret).map(drop),
             }),
-            presence: Presence::Default("{}"),
+            presence: FieldPresence::Default("{}"),
             docs: "Secret headers for every request. They override headers of the same name in the settings.",
             example: r#"{"authorization":"Bearer 3f0a"}"#,
         },
@@ -123,36 +123,40 @@ pub(super) static SPEC: Spec = Spec {
         client_certificate::CERTIFICATE,
         client_certificate::KEY,
     ],
-    batch: Batch::SINGLE,
+    batch: BatchLimits::SINGLE,
     rate: 0,
-    repeat: "the header `webhook-id` is the event's id, which stays the same in retries and replays",
+    deduplication: "the header `webhook-id` is the event's id, which stays the same in retries and replays",
     own_rules: &[alerts::RULES, tokens::RULES, GONE],
 };
 
 impl Adapter for Webhook {
-    fn spec(&self) -> &'static Spec {
+    fn spec(&self) -> &'static AdapterSpec {
         &SPEC
     }
 
-    fn open(&self, given: &Given, net: &Net) -> Result<Arc<dyn Link>, Vec<Invalid>> {
-        client_certificate::require_https(given, "url")?;
+    fn open(
+        &self,
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
+        client_certificate::require_https(config, "url")?;
         // Previous credentials contribute only their signing secrets.
-        let signatures = Signatures::of(given)?;
-        Ok(Arc::new(HttpLink {
-            kind: Configured {
-                outline: Outline::of(given)?,
-                signatures,
-                client: Client::of(given, net)?,
+        let signer = WebhookSigner::from_config(config)?;
+        Ok(Arc::new(HttpDestinationClient {
+            kind: WebhookClient {
+                template: RequestTemplate::from_config(config)?,
+                signer,
+                client: OAuthClient::from_config(config, net)?,
             },
-            connections: net.connections(),
+            connections: net.new_http_connections(),
         }))
     }
 
     fn fill_credential(&self, credential: Credential) -> Credential {
-        if credential.has("secret") {
+        if credential.has_field("secret") {
             return credential;
         }
-        credential.with("secret", Secret::generate().to_text())
+        credential.with_field("secret", SigningSecret::generate().to_text())
     }
 
     fn format_3_fields(&self) -> &'static [&'static str] {
@@ -163,44 +167,44 @@ impl Adapter for Webhook {
         ]
     }
 
-    fn format_3_value(&self, given: &Given) -> Option<&'static str> {
-        signatures::has_id_or_timestamp(given).then_some("settings.signature_headers")
+    fn field_requiring_format_3(&self, config: &ValidatedConfig) -> Option<&'static str> {
+        signatures::has_id_or_timestamp(config).then_some("settings.signature_headers")
     }
 }
 
 /// A configured webhook.
-struct Configured {
-    outline: Outline,
-    signatures: Signatures,
+struct WebhookClient {
+    template: RequestTemplate,
+    signer: WebhookSigner,
     /// Provides OAuth tokens, if `token_url` is set.
-    client: Option<Client>,
+    client: Option<OAuthClient>,
 }
 
-impl HttpKind for Configured {
+impl HttpDestination for WebhookClient {
     fn accepts_any_body(&self) -> bool {
         true
     }
 
-    fn request(&self, batch: &[Dispatch<'_>]) -> Result<Request, Fault> {
+    fn build_request(&self, batch: &[OutgoingEvent<'_>]) -> Result<HttpRequest, SendFault> {
         let [dispatch] = batch else {
-            return Err(Fault::Unsendable);
+            return Err(SendFault::Unsendable);
         };
         let timestamp = dispatch.now.0 / 1_000_000;
-        let event = About {
+        let event = EventHeaderValues {
             id: &dispatch.event_id,
             event_type: dispatch.event_type,
             content_type: dispatch.content_type,
             attributes: &dispatch.details.attributes,
             trace: dispatch.details.trace.as_deref(),
         };
-        let (method, url) = self.outline.target(dispatch.overrides);
+        let (method, url) = self.template.method_and_url(dispatch.overrides);
 
         // Order: the signature headers are inserted last, so that no custom header can replace them.
-        let mut headers = self.outline.unsigned_headers(event, dispatch.overrides)?;
+        let mut headers = self.template.unsigned_headers(event, dispatch.overrides)?;
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
-        self.signatures
+        self.signer
             .sign(&mut headers, &dispatch.event_id, timestamp, &dispatch.body)?;
-        Ok(Request {
+        Ok(HttpRequest {
             method: method.clone(),
             url: url.clone(),
             headers,
@@ -209,25 +213,25 @@ impl HttpKind for Configured {
     }
 
     /// A `HEAD` request checks the address and the connection without sending an event.
-    fn probe(&self) -> Request {
-        let mut headers = self.outline.headers.clone();
+    fn build_probe_request(&self) -> HttpRequest {
+        let mut headers = self.template.headers.clone();
         headers.insert(USER_AGENT, HeaderValue::from_static(AGENT));
-        Request {
+        HttpRequest {
             method: Method::HEAD,
-            url: self.outline.url.clone(),
+            url: self.template.url.clone(),
             headers,
             body: bytes::Bytes::new(),
         }
     }
 
-    fn authorize(&self, request: Request, _: Timestamp) -> BoxFuture<'_, Result<Request, Failed>> {
-        Box::pin(Client::authorized(self.client.as_ref(), request))
+    fn authorize(&self, request: HttpRequest, _: Timestamp) -> BoxFuture<'_, Result<HttpRequest, SendError>> {
+        Box::pin(OAuthClient::authorize(self.client.as_ref(), request))
     }
 
-    fn replaces_token(&self, refused: &Request) -> bool {
+    fn invalidate_token(&self, rejected: &HttpRequest) -> bool {
         self.client
             .as_ref()
-            .is_some_and(|client| client.replaces(refused))
+            .is_some_and(|client| client.invalidate(rejected))
     }
 }
 

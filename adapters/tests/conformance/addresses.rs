@@ -6,23 +6,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use pushrail_adapters::net::{Names, Net};
+use pushrail_adapters::net::{NameSource, OutboundNetwork};
 use pushrail_adapters::registry;
 use pushrail_model::outcome::Outcome;
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use crate::support::{Receiver, destination, listen, net_with, send, webhook};
-use crate::tls::{CERTIFICATE, acceptor, http2_receiver};
-use crate::webhook::outcome;
+use crate::support::{MockReceiver, destination, listen, open_webhook, send_sample_event, test_network_with};
+use crate::tls::{CERTIFICATE, acceptor, start_http2_receiver};
+use crate::webhook::classify_result;
 
 const SILENT: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 3);
 
 /// Resolves `hooks.example` to a silent listener first, and to 127.0.0.1 second.
-async fn silent_first(port: u16, total_timeout: Duration) -> (TcpListener, Net) {
-    let net = net_with(|config| {
+async fn network_with_silent_first_address(
+    port: u16,
+    total_timeout: Duration,
+) -> (TcpListener, OutboundNetwork) {
+    let net = test_network_with(|config| {
         let addresses = vec![SILENT.into(), Ipv4Addr::LOCALHOST.into()];
-        config.names = Names::Only([("hooks.example".to_owned(), addresses)].into());
+        config.names = NameSource::Static([("hooks.example".to_owned(), addresses)].into());
         config.extra_roots = vec![CERTIFICATE.to_vec()];
         config.total_timeout = total_timeout;
         config.connect_timeout = config.connect_timeout.min(total_timeout);
@@ -31,51 +34,51 @@ async fn silent_first(port: u16, total_timeout: Duration) -> (TcpListener, Net) 
 }
 
 #[tokio::test]
-async fn https_reaches_the_second_address_in_the_first_attempt() {
-    let port = http2_receiver(Arc::default(), Arc::default()).await.port();
-    let (_silent, net) = silent_first(port, Duration::from_secs(10)).await;
+async fn https_fails_over_within_first_attempt() {
+    let port = start_http2_receiver(Arc::default(), Arc::default()).await.port();
+    let (_silent, net) = network_with_silent_first_address(port, Duration::from_secs(10)).await;
 
-    let reply = send(&*webhook(&format!("https://hooks.example:{port}/"), &net)).await;
+    let reply = send_sample_event(&*open_webhook(&format!("https://hooks.example:{port}/"), &net)).await;
 
-    assert_eq!(outcome(&reply), Outcome::Delivered, "{reply:?}");
+    assert_eq!(classify_result(&reply), Outcome::Delivered, "{reply:?}");
 }
 
 #[tokio::test]
-async fn another_protocol_over_tls_reaches_the_second_address_in_the_first_attempt() {
+async fn non_http_tls_fails_over_in_first_attempt() {
     let listener = listen().await;
     let port = listener.local_addr().unwrap().port();
-    let (_silent, net) = silent_first(port, Duration::from_secs(10)).await;
+    let (_silent, net) = network_with_silent_first_address(port, Duration::from_secs(10)).await;
     let settings = json!({ "brokers": format!("hooks.example:{port}"), "topic": "events" });
     let link = registry::open(&destination("kafka", &settings.to_string(), "{}"), &net).unwrap();
     let handshake = async { acceptor(&[]).accept(listener.accept().await.unwrap().0).await };
 
     tokio::select! {
-        reply = send(&*link) => panic!("{reply:?}"),
+        reply = send_sample_event(&*link) => panic!("{reply:?}"),
         secured = handshake => drop(secured.unwrap()),
     }
 }
 
 #[tokio::test]
-async fn plain_http_moves_on_to_the_second_address() {
-    let receiver = Receiver::answering(200, "").await;
+async fn plain_http_fails_over_to_second_address() {
+    let receiver = MockReceiver::start_with_status(200, "").await;
     let port = receiver.address.port();
-    let (_silent, net) = silent_first(port, Duration::from_secs(2)).await;
-    let link = webhook(&format!("http://hooks.example:{port}/"), &net);
+    let (_silent, net) = network_with_silent_first_address(port, Duration::from_secs(2)).await;
+    let link = open_webhook(&format!("http://hooks.example:{port}/"), &net);
 
-    let (first, second) = (send(&*link).await, send(&*link).await);
+    let (first, second) = (send_sample_event(&*link).await, send_sample_event(&*link).await);
 
-    assert_ne!(outcome(&first), Outcome::Delivered);
+    assert_ne!(classify_result(&first), Outcome::Delivered);
     // The client closes the first connection in the background, so a third attempt may be needed.
-    let delivered = outcome(&second) == Outcome::Delivered;
-    assert!(delivered || outcome(&send(&*link).await) == Outcome::Delivered);
+    let delivered = classify_result(&second) == Outcome::Delivered;
+    assert!(delivered || classify_result(&send_sample_event(&*link).await) == Outcome::Delivered);
 }
 
 #[tokio::test]
-async fn every_other_protocol_moves_on_to_the_second_address() {
+async fn non_http_fails_over_to_second_address() {
     let reaches = |kind: &'static str| async move {
         let listener = listen().await;
         let port = listener.local_addr().unwrap().port();
-        let (_silent, net) = silent_first(port, Duration::from_secs(1)).await;
+        let (_silent, net) = network_with_silent_first_address(port, Duration::from_secs(1)).await;
         let host = format!("hooks.example:{port}");
         let settings = match kind {
             "kafka" => json!({ "brokers": host, "topic": "events", "tls": false }),
@@ -88,7 +91,7 @@ async fn every_other_protocol_moves_on_to_the_second_address() {
         let link = registry::open(&destination(kind, &settings.to_string(), &credential), &net).unwrap();
         let retries = async {
             for _ in 0..30 {
-                send(&*link).await;
+                send_sample_event(&*link).await;
             }
         };
         tokio::select! {

@@ -2,8 +2,8 @@
 
 use std::sync::{Arc, Mutex};
 
-use pushrail_adapters::adapter::{Fault, Link};
-use pushrail_adapters::net::Net;
+use pushrail_adapters::adapter::{DestinationClient, SendFault};
+use pushrail_adapters::net::OutboundNetwork;
 use pushrail_adapters::registry;
 use rcgen::{CertifiedKey, KeyPair, generate_simple_self_signed};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -14,26 +14,26 @@ use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 use tokio_rustls::TlsAcceptor;
 
-use crate::support::{SECRET, destination, listen, request, response, send};
-use crate::tls::{CERTIFICATE, KEY, net};
+use crate::support::{SECRET, destination, listen, read_request, response_bytes, send_sample_event};
+use crate::tls::{CERTIFICATE, KEY, network_trusting};
 
-type Identity = CertifiedKey<KeyPair>;
+type ClientIdentity = CertifiedKey<KeyPair>;
 /// The client certificate of each connection, in order.
-type Peers = Arc<Mutex<Vec<CertificateDer<'static>>>>;
+type PeerCertificates = Arc<Mutex<Vec<CertificateDer<'static>>>>;
 
-fn identity() -> Identity {
+fn generate_identity() -> ClientIdentity {
     generate_simple_self_signed(["client".to_owned()]).unwrap()
 }
 
 /// Starts a receiver that requires one of the `trusted` certificates, and closes each connection after one request.
-async fn receiver(
+async fn start_mtls_receiver(
     version: &'static SupportedProtocolVersion,
     protocol: &[u8],
-    trusted: &[&Identity],
-) -> (String, Peers) {
+    trusted: &[&ClientIdentity],
+) -> (String, PeerCertificates) {
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(trusted.iter().map(|one| one.cert.der().clone()));
+    roots.add_parsable_certificates(trusted.iter().map(|client| client.cert.der().clone()));
     let verifier = WebPkiClientVerifier::builder_with_provider(Arc::new(roots), Arc::clone(&provider));
     let mut config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[version])
@@ -48,7 +48,7 @@ async fn receiver(
     let (acceptor, listener, peers) = (
         TlsAcceptor::from(Arc::new(config)),
         listen().await,
-        Peers::default(),
+        PeerCertificates::default(),
     );
     let url = format!("https://hooks.example:{}/", listener.local_addr().unwrap().port());
     let seen = Arc::clone(&peers);
@@ -60,9 +60,9 @@ async fn receiver(
             };
             let peer = stream.get_ref().1.peer_certificates().unwrap()[0].clone();
             seen.lock().unwrap().push(peer);
-            request(&mut stream, &mut Vec::new(), 0).await.unwrap();
+            read_request(&mut stream, &mut Vec::new(), 0).await.unwrap();
             stream
-                .write_all(&response(204, "connection: close\r\n", b""))
+                .write_all(&response_bytes(204, "connection: close\r\n", b""))
                 .await
                 .unwrap();
             stream.shutdown().await.ok();
@@ -71,26 +71,35 @@ async fn receiver(
     (url, peers)
 }
 
-fn webhook(url: &str, identity: Option<&Identity>, net: &Net) -> Arc<dyn Link> {
+fn open_webhook(
+    url: &str,
+    identity: Option<&ClientIdentity>,
+    net: &OutboundNetwork,
+) -> Arc<dyn DestinationClient> {
     let credential = json!({
         "secret": SECRET,
-        "client_certificate": identity.map(|one| one.cert.pem()),
-        "client_key": identity.map(|one| one.signing_key.serialize_pem()),
+        "client_certificate": identity.map(|client| client.cert.pem()),
+        "client_key": identity.map(|client| client.signing_key.serialize_pem()),
     });
     let settings = json!({ "url": url }).to_string();
     registry::open(&destination("webhook", &settings, &credential.to_string()), net).unwrap()
 }
 
 #[tokio::test]
-async fn destinations_for_one_receiver_each_keep_their_own_identity() {
+async fn each_destination_uses_its_own_certificate() {
     for version in [&TLS12, &TLS13] {
-        let (net, ann, bob) = (net(&[CERTIFICATE], "hooks.example"), identity(), identity());
-        let (url, peers) = receiver(version, b"http/1.1", &[&ann]).await;
-        let [anns, bobs, anonymous] = [Some(&ann), Some(&bob), None].map(|one| webhook(&url, one, &net));
+        let (net, ann, bob) = (
+            network_trusting(&[CERTIFICATE], "hooks.example"),
+            generate_identity(),
+            generate_identity(),
+        );
+        let (url, peers) = start_mtls_receiver(version, b"http/1.1", &[&ann]).await;
+        let [anns, bobs, anonymous] =
+            [Some(&ann), Some(&bob), None].map(|client| open_webhook(&url, client, &net));
 
         let mut statuses = Vec::new();
         for link in [&anns, &bobs, &anns, &anonymous, &anns] {
-            statuses.push(send(link.as_ref()).await.observed.status);
+            statuses.push(send_sample_event(link.as_ref()).await.observed.status);
         }
 
         assert_eq!(statuses, [Some(204), None, Some(204), None, Some(204)]);
@@ -99,26 +108,33 @@ async fn destinations_for_one_receiver_each_keep_their_own_identity() {
 }
 
 #[tokio::test]
-async fn a_failure_says_whether_the_certificate_is_missing_or_was_rejected() {
-    let (net, trusted, other) = (net(&[CERTIFICATE], "hooks.example"), identity(), identity());
+async fn reports_missing_or_rejected_certificate() {
+    let (net, trusted, other) = (
+        network_trusting(&[CERTIFICATE], "hooks.example"),
+        generate_identity(),
+        generate_identity(),
+    );
     for (version, protocol) in [
         (&TLS12, "http/1.1"),
         (&TLS13, "http/1.1"),
         (&TLS12, "h2"),
         (&TLS13, "h2"),
     ] {
-        let (url, _) = receiver(version, protocol.as_bytes(), &[&trusted]).await;
+        let (url, _) = start_mtls_receiver(version, protocol.as_bytes(), &[&trusted]).await;
         for (identity, expected) in [
             (None, "the server requires a client certificate"),
             (Some(&other), "the server rejected the client certificate"),
         ] {
-            let reply = send(webhook(&url, identity, &net).as_ref()).await;
+            let reply = send_sample_event(open_webhook(&url, identity, &net).as_ref()).await;
 
             assert!(
                 reply.observed.detail.starts_with(expected),
                 "{version:?}, {protocol}: {reply:?}"
             );
-            assert_eq!(reply.fault, Some(Fault::Code("client certificate".to_owned())));
+            assert_eq!(
+                reply.fault,
+                Some(SendFault::Code("client certificate".to_owned()))
+            );
         }
     }
 }

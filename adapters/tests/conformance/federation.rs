@@ -5,10 +5,10 @@ use std::net::Ipv4Addr;
 use std::sync::{Arc, Mutex};
 
 use futures::future::join_all;
-use pushrail_adapters::adapter::{Fault, Link, Reply};
-use pushrail_adapters::identity::Identity;
-use pushrail_adapters::net::proxy::Proxy;
-use pushrail_adapters::net::{Names, Net};
+use pushrail_adapters::adapter::{DestinationClient, SendFault, SendResult};
+use pushrail_adapters::identity::TenantTokenIssuer;
+use pushrail_adapters::net::proxy::EgressProxy;
+use pushrail_adapters::net::{NameSource, OutboundNetwork};
 use pushrail_adapters::{registry, rules};
 use pushrail_model::outcome::FailureClass::{Permanent, Transient};
 use pushrail_model::outcome::Outcome;
@@ -18,23 +18,26 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsAcceptor;
 
-use crate::support::{Answer, Receiver, Seen, destination, listen, net, net_with, request, response, send};
+use crate::support::{
+    MockReceiver, RecordedRequest, ScriptedResponse, destination, listen, read_request, response_bytes,
+    send_sample_event, test_network, test_network_with,
+};
 
 const PROVIDER: &str = "projects/42/locations/global/workloadIdentityPools/pool/providers/oidc";
 const EMAIL: &str = "writer@acme.iam.gserviceaccount.com";
 const GUID: &str = "00001111-aaaa-2222-bbbb-3333cccc4444";
 
 /// An issuer whose tokens contain their audience.
-struct Issuer;
+struct AudienceEchoIssuer;
 
-impl Identity for Issuer {
-    fn token(&self, audience: &str) -> Result<String, String> {
+impl TenantTokenIssuer for AudienceEchoIssuer {
+    fn issue_token(&self, audience: &str) -> Result<String, String> {
         Ok(format!("assertion-for-{audience}"))
     }
 }
 
 #[tokio::test]
-async fn a_cloud_gets_its_own_audience_and_any_other_host_only_its_origin() {
+async fn cloud_audience_goes_only_to_cloud_hosts() {
     let google = format!("https://iam.googleapis.com/{PROVIDER}");
     let google = Some(("sts.googleapis.com", google.as_str()));
     let azure = Some(("login.microsoftonline.com", "api://AzureADTokenExchange"));
@@ -60,37 +63,43 @@ async fn a_cloud_gets_its_own_audience_and_any_other_host_only_its_origin() {
     ] {
         let origin = format!("https://{host}");
         let (token_host, audience) = cloud.unwrap_or((host, origin.as_str()));
-        let (net, seen) = proxied(&[host, token_host]).await;
+        let (net, seen) = network_with_mock_proxy(&[host, token_host]).await;
         let endpoint = if is_default { "" } else { origin.as_str() };
 
-        let reply = send(&*open(kind, &json!({ "endpoint": endpoint }), &net)).await;
+        let reply = send_sample_event(&*open_client(kind, &json!({ "endpoint": endpoint }), &net)).await;
 
         let seen = seen.lock().unwrap().clone();
         assert_eq!((reply.observed.status, seen.len()), (Some(200), 2), "{reply:?}");
         assert_eq!(seen[0].header("host"), Some(token_host));
-        assert_eq!(assertion(&seen[0]), format!("assertion-for-{audience}"));
+        assert_eq!(extract_assertion(&seen[0]), format!("assertion-for-{audience}"));
         assert_eq!(seen[1].header("host"), Some(host));
         assert_eq!(seen[1].header("authorization"), Some("Bearer access-1"));
     }
 }
 
 #[tokio::test]
-async fn a_service_account_is_impersonated_at_google() {
+async fn impersonates_google_service_account() {
     let hosts = ["sts", "iamcredentials", "storage"].map(|name| format!("{name}.googleapis.com"));
     let hosts = hosts.each_ref().map(String::as_str);
-    let (net, seen) = proxied(&hosts).await;
+    let (net, seen) = network_with_mock_proxy(&hosts).await;
 
-    send(&*open("gcs", &json!({ "service_account": EMAIL }), &net)).await;
+    send_sample_event(&*open_client("gcs", &json!({ "service_account": EMAIL }), &net)).await;
 
     let seen = seen.lock().unwrap().clone();
-    let called: Vec<_> = seen.iter().map(|one| one.header("host").unwrap()).collect();
-    let tokens: Vec<_> = seen.iter().map(|one| one.header("authorization")).collect();
+    let called: Vec<_> = seen
+        .iter()
+        .map(|request| request.header("host").unwrap())
+        .collect();
+    let tokens: Vec<_> = seen
+        .iter()
+        .map(|request| request.header("authorization"))
+        .collect();
     assert_eq!(called, hosts);
     assert_eq!(tokens, [None, Some("Bearer access-1"), Some("Bearer access-2")]);
 }
 
 #[tokio::test]
-async fn concurrent_requests_share_one_token_until_it_expires() {
+async fn requests_share_token_until_expiry() {
     let hour = json!({ "access_token": "access", "expires_in": 3600 });
     let expired = json!({ "access_token": "access", "expires_in": 0 });
     let past = json!({ "accessToken": "access", "expireTime": "2020-01-01T00:00:00Z" });
@@ -101,14 +110,17 @@ async fn concurrent_requests_share_one_token_until_it_expires() {
         ("gcs", &past, 5),
     ] {
         let body = body.to_string();
-        let receiver = Receiver::start(move |_| Answer::Whole(response(200, "", body.as_bytes()))).await;
-        let link = open(kind, &json!({ "endpoint": receiver.url() }), &net());
+        let receiver = MockReceiver::start(move |_| {
+            ScriptedResponse::Complete(response_bytes(200, "", body.as_bytes()))
+        })
+        .await;
+        let link = open_client(kind, &json!({ "endpoint": receiver.url() }), &test_network());
 
-        join_all((0..5).map(|_| send(&*link))).await;
+        join_all((0..5).map(|_| send_sample_event(&*link))).await;
 
-        let seen = receiver.seen();
+        let seen = receiver.requests();
         assert_eq!(
-            seen.iter().filter(|one| is_token_request(one)).count(),
+            seen.iter().filter(|request| is_token_request(request)).count(),
             exchanges,
             "{kind}"
         );
@@ -116,7 +128,7 @@ async fn concurrent_requests_share_one_token_until_it_expires() {
 }
 
 #[tokio::test]
-async fn a_failed_token_request_is_classified_and_says_what_to_fix() {
+async fn token_failure_is_classified_with_advice() {
     let unreachable = "Error connecting to the given credential's issuer.";
     for (kind, status, error, description, class, advice) in [
         (
@@ -189,36 +201,41 @@ async fn a_failed_token_request_is_classified_and_says_what_to_fix() {
         ("azure_blob", 307, "", "", Permanent, "307"),
     ] {
         let body = json!({ "error": error, "error_description": description }).to_string();
-        let answer = response(status, "location: /elsewhere\r\n", body.as_bytes());
-        let receiver = Receiver::start(move |_| Answer::Whole(answer.clone())).await;
+        let response = response_bytes(status, "location: /elsewhere\r\n", body.as_bytes());
+        let receiver = MockReceiver::start(move |_| ScriptedResponse::Complete(response.clone())).await;
 
-        let reply = send(&*open(kind, &json!({ "endpoint": receiver.url() }), &net())).await;
+        let reply = send_sample_event(&*open_client(
+            kind,
+            &json!({ "endpoint": receiver.url() }),
+            &test_network(),
+        ))
+        .await;
 
         assert!(
-            matches!(outcome(kind, &reply), Outcome::Failed(failure) if failure.class == class),
+            matches!(classify_result(kind, &reply), Outcome::Failed(failure) if failure.class == class),
             "{reply:?}"
         );
         assert!(reply.observed.detail.contains(advice), "{reply:?}");
-        assert_eq!(receiver.seen().len(), 1);
+        assert_eq!(receiver.requests().len(), 1);
     }
 }
 
 #[tokio::test]
-async fn nothing_is_sent_without_an_issuer() {
+async fn sends_nothing_without_issuer() {
     for kind in ["gcs", "bigquery", "azure_blob"] {
-        let receiver = Receiver::answering(200, "").await;
-        let settings = settings(kind, &json!({ "endpoint": receiver.url() }));
-        let link = registry::open(&destination(kind, &settings, "{}"), &net()).unwrap();
+        let receiver = MockReceiver::start_with_status(200, "").await;
+        let settings = keyless_settings(kind, &json!({ "endpoint": receiver.url() }));
+        let link = registry::open(&destination(kind, &settings, "{}"), &test_network()).unwrap();
 
-        let reply = send(&*link).await;
+        let reply = send_sample_event(&*link).await;
 
-        assert_eq!(reply.fault, Some(Fault::NoToken));
-        assert!(receiver.seen().is_empty());
+        assert_eq!(reply.fault, Some(SendFault::NoToken));
+        assert!(receiver.requests().is_empty());
     }
 }
 
 #[test]
-fn a_setting_that_could_misdirect_a_token_or_is_incomplete_is_rejected() {
+fn rejects_unsafe_or_incomplete_settings() {
     let by_id = PROVIDER.replace("42", "acme-prod");
     for (kind, name, value) in [
         ("gcs", "endpoint", "http://storage.googleapis.com"),
@@ -246,16 +263,16 @@ fn a_setting_that_could_misdirect_a_token_or_is_incomplete_is_rejected() {
         ("azure_blob", "tenant_id", ""),
         ("azure_blob", "client_id", ""),
     ] {
-        let spec = destination(kind, &settings(kind, &json!({ name: value })), "{}");
+        let spec = destination(kind, &keyless_settings(kind, &json!({ name: value })), "{}");
 
-        let invalid = registry::open(&spec, &net()).err().unwrap();
+        let invalid = registry::open(&spec, &test_network()).err().unwrap();
 
         assert_eq!(invalid[0].field, format!("settings.{name}"), "{value}");
     }
 }
 
 #[test]
-fn a_destination_without_federation_still_needs_its_credential() {
+fn requires_credential_without_federation() {
     for (kind, settings, field) in [
         ("gcs", r#"{"bucket":"events"}"#, "credential.private_key"),
         (
@@ -264,23 +281,26 @@ fn a_destination_without_federation_still_needs_its_credential() {
             "credential.connection_string",
         ),
     ] {
-        let invalid = registry::open(&destination(kind, settings, "{}"), &net())
+        let invalid = registry::open(&destination(kind, settings, "{}"), &test_network())
             .err()
             .unwrap();
 
-        assert!(invalid.iter().any(|one| one.field == field), "{invalid:?}");
+        assert!(
+            invalid.iter().any(|request| request.field == field),
+            "{invalid:?}"
+        );
     }
 }
 
 #[test]
-fn federation_needs_format_3_and_only_a_client_secret_works_without_the_issuer() {
+fn federation_needs_format_3_and_issuer() {
     for (kind, credential, needs_issuer) in [
         ("gcs", "{}", true),
         ("bigquery", "{}", true),
         ("azure_blob", "{}", true),
         ("azure_blob", r#"{"client_secret":"hunter2"}"#, false),
     ] {
-        let spec = destination(kind, &settings(kind, &json!({})), credential);
+        let spec = destination(kind, &keyless_settings(kind, &json!({})), credential);
 
         assert!(registry::format_3_field(&spec).is_some(), "{kind}");
         assert_eq!(registry::identity_field(&spec).is_some(), needs_issuer, "{kind}");
@@ -288,7 +308,7 @@ fn federation_needs_format_3_and_only_a_client_secret_works_without_the_issuer()
 }
 
 /// Returns the settings of a keyless destination, with these changes.
-fn settings(kind: &str, changes: &Value) -> String {
+fn keyless_settings(kind: &str, changes: &Value) -> String {
     let mut settings = match kind {
         "gcs" => json!({ "bucket": "events", "workload_identity_provider": PROVIDER }),
         "bigquery" => {
@@ -303,28 +323,28 @@ fn settings(kind: &str, changes: &Value) -> String {
     settings.to_string()
 }
 
-fn open(kind: &str, changes: &Value, net: &Net) -> Arc<dyn Link> {
-    let spec = destination(kind, &settings(kind, changes), "{}");
-    registry::open(&spec, &net.with_identity(Arc::new(Issuer))).unwrap()
+fn open_client(kind: &str, changes: &Value, net: &OutboundNetwork) -> Arc<dyn DestinationClient> {
+    let spec = destination(kind, &keyless_settings(kind, changes), "{}");
+    registry::open(&spec, &net.with_identity(Arc::new(AudienceEchoIssuer))).unwrap()
 }
 
-fn outcome(kind: &str, reply: &Reply) -> Outcome {
-    rules::classify(registry::adapter(kind).unwrap().spec(), reply)
+fn classify_result(kind: &str, reply: &SendResult) -> Outcome {
+    rules::classify(registry::find_adapter(kind).unwrap().spec(), reply)
 }
 
-fn is_token_request(seen: &Seen) -> bool {
+fn is_token_request(seen: &RecordedRequest) -> bool {
     seen.line.contains("/token ")
 }
 
 /// Returns the issuer's token in a token request.
-fn assertion(seen: &Seen) -> String {
+fn extract_assertion(seen: &RecordedRequest) -> String {
     let mut form = url::form_urlencoded::parse(&seen.body);
     let found = form.find(|(name, _)| name == "subject_token" || name == "client_assertion");
     found.unwrap().1.into_owned()
 }
 
-/// Returns a `Net` that resolves only these hosts, and sends their requests to a mock. Also returns those requests.
-async fn proxied(hosts: &[&str]) -> (Net, Arc<Mutex<Vec<Seen>>>) {
+/// Returns a `OutboundNetwork` that resolves only these hosts, and sends their requests to a mock. Also returns those requests.
+async fn network_with_mock_proxy(hosts: &[&str]) -> (OutboundNetwork, Arc<Mutex<Vec<RecordedRequest>>>) {
     let hosts: Vec<String> = hosts.iter().map(|host| (*host).to_owned()).collect();
     let pair = rcgen::generate_simple_self_signed(hosts.clone()).unwrap();
     let key = PrivateKeyDer::try_from(pair.signing_key.serialize_der()).unwrap();
@@ -337,13 +357,13 @@ async fn proxied(hosts: &[&str]) -> (Net, Arc<Mutex<Vec<Seen>>>) {
             .unwrap();
     let acceptor = TlsAcceptor::from(Arc::new(config));
     let listener = listen().await;
-    let net = net_with(|config| {
+    let net = test_network_with(|config| {
         let known = hosts
             .into_iter()
             .map(|host| (host, vec![Ipv4Addr::LOCALHOST.into()]));
-        config.names = Names::Only(known.collect());
+        config.names = NameSource::Static(known.collect());
         config.extra_roots = vec![pair.cert.der().to_vec()];
-        config.proxy = Proxy::parse(&format!("http://{}", listener.local_addr().unwrap()));
+        config.proxy = EgressProxy::parse(&format!("http://{}", listener.local_addr().unwrap()));
     });
     let seen = Arc::default();
     let log = Arc::clone(&seen);
@@ -352,17 +372,17 @@ async fn proxied(hosts: &[&str]) -> (Net, Arc<Mutex<Vec<Seen>>>) {
             let (stream, _) = listener.accept().await.unwrap();
             let (acceptor, log) = (acceptor.clone(), Arc::clone(&log));
             // Errors are ignored, because the client closes its connections.
-            tokio::spawn(async move { drop(serve(stream, acceptor, log).await) });
+            tokio::spawn(async move { drop(serve_token_tunnel(stream, acceptor, log).await) });
         }
     });
     (net, seen)
 }
 
 /// Opens a tunnel, and responds to each request in it with a new access token.
-async fn serve(
+async fn serve_token_tunnel(
     mut stream: TcpStream,
     acceptor: TlsAcceptor,
-    seen: Arc<Mutex<Vec<Seen>>>,
+    seen: Arc<Mutex<Vec<RecordedRequest>>>,
 ) -> std::io::Result<()> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
@@ -373,14 +393,16 @@ async fn serve(
         .await?;
     let mut stream = acceptor.accept(stream).await?;
     let mut buffer = Vec::new();
-    while let Some(request) = request(&mut stream, &mut buffer, 0).await? {
+    while let Some(request) = read_request(&mut stream, &mut buffer, 0).await? {
         let number = {
             let mut seen = seen.lock().unwrap();
             seen.push(request);
             seen.len()
         };
         let body = json!({ "access_token": format!("access-{number}"), "expires_in": 3600 }).to_string();
-        stream.write_all(&response(200, "", body.as_bytes())).await?;
+        stream
+            .write_all(&response_bytes(200, "", body.as_bytes()))
+            .await?;
     }
     Ok(())
 }

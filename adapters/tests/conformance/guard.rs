@@ -4,30 +4,33 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use pushrail_adapters::adapter::Fault;
-use pushrail_adapters::net::{Names, Net};
+use pushrail_adapters::adapter::SendFault;
+use pushrail_adapters::net::{NameSource, OutboundNetwork};
 use pushrail_adapters::registry;
 use pushrail_model::outcome::{Cause, FailureClass, Outcome};
 use tokio::net::TcpListener;
 
 use crate::fake_dns::resolve_with;
-use crate::support::{Answer, Receiver, SECRET, destination, net_with, response, send, webhook};
-use crate::webhook::{class, outcome};
+use crate::support::{
+    MockReceiver, SECRET, ScriptedResponse, destination, open_webhook, response_bytes, send_sample_event,
+    test_network_with,
+};
+use crate::webhook::{class_and_cause, classify_result};
 
-/// Returns a `Net` that allows only public addresses, and resolves one name to loopback.
-fn closed() -> Net {
-    net_with(|config| {
+/// Returns a `OutboundNetwork` that allows only public addresses, and resolves one name to loopback.
+fn public_only_network() -> OutboundNetwork {
+    test_network_with(|config| {
         config.allowed_networks.clear();
         let known = [("hooks.example".to_owned(), vec![Ipv4Addr::LOCALHOST.into()])];
-        config.names = Names::Only(known.into());
+        config.names = NameSource::Static(known.into());
     })
 }
 
 #[tokio::test]
-async fn no_way_of_writing_an_address_gets_past_the_guard() {
-    let receiver = Receiver::answering(200, "").await;
+async fn blocks_private_address_in_any_notation() {
+    let receiver = MockReceiver::start_with_status(200, "").await;
     let port = receiver.address.port();
-    let net = closed();
+    let net = public_only_network();
     // Each case is a host as written in the URL, and the address that the guard reports.
     for (host, address) in [
         ("127.0.0.1", "127.0.0.1"),
@@ -80,19 +83,19 @@ async fn no_way_of_writing_an_address_gets_past_the_guard() {
         ("hooks.example", "127.0.0.1"),
         ("HOOKS.example", "127.0.0.1"),
     ] {
-        let reply = send(&*webhook(&format!("http://{host}:{port}/"), &net)).await;
+        let reply = send_sample_event(&*open_webhook(&format!("http://{host}:{port}/"), &net)).await;
 
-        assert_eq!(reply.fault, Some(Fault::AddressRefused), "{host}: {reply:?}");
-        assert_eq!(class(&reply), (FailureClass::Permanent, Cause::Missing));
-        let said = format!(": {address} is not a public address");
-        assert!(reply.observed.detail.contains(&said), "{host}: {reply:?}");
+        assert_eq!(reply.fault, Some(SendFault::AddressRefused), "{host}: {reply:?}");
+        assert_eq!(class_and_cause(&reply), (FailureClass::Permanent, Cause::Missing));
+        let expected = format!(": {address} is not a public address");
+        assert!(reply.observed.detail.contains(&expected), "{host}: {reply:?}");
     }
-    assert_eq!(receiver.seen().len(), 0);
+    assert_eq!(receiver.requests().len(), 0);
 }
 
 #[test]
-fn a_url_that_hides_its_host_is_refused_at_once() {
-    for (url, why) in [
+fn rejects_url_with_disguised_host() {
+    for (url, reason) in [
         ("http://1.1.1.1@127.0.0.1/", "user name"),
         ("http://example.com@169.254.169.254/", "user name"),
         ("http://example.com:80@127.0.0.1/", "user name"),
@@ -108,159 +111,180 @@ fn a_url_that_hides_its_host_is_refused_at_once() {
         let settings = format!(r#"{{"url":"{url}"}}"#);
         let credential = format!(r#"{{"secret":"{SECRET}"}}"#);
 
-        let invalid = registry::open(&destination("webhook", &settings, &credential), &closed())
-            .err()
-            .unwrap_or_else(|| panic!("{url} was taken"));
+        let invalid = registry::open(
+            &destination("webhook", &settings, &credential),
+            &public_only_network(),
+        )
+        .err()
+        .unwrap_or_else(|| panic!("{url} was taken"));
 
         assert_eq!(invalid[0].field, "settings.url", "{url}");
-        assert!(invalid[0].why.contains(why), "{url}: {}", invalid[0].why);
+        assert!(invalid[0].reason.contains(reason), "{url}: {}", invalid[0].reason);
     }
 }
 
 #[tokio::test]
-async fn an_allowed_network_opens_names_and_keeps_their_host() {
-    let receiver = Receiver::answering(200, "").await;
+async fn reaches_allowed_network_by_host_name() {
+    let receiver = MockReceiver::start_with_status(200, "").await;
     let port = receiver.address.port();
-    let open = net_with(|config| {
+    let open = test_network_with(|config| {
         let known = [("hooks.example".to_owned(), vec![Ipv4Addr::LOCALHOST.into()])];
-        config.names = Names::Only(known.into());
+        config.names = NameSource::Static(known.into());
     });
 
-    let reply = send(&*webhook(&format!("http://hooks.example:{port}/"), &open)).await;
+    let reply = send_sample_event(&*open_webhook(&format!("http://hooks.example:{port}/"), &open)).await;
 
-    assert_eq!(outcome(&reply), Outcome::Delivered);
+    assert_eq!(classify_result(&reply), Outcome::Delivered);
     let host = format!("hooks.example:{port}");
-    assert_eq!(receiver.seen()[0].header("host"), Some(host.as_str()));
+    assert_eq!(receiver.requests()[0].header("host"), Some(host.as_str()));
 }
 
 #[tokio::test]
-async fn a_refused_network_is_not_dialled_though_it_is_allowed() {
-    let receiver = Receiver::answering(200, "").await;
+async fn blocked_network_overrides_allow_list() {
+    let receiver = MockReceiver::start_with_status(200, "").await;
     let port = receiver.address.port();
-    for (refused, host) in [
+    for (rejected, host) in [
         ("127.0.0.1/32", "127.0.0.1"),
         ("127.0.0.1/32", "hooks.example"),
         ("::ffff:127.0.0.0/104", "127.0.0.1"),
     ] {
-        let net = net_with(|config| {
-            config.refused_networks = vec![refused.parse().unwrap()];
+        let net = test_network_with(|config| {
+            config.refused_networks = vec![rejected.parse().unwrap()];
             let known = [("hooks.example".to_owned(), vec![Ipv4Addr::LOCALHOST.into()])];
-            config.names = Names::Only(known.into());
+            config.names = NameSource::Static(known.into());
         });
 
-        let reply = send(&*webhook(&format!("http://{host}:{port}/"), &net)).await;
+        let reply = send_sample_event(&*open_webhook(&format!("http://{host}:{port}/"), &net)).await;
 
-        assert_eq!(reply.fault, Some(Fault::AddressRefused), "{reply:?}");
+        assert_eq!(reply.fault, Some(SendFault::AddressRefused), "{reply:?}");
         assert!(
             reply.observed.detail.contains("127.0.0.1 is in refused_networks"),
             "{reply:?}"
         );
     }
-    assert_eq!(receiver.seen().len(), 0);
+    assert_eq!(receiver.requests().len(), 0);
 }
 
 #[tokio::test]
-async fn a_host_is_reached_over_ipv4_however_many_ipv6_addresses_lead_nowhere() {
-    let receiver = Receiver::answering(200, "").await;
+async fn falls_back_to_ipv4_past_dead_ipv6() {
+    let receiver = MockReceiver::start_with_status(200, "").await;
     let port = receiver.address.port();
-    let net = net_with(|config| {
+    let net = test_network_with(|config| {
         config.allowed_networks.push("::1/128".parse().unwrap());
         // Nothing listens on this port over IPv6.
         let mut addresses: Vec<IpAddr> = vec![Ipv6Addr::LOCALHOST.into(); 40];
         addresses.push(Ipv4Addr::LOCALHOST.into());
-        config.names = Names::Only([("hooks.example".to_owned(), addresses)].into());
+        config.names = NameSource::Static([("hooks.example".to_owned(), addresses)].into());
     });
 
-    let reply = send(&*webhook(&format!("http://hooks.example:{port}/"), &net)).await;
+    let reply = send_sample_event(&*open_webhook(&format!("http://hooks.example:{port}/"), &net)).await;
 
-    assert_eq!(outcome(&reply), Outcome::Delivered, "{reply:?}");
+    assert_eq!(classify_result(&reply), Outcome::Delivered, "{reply:?}");
 }
 
-const GOOD: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
-const BAD: Ipv4Addr = Ipv4Addr::LOCALHOST;
+const ALLOWED_ADDRESS: Ipv4Addr = Ipv4Addr::new(127, 0, 0, 2);
+const BLOCKED_ADDRESS: Ipv4Addr = Ipv4Addr::LOCALHOST;
 
 /// Starts two receivers on the same port, one at an allowed address and one at a blocked address. Both close their
 /// connections, so every request has to connect again.
-async fn two_receivers() -> (Receiver, Receiver) {
-    let closing = |_: &_| Answer::Whole(response(200, "connection: close\r\n", b""));
+async fn start_allowed_and_blocked_receivers() -> (MockReceiver, MockReceiver) {
+    let closing = |_: &_| ScriptedResponse::Complete(response_bytes(200, "connection: close\r\n", b""));
     loop {
-        let bad = Receiver::start(closing).await;
-        if let Ok(listener) = TcpListener::bind((GOOD, bad.address.port())).await {
-            return (Receiver::on(listener, closing), bad);
+        let bad = MockReceiver::start(closing).await;
+        if let Ok(listener) = TcpListener::bind((ALLOWED_ADDRESS, bad.address.port())).await {
+            return (MockReceiver::start_on(listener, closing), bad);
         }
     }
 }
 
-fn rebinding(answer: impl Fn(usize) -> Vec<IpAddr> + Send + Sync + 'static) -> (Net, Arc<AtomicUsize>) {
-    let asked = Arc::new(AtomicUsize::new(0));
-    let counted = Arc::clone(&asked);
-    let net = net_with(|config| {
+fn rebinding_network(
+    resolve: impl Fn(usize) -> Vec<IpAddr> + Send + Sync + 'static,
+) -> (OutboundNetwork, Arc<AtomicUsize>) {
+    let lookup_count = Arc::new(AtomicUsize::new(0));
+    let counted = Arc::clone(&lookup_count);
+    let net = test_network_with(|config| {
         config.allowed_networks = vec!["127.0.0.2/32".parse().unwrap()];
-        config.names = resolve_with(move |_| answer(counted.fetch_add(1, Ordering::SeqCst)));
+        config.names = resolve_with(move |_| resolve(counted.fetch_add(1, Ordering::SeqCst)));
     });
-    (net, asked)
+    (net, lookup_count)
 }
 
 #[tokio::test]
-async fn a_name_that_means_another_address_when_asked_again_leads_nowhere_else() {
-    let (good, bad) = two_receivers().await;
+async fn dns_rebinding_cannot_bypass_guard() {
+    let (good, bad) = start_allowed_and_blocked_receivers().await;
     // The first lookup returns the allowed address, and all later ones return the blocked address.
-    let (net, asked) = rebinding(|times| vec![if times == 0 { GOOD.into() } else { BAD.into() }]);
-    let link = webhook(&format!("http://hooks.example:{}/", good.address.port()), &net);
+    let (net, lookup_count) = rebinding_network(|times| {
+        vec![if times == 0 {
+            ALLOWED_ADDRESS.into()
+        } else {
+            BLOCKED_ADDRESS.into()
+        }]
+    });
+    let link = open_webhook(&format!("http://hooks.example:{}/", good.address.port()), &net);
 
-    let first = send(&*link).await;
-    let second = send(&*link).await;
+    let first = send_sample_event(&*link).await;
+    let second = send_sample_event(&*link).await;
 
-    assert_eq!(outcome(&first), Outcome::Delivered, "{first:?}");
+    assert_eq!(classify_result(&first), Outcome::Delivered, "{first:?}");
     assert_eq!(first.observed.remote, good.address.to_string());
-    assert_eq!(second.fault, Some(Fault::AddressRefused), "{second:?}");
+    assert_eq!(second.fault, Some(SendFault::AddressRefused), "{second:?}");
     assert_eq!(
-        asked.load(Ordering::SeqCst),
+        lookup_count.load(Ordering::SeqCst),
         2,
         "each dial asks once, and dials what it was told"
     );
-    assert_eq!((good.seen().len(), bad.seen().len()), (1, 0));
+    assert_eq!((good.requests().len(), bad.requests().len()), (1, 0));
 }
 
 #[tokio::test]
-async fn of_a_names_addresses_only_the_allowed_ones_are_dialled() {
-    let (good, bad) = two_receivers().await;
-    for mixed in [vec![BAD, GOOD], vec![GOOD, BAD], vec![BAD, GOOD, BAD]] {
-        let (net, _) = rebinding(move |_| mixed.iter().map(|address| (*address).into()).collect());
-        let link = webhook(&format!("http://hooks.example:{}/", good.address.port()), &net);
+async fn connects_only_to_allowed_addresses() {
+    let (good, bad) = start_allowed_and_blocked_receivers().await;
+    for mixed in [
+        vec![BLOCKED_ADDRESS, ALLOWED_ADDRESS],
+        vec![ALLOWED_ADDRESS, BLOCKED_ADDRESS],
+        vec![BLOCKED_ADDRESS, ALLOWED_ADDRESS, BLOCKED_ADDRESS],
+    ] {
+        let (net, _) = rebinding_network(move |_| mixed.iter().map(|address| (*address).into()).collect());
+        let link = open_webhook(&format!("http://hooks.example:{}/", good.address.port()), &net);
 
-        assert_eq!(outcome(&send(&*link).await), Outcome::Delivered);
+        assert_eq!(
+            classify_result(&send_sample_event(&*link).await),
+            Outcome::Delivered
+        );
     }
     drop(good);
 
     // The allowed address no longer responds, and the client must not fall back to the blocked one.
-    let (net, _) = rebinding(|_| vec![BAD.into(), GOOD.into()]);
-    let reply = send(&*webhook(
+    let (net, _) = rebinding_network(|_| vec![BLOCKED_ADDRESS.into(), ALLOWED_ADDRESS.into()]);
+    let reply = send_sample_event(&*open_webhook(
         &format!("http://hooks.example:{}/", bad.address.port()),
         &net,
     ))
     .await;
 
-    assert_eq!(reply.fault, Some(Fault::Connect), "{reply:?}");
-    assert_eq!(bad.seen().len(), 0);
+    assert_eq!(reply.fault, Some(SendFault::Connect), "{reply:?}");
+    assert_eq!(bad.requests().len(), 0);
 }
 
 #[tokio::test]
-async fn a_receiver_that_points_inside_is_not_followed() {
-    let inside = Receiver::answering(200, "").await;
+async fn does_not_follow_redirect_to_internal_host() {
+    let inside = MockReceiver::start_with_status(200, "").await;
     let to = inside.url();
     for status in [301, 302, 303, 307, 308] {
         let location = to.clone();
-        let receiver = Receiver::start(move |_| {
+        let receiver = MockReceiver::start(move |_| {
             let headers = format!("location: {location}\r\nrefresh: 0;url={location}\r\n");
-            Answer::Whole(response(status, &headers, b""))
+            ScriptedResponse::Complete(response_bytes(status, &headers, b""))
         })
         .await;
 
-        let reply = send(&*webhook(&receiver.url(), &crate::support::net())).await;
+        let reply = send_sample_event(&*open_webhook(&receiver.url(), &crate::support::test_network())).await;
 
         assert_eq!(reply.observed.status, Some(status));
-        assert_eq!(class(&reply), (FailureClass::Permanent, Cause::Rejected));
+        assert_eq!(
+            class_and_cause(&reply),
+            (FailureClass::Permanent, Cause::Rejected)
+        );
     }
-    assert_eq!(inside.seen().len(), 0);
+    assert_eq!(inside.requests().len(), 0);
 }

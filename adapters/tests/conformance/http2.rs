@@ -6,28 +6,30 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 
 use http::{HeaderValue, Response};
-use pushrail_adapters::net::Net;
+use pushrail_adapters::net::OutboundNetwork;
 use pushrail_model::outcome::Outcome;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::sync::Notify;
 use tokio_rustls::server::TlsStream;
 
-use crate::support::{Receiver, dispatch, listen, net, response, send, webhook};
+use crate::support::{
+    MockReceiver, listen, open_webhook, response_bytes, sample_event, send_sample_event, test_network,
+};
 use crate::tls::{self, CERTIFICATE, acceptor};
-use crate::webhook::outcome;
+use crate::webhook::classify_result;
 
 /// An HTTP/2-only receiver. It responds immediately, except that a request with the body `hold` waits for `held`.
 #[derive(Clone)]
-pub(crate) struct Http2 {
+pub(crate) struct Http2Receiver {
     address: SocketAddr,
     open: Arc<AtomicUsize>,
     bodies: Arc<Mutex<Vec<Vec<u8>>>>,
     pub(crate) held: Arc<Notify>,
 }
 
-impl Http2 {
-    pub(crate) async fn answering(answer: Response<()>) -> Self {
+impl Http2Receiver {
+    pub(crate) async fn start_with_response(response: Response<()>) -> Self {
         let listener = listen().await;
         let this = Self {
             address: listener.local_addr().unwrap(),
@@ -39,10 +41,10 @@ impl Http2 {
         tokio::spawn(async move {
             loop {
                 let (stream, _) = listener.accept().await.unwrap();
-                let (receiver, answer) = (receiver.clone(), answer.clone());
+                let (receiver, response) = (receiver.clone(), response.clone());
                 tokio::spawn(async move {
                     receiver.open.fetch_add(1, Ordering::Relaxed);
-                    receiver.serve(stream, answer).await;
+                    receiver.serve(stream, response).await;
                     receiver.open.fetch_sub(1, Ordering::Relaxed);
                 });
             }
@@ -50,7 +52,7 @@ impl Http2 {
         this
     }
 
-    async fn serve(&self, stream: TcpStream, answer: Response<()>) {
+    async fn serve(&self, stream: TcpStream, response: Response<()>) {
         let Ok(stream) = acceptor(&[b"h2"]).accept(stream).await else {
             return;
         };
@@ -61,7 +63,7 @@ impl Http2 {
             return;
         };
         while let Some(Ok((request, mut respond))) = connection.accept().await {
-            let (receiver, answer) = (self.clone(), answer.clone());
+            let (receiver, response) = (self.clone(), response.clone());
             tokio::spawn(async move {
                 let mut body = request.into_body();
                 let mut read = Vec::new();
@@ -75,7 +77,7 @@ impl Http2 {
                     receiver.held.notified().await;
                 }
                 // The client may have disconnected.
-                respond.send_response(answer, true).ok();
+                respond.send_response(response, true).ok();
             });
         }
     }
@@ -84,12 +86,12 @@ impl Http2 {
         format!("https://hooks.example:{}/", self.address.port())
     }
 
-    pub(crate) fn net(&self) -> Net {
-        tls::net(&[CERTIFICATE], "hooks.example")
+    pub(crate) fn net(&self) -> OutboundNetwork {
+        tls::network_trusting(&[CERTIFICATE], "hooks.example")
     }
 
     /// Returns the number of connections that the client has not closed.
-    pub(crate) fn open(&self) -> usize {
+    pub(crate) fn open_connections(&self) -> usize {
         self.open.load(Ordering::Relaxed)
     }
 
@@ -100,54 +102,58 @@ impl Http2 {
 }
 
 #[tokio::test]
-async fn as_many_headers_are_taken_over_http2_as_over_http1_and_no_flood() {
+async fn header_size_limit_matches_http1() {
     let long = |bytes| HeaderValue::from_str(&"x".repeat(bytes)).unwrap();
-    let over_http1 = Receiver::start(move |_| {
+    let over_http1 = MockReceiver::start(move |_| {
         let header = format!("x-long: {}\r\n", "x".repeat(300 * 1024));
-        crate::support::Answer::Whole(response(200, &header, b""))
+        crate::support::ScriptedResponse::Complete(response_bytes(200, &header, b""))
     })
     .await;
     assert_eq!(
-        outcome(&send(&*webhook(&over_http1.url(), &net())).await),
+        classify_result(&send_sample_event(&*open_webhook(&over_http1.url(), &test_network())).await),
         Outcome::Delivered
     );
 
-    for (bytes, taken) in [(300 * 1024, true), (4 * 1024 * 1024, false)] {
-        let answer = Response::builder().header("x-long", long(bytes));
-        let receiver = Http2::answering(answer.body(()).unwrap()).await;
+    for (bytes, is_accepted) in [(300 * 1024, true), (4 * 1024 * 1024, false)] {
+        let response = Response::builder().header("x-long", long(bytes));
+        let receiver = Http2Receiver::start_with_response(response.body(()).unwrap()).await;
 
-        let reply = send(&*webhook(&receiver.url(), &receiver.net())).await;
+        let reply = send_sample_event(&*open_webhook(&receiver.url(), &receiver.net())).await;
 
-        assert_eq!(outcome(&reply) == Outcome::Delivered, taken, "{reply:?}");
+        assert_eq!(
+            classify_result(&reply) == Outcome::Delivered,
+            is_accepted,
+            "{reply:?}"
+        );
     }
 }
 
 /// An HTTP/2 response that makes the client fall back to HTTP/1.1. The frames are built manually, because no HTTP/2
 /// library would send the `Upgrade` variant.
 #[derive(Clone, Copy, Debug)]
-enum Strange {
+enum Http2Quirk {
     /// `:status: 200` with `upgrade: h2`, which is a connection-specific header.
     Upgrade,
     /// A stream reset with the code `HTTP_1_1_REQUIRED`.
-    WantsHttp1,
+    Http1Required,
 }
 
-impl Strange {
+impl Http2Quirk {
     fn frame(self, stream: [u8; 4]) -> Vec<u8> {
         let (kind, flags, payload): (u8, u8, &[u8]) = match self {
             Self::Upgrade => (1, 0x5, b"\x88\x00\x07upgrade\x02h2"),
-            Self::WantsHttp1 => (3, 0, &[0, 0, 0, 0xd]),
+            Self::Http1Required => (3, 0, &[0, 0, 0, 0xd]),
         };
         let length = u8::try_from(payload.len()).unwrap();
         [&[0, 0, length, kind, flags], &stream[..], payload].concat()
     }
 }
 
-type Seen = Arc<Mutex<Vec<(&'static str, Vec<u8>)>>>;
+type RequestLog = Arc<Mutex<Vec<(&'static str, Vec<u8>)>>>;
 
-/// Starts a receiver that responds with `strange` over HTTP/2 and normally over HTTP/1.1. It records each request's
+/// Starts a receiver that responds with `quirk` over HTTP/2 and normally over HTTP/1.1. It records each request's
 /// protocol and body in `seen`.
-async fn strange_receiver(strange: Strange, seen: Seen) -> SocketAddr {
+async fn start_quirky_receiver(quirk: Http2Quirk, seen: RequestLog) -> SocketAddr {
     let listener = listen().await;
     let address = listener.local_addr().unwrap();
     tokio::spawn(async move {
@@ -158,8 +164,8 @@ async fn strange_receiver(strange: Strange, seen: Seen) -> SocketAddr {
                 let stream = acceptor(&[b"h2", b"http/1.1"]).accept(stream).await.unwrap();
                 // Errors are ignored, because the client may close a connection at any time.
                 match stream.get_ref().1.alpn_protocol() {
-                    Some(b"h2") => strange_http2(stream, strange, &seen).await.ok(),
-                    _ => http1(stream, &seen).await.ok(),
+                    Some(b"h2") => serve_quirky_http2(stream, quirk, &seen).await.ok(),
+                    _ => serve_http1(stream, &seen).await.ok(),
                 }
             });
         }
@@ -167,10 +173,10 @@ async fn strange_receiver(strange: Strange, seen: Seen) -> SocketAddr {
     address
 }
 
-async fn strange_http2(
+async fn serve_quirky_http2(
     mut stream: TlsStream<TcpStream>,
-    strange: Strange,
-    seen: &Seen,
+    quirk: Http2Quirk,
+    seen: &RequestLog,
 ) -> std::io::Result<()> {
     let mut preface = [0; 24];
     stream.read_exact(&mut preface).await?;
@@ -187,33 +193,37 @@ async fn strange_http2(
             // This is the last DATA frame of a body.
             (0, 1) => {
                 seen.lock().unwrap().push(("HTTP/2", payload));
-                stream.write_all(&strange.frame(id)).await?;
+                stream.write_all(&quirk.frame(id)).await?;
             }
             _ => {}
         }
     }
 }
 
-async fn http1(mut stream: TlsStream<TcpStream>, seen: &Seen) -> std::io::Result<()> {
+async fn serve_http1(mut stream: TlsStream<TcpStream>, seen: &RequestLog) -> std::io::Result<()> {
     let mut buffer = Vec::new();
-    while let Some(request) = crate::support::request(&mut stream, &mut buffer, 0).await? {
+    while let Some(request) = crate::support::read_request(&mut stream, &mut buffer, 0).await? {
         seen.lock().unwrap().push(("HTTP/1.1", request.body));
-        stream.write_all(&response(200, "", b"")).await?;
+        stream.write_all(&response_bytes(200, "", b"")).await?;
     }
     Ok(())
 }
 
 #[tokio::test]
-async fn a_receiver_that_is_better_asked_over_http1_is_asked_so_from_then_on() {
-    for strange in [Strange::Upgrade, Strange::WantsHttp1] {
-        let seen = Seen::default();
-        let address = strange_receiver(strange, Arc::clone(&seen)).await;
+async fn remembers_fallback_to_http1() {
+    for quirk in [Http2Quirk::Upgrade, Http2Quirk::Http1Required] {
+        let seen = RequestLog::default();
+        let address = start_quirky_receiver(quirk, Arc::clone(&seen)).await;
         let url = format!("https://hooks.example:{}/", address.port());
-        let link = webhook(&url, &tls::net(&[CERTIFICATE], "hooks.example"));
+        let link = open_webhook(&url, &tls::network_trusting(&[CERTIFICATE], "hooks.example"));
 
         for body in [b"1", b"2", b"3"] {
-            let reply = link.send(&[dispatch(body)]).await;
-            assert_eq!(outcome(&reply), Outcome::Delivered, "{strange:?}: {reply:?}");
+            let reply = link.send(&[sample_event(body)]).await;
+            assert_eq!(
+                classify_result(&reply),
+                Outcome::Delivered,
+                "{quirk:?}: {reply:?}"
+            );
         }
 
         let expected = [
@@ -223,6 +233,6 @@ async fn a_receiver_that_is_better_asked_over_http1_is_asked_so_from_then_on() {
             ("HTTP/1.1", "3"),
         ];
         let expected = expected.map(|(protocol, body)| (protocol, body.as_bytes().to_vec()));
-        assert_eq!(*seen.lock().unwrap(), expected, "{strange:?}");
+        assert_eq!(*seen.lock().unwrap(), expected, "{quirk:?}");
     }
 }

@@ -6,35 +6,46 @@ use std::panic::AssertUnwindSafe;
 
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use pushrail_adapters::adapter::{Adapter, Fault, Reply};
+use pushrail_adapters::adapter::{Adapter, SendFault, SendResult};
 use pushrail_adapters::net::NetConfig;
 use pushrail_adapters::registry;
-use pushrail_adapters::rules::{self, On};
-use pushrail_adapters::settings::Invalid;
-use pushrail_adapters::spec::{Field, Presence};
+use pushrail_adapters::rules::{self, Condition};
+use pushrail_adapters::settings::InvalidField;
+use pushrail_adapters::spec::{FieldPresence, FieldSpec};
 use pushrail_model::outcome::{FailureClass, Outcome};
 use serde_json::json;
 
-use crate::support::{Answer, Receiver, destination, net, net_with, response, send, webhook};
+use crate::support::{
+    MockReceiver, ScriptedResponse, destination, open_webhook, response_bytes, send_sample_event,
+    test_network, test_network_with,
+};
 
-type Check = fn(&'static dyn Adapter) -> BoxFuture<'static, ()>;
+type ConformanceCheck = fn(&'static dyn Adapter) -> BoxFuture<'static, ()>;
 
-const CHECKS: &[(&str, Check)] = &[
-    ("described", |adapter| described(adapter).boxed()),
-    ("table in order", |adapter| table(adapter).boxed()),
-    ("examples open", |adapter| examples(adapter).boxed()),
-    ("fields refused by name", |adapter| refusals(adapter).boxed()),
-    ("secrets made", |adapter| secrets(adapter).boxed()),
-    ("classes on the wire", |adapter| classes(adapter).boxed()),
-    ("one request a send", |adapter| one_request(adapter).boxed()),
-    ("guarded by default", |adapter| guarded(adapter).boxed()),
+const CHECKS: &[(&str, ConformanceCheck)] = &[
+    ("described", |adapter| check_documentation(adapter).boxed()),
+    ("table in order", |adapter| check_rule_table(adapter).boxed()),
+    ("examples open", |adapter| check_examples(adapter).boxed()),
+    ("fields refused by name", |adapter| {
+        check_validation_errors(adapter).boxed()
+    }),
+    ("secrets made", |adapter| check_secrets(adapter).boxed()),
+    ("classes on the wire", |adapter| {
+        check_classification(adapter).boxed()
+    }),
+    ("one request a send", |adapter| {
+        check_single_request(adapter).boxed()
+    }),
+    ("guarded by default", |adapter| {
+        check_address_guard(adapter).boxed()
+    }),
 ];
 
 #[tokio::test]
-async fn every_kind_passes_every_check() {
+async fn every_adapter_passes_conformance_checks() {
     let mut matrix = String::new();
     let mut failed = 0;
-    for adapter in registry::all() {
+    for adapter in registry::all_adapters() {
         write!(matrix, "{:<12}", adapter.spec().kind).unwrap();
         for (name, check) in CHECKS {
             let passed = AssertUnwindSafe(check(*adapter)).catch_unwind().await.is_ok();
@@ -48,112 +59,126 @@ async fn every_kind_passes_every_check() {
 }
 
 #[test]
-fn kinds_are_known_by_name_and_an_unknown_one_is_told_which_there_are() {
-    let kinds: BTreeMap<&str, _> = registry::all()
+fn unknown_kind_error_lists_known_kinds() {
+    let kinds: BTreeMap<&str, _> = registry::all_adapters()
         .iter()
         .map(|adapter| (adapter.spec().kind, adapter))
         .collect();
-    assert_eq!(kinds.len(), registry::all().len());
-    assert!(registry::adapter("webhook").is_some());
+    assert_eq!(kinds.len(), registry::all_adapters().len());
+    assert!(registry::find_adapter("webhook").is_some());
 
-    let invalid = registry::open(&destination("webhok", "{}", "{}"), &net())
+    let invalid = registry::open(&destination("webhok", "{}", "{}"), &test_network())
         .err()
         .unwrap();
 
     assert_eq!(invalid[0].field, "kind");
-    assert!(invalid[0].why.contains("webhook"));
+    assert!(invalid[0].reason.contains("webhook"));
 }
 
-async fn described(adapter: &dyn Adapter) {
+async fn check_documentation(adapter: &dyn Adapter) {
     let spec = adapter.spec();
     let folder = |path: String| std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     assert!(folder(format!("pages/{}.md", spec.kind)).is_file());
     assert!(folder(format!("golden/{}/replies.txt", spec.kind)).is_file());
     assert!(folder(format!("golden/{}/requests.txt", spec.kind)).is_file());
-    assert!(spec.summary.ends_with('.') && !spec.repeat.is_empty());
+    assert!(spec.summary.ends_with('.') && !spec.deduplication.is_empty());
     assert!(spec.batch.events_max >= 1 && spec.batch.bytes_max > 0);
-    for field in fields(adapter) {
+    for field in all_fields(adapter) {
         assert!(field.docs.ends_with('.') && !field.form.to_string().is_empty() && !field.example.is_empty());
     }
 }
 
-async fn table(adapter: &dyn Adapter) {
+async fn check_rule_table(adapter: &dyn Adapter) {
     let rules: Vec<_> = adapter.spec().rules().collect();
     // Error codes take precedence over statuses, so their rules come first. The catch-all rule must be last.
-    let codes = rules.iter().rposition(|rule| matches!(rule.on, On::Code(_)));
-    let others = rules.iter().position(|rule| !matches!(rule.on, On::Code(_)));
+    let codes = rules
+        .iter()
+        .rposition(|rule| matches!(rule.condition, Condition::Code(_)));
+    let others = rules
+        .iter()
+        .position(|rule| !matches!(rule.condition, Condition::Code(_)));
     assert!(codes < others);
-    let last = rules.iter().position(|rule| rule.on == On::Else);
+    let last = rules
+        .iter()
+        .position(|rule| rule.condition == Condition::Otherwise);
     assert_eq!(last, Some(rules.len() - 1));
-    for (place, rule) in rules.iter().enumerate() {
+    for (index, rule) in rules.iter().enumerate() {
         assert!(
-            rules.iter().take(place).all(|before| before.on != rule.on),
+            rules
+                .iter()
+                .take(index)
+                .all(|before| before.condition != rule.condition),
             "{} twice",
-            rule.on
+            rule.condition
         );
-        assert!(!rule.why.is_empty() && !rule.why.contains('|'));
+        assert!(!rule.explanation.is_empty() && !rule.explanation.contains('|'));
     }
 }
 
-async fn examples(adapter: &dyn Adapter) {
-    registry::open(&example(adapter), &net()).map(|_| ()).unwrap();
+async fn check_examples(adapter: &dyn Adapter) {
+    registry::open(&example_destination(adapter), &test_network())
+        .map(|_| ())
+        .unwrap();
 }
 
-async fn refusals(adapter: &dyn Adapter) {
+async fn check_validation_errors(adapter: &dyn Adapter) {
     let spec = adapter.spec();
-    let refused = |settings: &str, credential: &str| -> Vec<Invalid> {
-        registry::open(&destination(spec.kind, settings, credential), &net())
+    let rejected = |settings: &str, credential: &str| -> Vec<InvalidField> {
+        registry::open(&destination(spec.kind, settings, credential), &test_network())
             .err()
             .unwrap()
     };
-    let names = |invalid: &[Invalid], name: &str| invalid.iter().any(|one| one.field == name);
+    let names = |invalid: &[InvalidField], name: &str| invalid.iter().any(|error| error.field == name);
 
-    let missing = refused("{}", "{}");
-    let wrong = refused(&object(spec.settings, "[7]"), &object(spec.credential, "[7]"));
+    let missing = rejected("{}", "{}");
+    let type_errors = rejected(
+        &json_for_fields(spec.settings, "[7]"),
+        &json_for_fields(spec.credential, "[7]"),
+    );
     for (section, fields) in [("settings", spec.settings), ("credential", spec.credential)] {
         for field in fields {
             let name = format!("{section}.{}", field.name);
-            let optional = matches!(field.presence, Presence::Default(_));
+            let optional = matches!(field.presence, FieldPresence::Default(_));
             assert_eq!(names(&missing, &name), !optional, "{name}");
-            assert!(names(&wrong, &name), "{name}");
+            assert!(names(&type_errors, &name), "{name}");
         }
     }
-    let unknown = refused(r#"{"colour":"red"}"#, r#"{"pass":"hidden-secret"}"#);
+    let unknown = rejected(r#"{"colour":"red"}"#, r#"{"pass":"hidden-secret"}"#);
     assert!(names(&unknown, "settings.colour") && names(&unknown, "credential.pass"));
     for broken in [r#"{"pass":"hidden-secret"#, r#"["hidden-secret"]"#, "\u{1}"] {
-        let invalid = refused(broken, broken);
+        let invalid = rejected(broken, broken);
         assert!(names(&invalid, "settings") && names(&invalid, "credential"));
         assert!(!format!("{invalid:?}{unknown:?}").contains("hidden-secret"));
     }
 }
 
-async fn secrets(adapter: &dyn Adapter) {
+async fn check_secrets(adapter: &dyn Adapter) {
     let spec = adapter.spec();
-    let given = object(spec.credential, "");
-    let kept = registry::fill_credential(spec.kind, given.as_bytes()).unwrap();
+    let input = json_for_fields(spec.credential, "");
+    let kept = registry::fill_credential(spec.kind, input.as_bytes()).unwrap();
     let json = |text: &[u8]| serde_json::from_slice::<serde_json::Value>(text).unwrap();
-    assert_eq!(json(&kept), json(given.as_bytes()), "what the caller gave stays");
-    let made: Vec<&Field> = spec
+    assert_eq!(json(&kept), json(input.as_bytes()), "what the caller gave stays");
+    let generated: Vec<&FieldSpec> = spec
         .credential
         .iter()
-        .filter(|field| field.presence == Presence::Made)
+        .filter(|field| field.presence == FieldPresence::Generated)
         .collect();
     let filled = registry::fill_credential(spec.kind, b"").unwrap();
     let again = registry::fill_credential(spec.kind, b"").unwrap();
     let text = String::from_utf8(filled.to_vec()).unwrap();
-    assert!(made.iter().all(|field| text.contains(field.name)));
+    assert!(generated.iter().all(|field| text.contains(field.name)));
     assert!(
-        made.is_empty() || filled != again,
+        generated.is_empty() || filled != again,
         "a made secret is new each time"
     );
     assert!(!format!("{:?}", pushrail_adapters::settings::Credential::parse(&filled)).contains("whsec"));
 }
 
-async fn classes(adapter: &dyn Adapter) {
-    if !speaks_http(adapter) {
+async fn check_classification(adapter: &dyn Adapter) {
+    if !uses_http(adapter) {
         return;
     }
-    let classify = |reply: &Reply| match rules::classify(adapter.spec(), reply) {
+    let classify = |reply: &SendResult| match rules::classify(adapter.spec(), reply) {
         Outcome::Delivered => None,
         Outcome::Failed(failure) => Some(failure.class),
     };
@@ -169,52 +194,57 @@ async fn classes(adapter: &dyn Adapter) {
         (503, Some(FailureClass::Transient)),
     ] {
         // Respond with a JSON body, because some destination types parse their provider's response.
-        let receiver = Receiver::start(move |_| Answer::Whole(response(status, "", b"{}"))).await;
-        let reply = send(&*configured(adapter, &receiver, net())).await;
+        let receiver =
+            MockReceiver::start(move |_| ScriptedResponse::Complete(response_bytes(status, "", b"{}"))).await;
+        let reply = send_sample_event(&*open_client(adapter, &receiver, test_network())).await;
         assert_eq!(classify(&reply), class, "{status}");
     }
-    assert_eq!(classify(&Reply::panicked()), Some(FailureClass::Transient));
-    assert_eq!(classify(&Reply::unopened(&[])), Some(FailureClass::Transient));
+    assert_eq!(classify(&SendResult::for_panic()), Some(FailureClass::Transient));
+    assert_eq!(
+        classify(&SendResult::for_invalid_config(&[])),
+        Some(FailureClass::Transient)
+    );
 }
 
-async fn one_request(adapter: &dyn Adapter) {
-    if !speaks_http(adapter) {
+async fn check_single_request(adapter: &dyn Adapter) {
+    if !uses_http(adapter) {
         return;
     }
     for status in [200, 301, 401, 408, 429, 500, 503] {
-        let receiver = Receiver::answering(status, "retry-after: 0\r\nlocation: /again\r\n").await;
-        send(&*configured(adapter, &receiver, net())).await;
+        let receiver =
+            MockReceiver::start_with_status(status, "retry-after: 0\r\nlocation: /again\r\n").await;
+        send_sample_event(&*open_client(adapter, &receiver, test_network())).await;
         // The ClickHouse adapter sends one extra request, to read the table's column types before it inserts.
         let lookups = usize::from(adapter.spec().kind == "clickhouse" && status == 200);
-        assert_eq!(receiver.seen().len(), 1 + lookups, "{status}");
+        assert_eq!(receiver.requests().len(), 1 + lookups, "{status}");
     }
 }
 
-async fn guarded(adapter: &dyn Adapter) {
-    let receiver = Receiver::answering(200, "").await;
-    let closed = net_with(|config| config.allowed_networks = NetConfig::default().allowed_networks);
-    let reply = send(&*configured(adapter, &receiver, closed)).await;
-    assert_eq!(reply.fault, Some(Fault::AddressRefused));
+async fn check_address_guard(adapter: &dyn Adapter) {
+    let receiver = MockReceiver::start_with_status(200, "").await;
+    let closed = test_network_with(|config| config.allowed_networks = NetConfig::default().allowed_networks);
+    let reply = send_sample_event(&*open_client(adapter, &receiver, closed)).await;
+    assert_eq!(reply.fault, Some(SendFault::AddressRefused));
     assert!(reply.observed.detail.contains("127.0.0.1"));
-    assert_eq!(receiver.seen().len(), 0);
+    assert_eq!(receiver.requests().len(), 0);
 }
 
 /// Returns whether the destination type uses HTTP, and so can send to the test receiver. The other destination types
 /// are tested against their own servers.
-pub(crate) fn speaks_http(adapter: &dyn Adapter) -> bool {
+pub(crate) fn uses_http(adapter: &dyn Adapter) -> bool {
     !["kafka", "rabbitmq", "nats", "postgres", "mysql", "mongodb"].contains(&adapter.spec().kind)
 }
 
-/// Returns a `Link` (a configured destination that is ready to send) that uses `adapter` to send to the test receiver.
-pub(crate) fn configured(
+/// Returns a `DestinationClient` (a configured destination that is ready to send) that uses `adapter` to send to the test receiver.
+pub(crate) fn open_client(
     adapter: &dyn Adapter,
-    receiver: &Receiver,
-    net: pushrail_adapters::net::Net,
-) -> std::sync::Arc<dyn pushrail_adapters::adapter::Link> {
+    receiver: &MockReceiver,
+    net: pushrail_adapters::net::OutboundNetwork,
+) -> std::sync::Arc<dyn pushrail_adapters::adapter::DestinationClient> {
     let address = receiver.address;
     let kind = adapter.spec().kind;
     let settings = match kind {
-        "webhook" => return webhook(&receiver.url(), &net),
+        "webhook" => return open_webhook(&receiver.url(), &net),
         "cloudevents" => json!({ "url": receiver.url() }),
         "bigquery" => json!({ "endpoint": receiver.url(), "dataset": "d", "table": "t" }),
         "snowflake" => json!({ "endpoint": receiver.url(), "account": "a", "database": "d", "table": "t" }),
@@ -239,30 +269,30 @@ pub(crate) fn configured(
             let text = format!("BlobEndpoint={url};AccountName=a;AccountKey=c2VjcmV0");
             json!({ "connection_string": text, "client_secret": "kq2Vr8sWbN" }).to_string()
         }
-        _ => object(adapter.spec().credential, ""),
+        _ => json_for_fields(adapter.spec().credential, ""),
     };
     registry::open(&destination(kind, &settings.to_string(), &credential), &net).unwrap()
 }
 
-fn fields(adapter: &dyn Adapter) -> impl Iterator<Item = &'static Field> {
+fn all_fields(adapter: &dyn Adapter) -> impl Iterator<Item = &'static FieldSpec> {
     let spec = adapter.spec();
     spec.settings.iter().chain(spec.credential)
 }
 
-fn example(adapter: &dyn Adapter) -> pushrail_model::destination::DestinationSpec {
+fn example_destination(adapter: &dyn Adapter) -> pushrail_model::destination::DestinationSpec {
     let spec = adapter.spec();
     destination(
         spec.kind,
-        &object(spec.settings, ""),
-        &object(spec.credential, ""),
+        &json_for_fields(spec.settings, ""),
+        &json_for_fields(spec.credential, ""),
     )
 }
 
 /// Returns a JSON object with a member for each of `fields`. Each member is set to `value`. If `value` is empty, each
 /// member is set to its field's example instead.
-pub(crate) fn object(fields: &[Field], value: &str) -> String {
+pub(crate) fn json_for_fields(fields: &[FieldSpec], value: &str) -> String {
     // The examples have no client certificate, because the test receivers do not use TLS.
-    let is_certificate = |field: &Field| matches!(field.name, "client_certificate" | "client_key");
+    let is_certificate = |field: &FieldSpec| matches!(field.name, "client_certificate" | "client_key");
     let pairs: Vec<String> = fields
         .iter()
         .filter(|field| !value.is_empty() || !is_certificate(field))
@@ -271,7 +301,7 @@ pub(crate) fn object(fields: &[Field], value: &str) -> String {
             "" => format!(
                 r#""{}":{}"#,
                 field.name,
-                serde_json::Value::from(whole(field.example))
+                serde_json::Value::from(expand_example(field.example))
             ),
             _ => format!(r#""{}":{value}"#, field.name),
         })
@@ -281,7 +311,7 @@ pub(crate) fn object(fields: &[Field], value: &str) -> String {
 
 /// Returns the complete test file if `example` is only the first line of a private key, a certificate or NATS
 /// credentials. Other examples are returned unchanged.
-fn whole(example: &'static str) -> &'static str {
+fn expand_example(example: &'static str) -> &'static str {
     match example {
         "-----BEGIN PRIVATE KEY-----" => include_str!("../keys/rsa.pem"),
         "-----BEGIN CERTIFICATE-----" => include_str!("../keys/certificate.pem"),

@@ -7,7 +7,7 @@
 mod addresses;
 mod client_certificates;
 mod connections;
-mod echoes;
+mod doc_pages;
 mod fake_dns;
 #[cfg(all(feature = "storage", feature = "warehouses"))]
 mod federation;
@@ -17,10 +17,10 @@ mod guard;
 mod http2;
 mod kinds;
 mod limits;
+mod malformed_responses;
 mod oauth;
-mod odd_answers;
-mod pages;
 mod proxy;
+mod redaction;
 mod setup;
 mod stale;
 #[cfg(feature = "storage")]
@@ -30,16 +30,16 @@ mod tls;
 mod urls;
 mod webhook;
 
-/// Compares `made` with the file at `path` in this crate. With `UPDATE` set, it writes the file first.
-fn golden(path: &str, made: &str) {
+/// Compares `actual` with the file at `path` in this crate. With `UPDATE` set, it writes the file first.
+fn assert_golden(path: &str, actual: &str) {
     let path = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(path);
     if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(&path, made).unwrap();
+        std::fs::write(&path, actual).unwrap();
     }
-    let kept = std::fs::read_to_string(&path).unwrap_or_default();
+    let expected = std::fs::read_to_string(&path).unwrap_or_default();
     assert!(
-        kept == made,
-        "{} differs from what is made now; look at it, then UPDATE=1:\n{made}",
+        expected == actual,
+        "{} differs from what is made now; look at it, then UPDATE=1:\n{actual}",
         path.display()
     );
 }

@@ -2,21 +2,21 @@
 
 use std::fmt::Write as _;
 
-use pushrail_adapters::identity::Principal;
+use pushrail_adapters::identity::FederatedPrincipal;
 use pushrail_adapters::registry;
-use pushrail_adapters::setup::{self, Draft, Setup};
+use pushrail_adapters::setup::{self, DestinationDraft, SetupGuide};
 use serde_json::{Value, json};
 
-use crate::pages::check_between;
+use crate::doc_pages::check_between_markers;
 
 /// The example issuer and subject of the manual's pages.
-const PRINCIPAL: Principal<'static> = Principal {
+const PRINCIPAL: FederatedPrincipal<'static> = FederatedPrincipal {
     issuer: "https://events.example.com",
     subject: "sub_6f1c0b7e52a94d38b1e07c9a44d2f583",
 };
 
-fn setup(kind: &str, settings: &Value, credential: &Value) -> Setup {
-    let draft = Draft {
+fn setup_guide(kind: &str, settings: &Value, credential: &Value) -> SetupGuide {
+    let draft = DestinationDraft {
         kind,
         settings: &settings.to_string(),
         credential: &credential.to_string(),
@@ -24,10 +24,10 @@ fn setup(kind: &str, settings: &Value, credential: &Value) -> Setup {
         event_type: "order.paid",
         principal: Some(PRINCIPAL),
     };
-    setup::steps(draft).unwrap()
+    setup::generate_steps(draft).unwrap()
 }
 
-fn markdown(setup: &Setup) -> String {
+fn render_markdown(setup: &SetupGuide) -> String {
     let mut out = String::new();
     for step in &setup.steps {
         writeln!(out, "\n{}", step.text).unwrap();
@@ -39,10 +39,10 @@ fn markdown(setup: &Setup) -> String {
 }
 
 #[test]
-fn every_page_shows_the_steps_that_the_api_returns() {
+fn doc_pages_match_setup_steps() {
     let credential =
         json!({"user": "pushrail", "client_email": "pushrail@acme-prod.iam.gserviceaccount.com"});
-    for adapter in registry::all() {
+    for adapter in registry::all_adapters() {
         let kind = adapter.spec().kind;
         let settings = match kind {
             "kafka" => json!({"topic": "orders", "sasl": "scram-sha-512"}),
@@ -50,19 +50,19 @@ fn every_page_shows_the_steps_that_the_api_returns() {
             _ => json!({}),
         };
 
-        let setup = setup(kind, &settings, &credential);
+        let setup = setup_guide(kind, &settings, &credential);
 
         assert!(!setup.steps.is_empty() && setup.warnings.is_empty(), "{kind}");
         let markers = (
             "<!-- setup steps, made from the code: -->\n",
             "<!-- end of setup steps -->\n",
         );
-        check_between(&format!("pages/{kind}.md"), markers, &markdown(&setup));
+        check_between_markers(&format!("pages/{kind}.md"), markers, &render_markdown(&setup));
     }
 }
 
 #[test]
-fn every_page_shows_the_steps_for_an_aws_web_identity() {
+fn doc_pages_match_aws_web_identity_steps() {
     for (kind, service, endpoint) in [
         ("s3", "Amazon", None),
         ("s3", "MinIO", Some("https://minio.example.com")),
@@ -70,13 +70,13 @@ fn every_page_shows_the_steps_for_an_aws_web_identity() {
     ] {
         let settings = json!({"authentication": "web_identity", "endpoint": endpoint});
 
-        let mut setup = setup(kind, &settings, &json!({}));
+        let mut setup = setup_guide(kind, &settings, &json!({}));
 
         // The first step creates the bucket or queue, which the top of the page already shows.
         setup.steps.remove(0);
         let begin = format!("<!-- steps for {service}, made from the code: -->\n");
         let markers = (begin.as_str(), "<!-- end of steps -->\n");
-        check_between(&format!("pages/{kind}.md"), markers, &markdown(&setup));
+        check_between_markers(&format!("pages/{kind}.md"), markers, &render_markdown(&setup));
     }
 }
 
@@ -170,14 +170,14 @@ fn names_are_filled_in_and_quoted() {
             r#"headers["x-shop-id"]"#,
         ),
     ] {
-        let steps = markdown(&setup(kind, &settings, &json!({"user": "o'neil"})));
+        let steps = render_markdown(&setup_guide(kind, &settings, &json!({"user": "o'neil"})));
 
         assert!(steps.contains(expected), "{kind} lacks {expected}: {steps}");
     }
 }
 
 #[test]
-fn the_steps_of_google_and_azure_trust_one_subject_and_follow_the_settings() {
+fn federation_steps_trust_only_one_subject() {
     let provider =
         "//iam.googleapis.com/projects/42/locations/global/workloadIdentityPools/pool/providers/oidc";
     let google =
@@ -205,7 +205,7 @@ fn the_steps_of_google_and_azure_trust_one_subject_and_follow_the_settings() {
             [trust.as_str(), "ACCOUNT=shop ", "api://AzureADTokenExchangeUSGov"],
         ),
     ] {
-        let steps = markdown(&setup(kind, settings, &json!({})));
+        let steps = render_markdown(&setup_guide(kind, settings, &json!({})));
 
         assert!(expected.iter().all(|part| steps.contains(part)), "{steps}");
         assert!(!steps.contains("key.json"), "{steps}");
@@ -213,27 +213,27 @@ fn the_steps_of_google_and_azure_trust_one_subject_and_follow_the_settings() {
 }
 
 #[test]
-fn an_invalid_name_is_reported_and_replaced_by_an_example() {
-    let setup = setup("postgres", &json!({"table": "a\nb"}), &json!({}));
+fn invalid_name_warns_and_uses_example() {
+    let setup = setup_guide("postgres", &json!({"table": "a\nb"}), &json!({}));
 
-    assert!(markdown(&setup).contains(r#"CREATE TABLE "events""#));
+    assert!(render_markdown(&setup).contains(r#"CREATE TABLE "events""#));
     assert_eq!(setup.warnings[0].field, "settings.table");
 }
 
 #[test]
-fn steps_contain_neither_a_secret_nor_the_name_of_this_product() {
-    for adapter in registry::all() {
+fn steps_omit_secrets_and_product_name() {
+    for adapter in registry::all_adapters() {
         let spec = adapter.spec();
         let scheme = if spec.kind == "rabbitmq" {
             "amqp"
         } else {
             spec.kind
         };
-        for place in ["ann:hunter2@h/d", "ann:1/hunter2@h/d", "h/d?password=hunter2"] {
-            let settings = json!({ "url": format!("{scheme}://{place}") });
+        for location in ["ann:hunter2@h/d", "ann:1/hunter2@h/d", "h/d?password=hunter2"] {
+            let settings = json!({ "url": format!("{scheme}://{location}") });
             let credential = json!({"password": "hunter2", "secret": "hunter2", "private_key": "hunter2"});
 
-            let shown = format!("{:?}", setup(spec.kind, &settings, &credential).steps).to_lowercase();
+            let shown = format!("{:?}", setup_guide(spec.kind, &settings, &credential).steps).to_lowercase();
 
             assert!(
                 !shown.contains("hunter2") && !shown.contains("pushrail"),

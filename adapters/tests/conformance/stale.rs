@@ -6,23 +6,26 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pushrail_adapters::adapter::Fault;
+use pushrail_adapters::adapter::SendFault;
 use pushrail_model::outcome::Outcome;
 use tokio::net::TcpSocket;
 
-use crate::support::{Answer, Receiver, Seen, listen, net, net_with, response, send, webhook};
-use crate::tls::{self, CERTIFICATE, End, http2_receiver_that};
-use crate::webhook::outcome;
+use crate::support::{
+    MockReceiver, RecordedRequest, ScriptedResponse, listen, open_webhook, response_bytes, send_sample_event,
+    test_network, test_network_with,
+};
+use crate::tls::{self, CERTIFICATE, SecondRequestAction, start_http2_receiver_with};
+use crate::webhook::classify_result;
 
 /// Starts a receiver that accepts the first request on each connection, and responds to later ones with `later`.
-async fn answering_later_ones(later: Answer) -> Receiver {
+async fn start_receiver_failing_on_reuse(later: ScriptedResponse) -> MockReceiver {
     let requests: Mutex<HashMap<usize, usize>> = Mutex::default();
-    Receiver::start(move |seen| {
+    MockReceiver::start(move |seen| {
         let mut requests = requests.lock().unwrap();
         let number = requests.entry(seen.connection).or_default();
         *number += 1;
         match *number {
-            1 => Answer::Whole(response(200, "", b"")),
+            1 => ScriptedResponse::Complete(response_bytes(200, "", b"")),
             _ => later.clone(),
         }
     })
@@ -30,21 +33,24 @@ async fn answering_later_ones(later: Answer) -> Receiver {
 }
 
 #[tokio::test]
-async fn what_a_stale_connection_swallowed_is_sent_again_at_once_and_alike() {
-    for end in [Answer::Close, Answer::Reset] {
-        let receiver = answering_later_ones(end).await;
-        let link = webhook(&receiver.url(), &net());
+async fn resends_same_request_after_stale_connection() {
+    for end in [ScriptedResponse::Close, ScriptedResponse::Reset] {
+        let receiver = start_receiver_failing_on_reuse(end).await;
+        let link = open_webhook(&receiver.url(), &test_network());
 
         for _ in 0..6 {
-            assert_eq!(outcome(&send(&*link).await), Outcome::Delivered);
+            assert_eq!(
+                classify_result(&send_sample_event(&*link).await),
+                Outcome::Delivered
+            );
         }
 
         // The six events take nine requests, because this sequence occurs three times: a successful request, a request
         // that is lost on a closed connection, and the lost request's retry.
-        let seen = receiver.seen();
+        let seen = receiver.requests();
         assert_eq!(seen.len(), 6 + 3, "{seen:?}");
-        for swallowed in [1, 4, 7] {
-            let (lost, again) = (&seen[swallowed], &seen[swallowed + 1]);
+        for lost_index in [1, 4, 7] {
+            let (lost, again) = (&seen[lost_index], &seen[lost_index + 1]);
             assert_ne!(lost.connection, again.connection);
             assert_eq!((&lost.headers, &lost.body), (&again.headers, &again.body));
         }
@@ -52,104 +58,124 @@ async fn what_a_stale_connection_swallowed_is_sent_again_at_once_and_alike() {
 }
 
 #[tokio::test]
-async fn the_second_time_goes_out_on_a_fresh_connection_though_more_stale_ones_wait() {
-    let receiver = answering_later_ones(Answer::Close).await;
-    let link = webhook(&receiver.url(), &net());
-    let first = futures::future::join_all((0..5).map(|_| send(&*link))).await;
-    assert!(first.iter().all(|reply| outcome(reply) == Outcome::Delivered));
-    let before = receiver.seen();
+async fn resend_uses_fresh_connection() {
+    let receiver = start_receiver_failing_on_reuse(ScriptedResponse::Close).await;
+    let link = open_webhook(&receiver.url(), &test_network());
+    let first = futures::future::join_all((0..5).map(|_| send_sample_event(&*link))).await;
+    assert!(
+        first
+            .iter()
+            .all(|reply| classify_result(reply) == Outcome::Delivered)
+    );
+    let before = receiver.requests();
     let connections = before.iter().map(|seen| seen.connection).max().unwrap() + 1;
     assert!(connections > 1);
 
-    let reply = send(&*link).await;
+    let reply = send_sample_event(&*link).await;
 
-    assert_eq!(outcome(&reply), Outcome::Delivered);
-    let after = receiver.seen();
+    assert_eq!(classify_result(&reply), Outcome::Delivered);
+    let after = receiver.requests();
     assert_eq!(after.len(), before.len() + 2);
     assert!(after[after.len() - 2].connection < connections);
     assert_eq!(after[after.len() - 1].connection, connections);
 }
 
 #[tokio::test]
-async fn a_fresh_connection_that_fails_is_the_receivers_answer() {
-    for end in [Answer::Close, Answer::Reset] {
-        let receiver = Receiver::start(move |_| end.clone()).await;
+async fn failure_on_fresh_connection_is_not_resent() {
+    for end in [ScriptedResponse::Close, ScriptedResponse::Reset] {
+        let receiver = MockReceiver::start(move |_| end.clone()).await;
 
-        let reply = send(&*webhook(&receiver.url(), &net())).await;
+        let reply = send_sample_event(&*open_webhook(&receiver.url(), &test_network())).await;
 
-        assert_eq!(reply.fault, Some(Fault::Broken), "{reply:?}");
-        assert_eq!(receiver.seen().len(), 1);
+        assert_eq!(reply.fault, Some(SendFault::Broken), "{reply:?}");
+        assert_eq!(receiver.requests().len(), 1);
     }
 }
 
 #[tokio::test]
-async fn a_receiver_that_is_down_is_asked_twice_and_no_more() {
-    let answered = AtomicUsize::new(0);
-    let receiver = Receiver::start(move |_| match answered.fetch_add(1, Ordering::Relaxed) {
-        0 => Answer::Whole(response(200, "", b"")),
-        _ => Answer::Close,
+async fn resends_only_once_if_receiver_is_down() {
+    let response_count = AtomicUsize::new(0);
+    let receiver = MockReceiver::start(move |_| match response_count.fetch_add(1, Ordering::Relaxed) {
+        0 => ScriptedResponse::Complete(response_bytes(200, "", b"")),
+        _ => ScriptedResponse::Close,
     })
     .await;
-    let link = webhook(&receiver.url(), &net());
-    assert_eq!(outcome(&send(&*link).await), Outcome::Delivered);
+    let link = open_webhook(&receiver.url(), &test_network());
+    assert_eq!(
+        classify_result(&send_sample_event(&*link).await),
+        Outcome::Delivered
+    );
 
-    let reply = send(&*link).await;
+    let reply = send_sample_event(&*link).await;
 
-    assert_eq!(reply.fault, Some(Fault::Broken), "{reply:?}");
-    assert_eq!(receiver.seen().len(), 3);
+    assert_eq!(reply.fault, Some(SendFault::Broken), "{reply:?}");
+    assert_eq!(receiver.requests().len(), 3);
 }
 
 #[tokio::test]
-async fn an_answer_that_began_or_is_awaited_in_vain_is_not_asked_for_again() {
+async fn no_resend_after_partial_response_or_timeout() {
     for (later, fault) in [
-        (Answer::Cut("HTTP/1.1 2"), Fault::Broken),
-        (Answer::Silent, Fault::Timeout),
+        (ScriptedResponse::Truncated("HTTP/1.1 2"), SendFault::Broken),
+        (ScriptedResponse::Silent, SendFault::Timeout),
     ] {
-        let receiver = answering_later_ones(later).await;
-        let net = net_with(|config| config.total_timeout = Duration::from_millis(500));
-        let link = webhook(&receiver.url(), &net);
-        assert_eq!(outcome(&send(&*link).await), Outcome::Delivered);
+        let receiver = start_receiver_failing_on_reuse(later).await;
+        let net = test_network_with(|config| config.total_timeout = Duration::from_millis(500));
+        let link = open_webhook(&receiver.url(), &net);
+        assert_eq!(
+            classify_result(&send_sample_event(&*link).await),
+            Outcome::Delivered
+        );
 
-        let reply = send(&*link).await;
+        let reply = send_sample_event(&*link).await;
 
         assert_eq!(reply.fault, Some(fault), "{reply:?}");
-        assert_eq!(receiver.seen().len(), 2);
+        assert_eq!(receiver.requests().len(), 2);
     }
 }
 
 #[tokio::test]
-async fn over_http2_too_a_request_outlives_its_connection() {
-    for end in [End::Closed, End::GoneAway, End::Reset(h2::Reason::REFUSED_STREAM)] {
+async fn resends_after_http2_connection_closes() {
+    for end in [
+        SecondRequestAction::Close,
+        SecondRequestAction::GoAway,
+        SecondRequestAction::Reset(h2::Reason::REFUSED_STREAM),
+    ] {
         let (connections, bodies) = (Arc::<AtomicUsize>::default(), Arc::default());
-        let address = http2_receiver_that(end, Arc::clone(&connections), bodies).await;
+        let address = start_http2_receiver_with(end, Arc::clone(&connections), bodies).await;
         let url = format!("https://hooks.example:{}/", address.port());
-        let link = webhook(&url, &tls::net(&[CERTIFICATE], "hooks.example"));
-        assert_eq!(outcome(&send(&*link).await), Outcome::Delivered);
+        let link = open_webhook(&url, &tls::network_trusting(&[CERTIFICATE], "hooks.example"));
+        assert_eq!(
+            classify_result(&send_sample_event(&*link).await),
+            Outcome::Delivered
+        );
 
-        let reply = send(&*link).await;
+        let reply = send_sample_event(&*link).await;
 
-        assert_eq!(outcome(&reply), Outcome::Delivered, "{reply:?}");
+        assert_eq!(classify_result(&reply), Outcome::Delivered, "{reply:?}");
         assert_eq!(connections.load(Ordering::Relaxed), 2);
     }
 }
 
 #[tokio::test]
-async fn a_request_that_was_reset_on_its_own_was_looked_at() {
+async fn no_resend_after_http2_stream_reset() {
     let (connections, bodies) = (Arc::<AtomicUsize>::default(), Arc::default());
-    let end = End::Reset(h2::Reason::INTERNAL_ERROR);
-    let address = http2_receiver_that(end, Arc::clone(&connections), bodies).await;
+    let end = SecondRequestAction::Reset(h2::Reason::INTERNAL_ERROR);
+    let address = start_http2_receiver_with(end, Arc::clone(&connections), bodies).await;
     let url = format!("https://hooks.example:{}/", address.port());
-    let link = webhook(&url, &tls::net(&[CERTIFICATE], "hooks.example"));
-    assert_eq!(outcome(&send(&*link).await), Outcome::Delivered);
+    let link = open_webhook(&url, &tls::network_trusting(&[CERTIFICATE], "hooks.example"));
+    assert_eq!(
+        classify_result(&send_sample_event(&*link).await),
+        Outcome::Delivered
+    );
 
-    let reply = send(&*link).await;
+    let reply = send_sample_event(&*link).await;
 
-    assert_eq!(reply.fault, Some(Fault::Broken), "{reply:?}");
+    assert_eq!(reply.fault, Some(SendFault::Broken), "{reply:?}");
     assert_eq!(connections.load(Ordering::Relaxed), 1);
 }
 
 #[tokio::test]
-async fn a_receiver_with_a_short_queue_that_restarts_after_a_burst_gets_the_next_at_once() {
+async fn reconnects_promptly_after_receiver_restart() {
     let address = listen().await.local_addr().unwrap();
     let listening = |queue| {
         let socket = TcpSocket::new_v4().unwrap();
@@ -157,22 +183,22 @@ async fn a_receiver_with_a_short_queue_that_restarts_after_a_burst_gets_the_next
         socket.bind(address).unwrap();
         socket.listen(queue).unwrap()
     };
-    let well = |_: &Seen| Answer::Whole(response(200, "", b""));
+    let respond_ok = |_: &RecordedRequest| ScriptedResponse::Complete(response_bytes(200, "", b""));
     // Dropping this runtime closes the receiver's connections, as a process exit would.
     let process = tokio::runtime::Runtime::new().unwrap();
     let receiver = {
         let _on = process.enter();
-        Receiver::on(listening(1), well)
+        MockReceiver::start_on(listening(1), respond_ok)
     };
-    let link = webhook(&receiver.url(), &net());
-    let burst = || futures::future::join_all((0..70).map(|_| send(&*link)));
+    let link = open_webhook(&receiver.url(), &test_network());
+    let burst = || futures::future::join_all((0..70).map(|_| send_sample_event(&*link)));
     // Some of these connections may not fit into the accept queue.
     burst().await;
 
     std::thread::spawn(|| drop(process)).join().unwrap();
-    let _restarted = Receiver::on(listening(1024), well);
+    let _restarted = MockReceiver::start_on(listening(1024), respond_ok);
 
     for reply in burst().await {
-        assert_eq!(outcome(&reply), Outcome::Delivered, "{reply:?}");
+        assert_eq!(classify_result(&reply), Outcome::Delivered, "{reply:?}");
     }
 }

@@ -3,20 +3,23 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
-use pushrail_adapters::adapter::Fault;
-use pushrail_adapters::net::Names;
+use pushrail_adapters::adapter::SendFault;
+use pushrail_adapters::net::NameSource;
 use pushrail_adapters::registry;
 use serde_json::json;
 
-use crate::kinds::object;
-use crate::support::{Answer, Receiver, destination, dispatch, net, net_with, response, send};
+use crate::kinds::json_for_fields;
+use crate::support::{
+    MockReceiver, ScriptedResponse, destination, response_bytes, sample_event, send_sample_event,
+    test_network, test_network_with,
+};
 
-fn credential(kind: &str) -> String {
-    object(registry::adapter(kind).unwrap().spec().credential, "")
+fn example_credential(kind: &str) -> String {
+    json_for_fields(registry::find_adapter(kind).unwrap().spec().credential, "")
 }
 
-fn error(status: u16, code: &str) -> Answer {
-    Answer::Whole(response(
+fn error_response(status: u16, code: &str) -> ScriptedResponse {
+    ScriptedResponse::Complete(response_bytes(
         status,
         "",
         format!("<Error><Code>{code}</Code></Error>").as_bytes(),
@@ -24,24 +27,28 @@ fn error(status: u16, code: &str) -> Answer {
 }
 
 #[tokio::test]
-async fn a_store_that_needs_the_bucket_in_the_host_name_gets_it_from_then_on() {
-    let receiver = Receiver::start(|seen| match seen.header("host").unwrap().starts_with("events.") {
-        false => error(403, "SecondLevelDomainForbidden"),
-        true if seen.header("if-none-match").is_some() => error(400, "NotImplemented"),
-        true => Answer::Whole(response(200, "", b"")),
+async fn remembers_virtual_host_requirement() {
+    let receiver = MockReceiver::start(|seen| match seen.header("host").unwrap().starts_with("events.") {
+        false => error_response(403, "SecondLevelDomainForbidden"),
+        true if seen.header("if-none-match").is_some() => error_response(400, "NotImplemented"),
+        true => ScriptedResponse::Complete(response_bytes(200, "", b"")),
     })
     .await;
     let hosts = ["store.example", "events.store.example"];
     let known = hosts.map(|host| (host.to_owned(), vec![Ipv4Addr::LOCALHOST.into()]));
-    let net = net_with(|config| config.names = Names::Only(known.into()));
+    let net = test_network_with(|config| config.names = NameSource::Static(known.into()));
     let endpoint = format!("http://store.example:{}", receiver.address.port());
     let settings = json!({ "endpoint": endpoint, "bucket": "events", "key": "a={digest}" });
-    let link = registry::open(&destination("s3", &settings.to_string(), &credential("s3")), &net).unwrap();
+    let link = registry::open(
+        &destination("s3", &settings.to_string(), &example_credential("s3")),
+        &net,
+    )
+    .unwrap();
 
-    let replies = [send(&*link).await, send(&*link).await];
+    let replies = [send_sample_event(&*link).await, send_sample_event(&*link).await];
 
     assert_eq!(replies.map(|reply| reply.observed.status), [Some(200); 2]);
-    let seen = receiver.seen();
+    let seen = receiver.requests();
     assert_eq!(seen.len(), 4);
     assert!(
         seen[1..].iter().all(|seen| seen.line.starts_with("PUT /a%3D")),
@@ -50,29 +57,37 @@ async fn a_store_that_needs_the_bucket_in_the_host_name_gets_it_from_then_on() {
 }
 
 #[tokio::test]
-async fn an_overwrite_that_times_out_is_not_delivered() {
-    let receiver = Receiver::start(|seen| match seen.header("if-none-match") {
-        Some(_) => error(412, "PreconditionFailed"),
-        None => Answer::Silent,
+async fn timed_out_overwrite_is_not_delivered() {
+    let receiver = MockReceiver::start(|seen| match seen.header("if-none-match") {
+        Some(_) => error_response(412, "PreconditionFailed"),
+        None => ScriptedResponse::Silent,
     })
     .await;
-    let net = net_with(|config| config.total_timeout = Duration::from_millis(500));
+    let net = test_network_with(|config| config.total_timeout = Duration::from_millis(500));
     let settings = json!({ "endpoint": receiver.url(), "bucket": "events", "objects": "event" });
-    let link = registry::open(&destination("s3", &settings.to_string(), &credential("s3")), &net).unwrap();
+    let link = registry::open(
+        &destination("s3", &settings.to_string(), &example_credential("s3")),
+        &net,
+    )
+    .unwrap();
 
-    let reply = send(&*link).await;
+    let reply = send_sample_event(&*link).await;
 
-    assert_eq!(reply.fault, Some(Fault::Timeout));
+    assert_eq!(reply.fault, Some(SendFault::Timeout));
 }
 
 #[test]
-fn a_payload_cannot_contain_the_boundary_of_its_gcs_upload() {
+fn payload_cannot_contain_gcs_boundary() {
     let settings = r#"{"bucket":"events","objects":"event"}"#;
-    let link = registry::open(&destination("gcs", settings, &credential("gcs")), &net()).unwrap();
+    let link = registry::open(
+        &destination("gcs", settings, &example_credential("gcs")),
+        &test_network(),
+    )
+    .unwrap();
     let boundary = |payload: &str| {
-        let mut event = dispatch(b"");
+        let mut event = sample_event(b"");
         event.body = payload.to_owned().into();
-        let body = link.show(&[event]).unwrap().body;
+        let body = link.preview_request(&[event]).unwrap().body;
         str::from_utf8(&body).unwrap().lines().next().unwrap().to_owned()
     };
 
@@ -81,21 +96,23 @@ fn a_payload_cannot_contain_the_boundary_of_its_gcs_upload() {
     assert!(!payload.contains(&boundary(&payload)));
 }
 
-/// Uploads to an `s3` destination whose receiver responds with `status` and `body`. Returns the `Fault` that the
+/// Uploads to an `s3` destination whose receiver responds with `status` and `body`. Returns the `SendFault` that the
 /// adapter reports, if any.
-async fn fault_after(status: u16, body: &'static str) -> Option<Fault> {
-    let receiver = Receiver::start(move |_| Answer::Whole(response(status, "", body.as_bytes()))).await;
+async fn upload_fault_for_response(status: u16, body: &'static str) -> Option<SendFault> {
+    let receiver =
+        MockReceiver::start(move |_| ScriptedResponse::Complete(response_bytes(status, "", body.as_bytes())))
+            .await;
     let settings = json!({ "endpoint": receiver.url(), "bucket": "events" });
     let link = registry::open(
-        &destination("s3", &settings.to_string(), &credential("s3")),
-        &net(),
+        &destination("s3", &settings.to_string(), &example_credential("s3")),
+        &test_network(),
     )
     .unwrap();
-    send(&*link).await.fault
+    send_sample_event(&*link).await.fault
 }
 
 #[tokio::test]
-async fn a_name_that_an_error_repeats_is_no_evidence() {
+async fn echoed_object_name_does_not_affect_outcome() {
     let denied =
         "<Error><Code>AccessDenied</Code><Message>No.</Message><Key>storage.objects.delete/a</Key></Error>";
     let policy =
@@ -103,16 +120,16 @@ async fn a_name_that_an_error_repeats_is_no_evidence() {
 
     for (status, body, code) in [(403, denied, "AccessDenied"), (412, policy, "PreconditionFailed")] {
         assert_eq!(
-            fault_after(status, body).await,
-            Some(Fault::Code(code.to_owned()))
+            upload_fault_for_response(status, body).await,
+            Some(SendFault::Code(code.to_owned()))
         );
     }
 }
 
 #[tokio::test]
-async fn a_web_page_is_no_confirmation() {
+async fn html_response_does_not_confirm_upload() {
     assert_eq!(
-        fault_after(200, "\n<HTML>Maintenance</HTML>").await,
-        Some(Fault::Broken)
+        upload_fault_for_response(200, "\n<HTML>Maintenance</HTML>").await,
+        Some(SendFault::Broken)
     );
 }

@@ -6,8 +6,8 @@ use std::sync::atomic::{AtomicU16, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use pushrail_adapters::adapter::{Dispatch, Link, Reply};
-use pushrail_adapters::net::{Net, NetConfig};
+use pushrail_adapters::adapter::{DestinationClient, OutgoingEvent, SendResult};
+use pushrail_adapters::net::{NetConfig, OutboundNetwork};
 use pushrail_adapters::registry;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::ids::{AttemptNumber, DeliveryId, EventId, EventSeq};
@@ -21,14 +21,14 @@ pub(crate) const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
 
 /// A request that the receiver recorded.
 #[derive(Clone, Debug)]
-pub(crate) struct Seen {
+pub(crate) struct RecordedRequest {
     pub(crate) connection: usize,
     pub(crate) line: String,
     pub(crate) headers: Vec<(String, String)>,
     pub(crate) body: Vec<u8>,
 }
 
-impl Seen {
+impl RecordedRequest {
     pub(crate) fn header(&self, name: &str) -> Option<&str> {
         let mut headers = self.headers.iter();
         headers
@@ -39,13 +39,13 @@ impl Seen {
 
 /// How the receiver responds to a request.
 #[derive(Clone, Debug)]
-pub(crate) enum Answer {
+pub(crate) enum ScriptedResponse {
     /// Sends these bytes and keeps the connection open.
-    Whole(Vec<u8>),
+    Complete(Vec<u8>),
     /// Closes the connection without responding.
     Close,
     /// Sends these bytes and closes the connection.
-    Cut(&'static str),
+    Truncated(&'static str),
     /// Resets the connection without responding.
     Reset,
     /// Keeps the connection open without responding.
@@ -56,29 +56,31 @@ pub(crate) enum Answer {
     Flood(&'static str),
 }
 
-pub(crate) struct Receiver {
+pub(crate) struct MockReceiver {
     pub(crate) address: SocketAddr,
     pub(crate) flooded: Arc<AtomicU64>,
     open: Arc<AtomicUsize>,
-    seen: Arc<Mutex<Vec<Seen>>>,
+    seen: Arc<Mutex<Vec<RecordedRequest>>>,
     task: tokio::task::JoinHandle<()>,
 }
 
-impl Drop for Receiver {
+impl Drop for MockReceiver {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl Receiver {
-    pub(crate) async fn start(script: impl Fn(&Seen) -> Answer + Send + Sync + 'static) -> Self {
-        Self::on(listen().await, script)
+impl MockReceiver {
+    pub(crate) async fn start(
+        script: impl Fn(&RecordedRequest) -> ScriptedResponse + Send + Sync + 'static,
+    ) -> Self {
+        Self::start_on(listen().await, script)
     }
 
     /// Starts a receiver on an existing listener.
-    pub(crate) fn on(
+    pub(crate) fn start_on(
         listener: TcpListener,
-        script: impl Fn(&Seen) -> Answer + Send + Sync + 'static,
+        script: impl Fn(&RecordedRequest) -> ScriptedResponse + Send + Sync + 'static,
     ) -> Self {
         let address = listener.local_addr().unwrap();
         let seen = Arc::new(Mutex::new(Vec::new()));
@@ -114,8 +116,9 @@ impl Receiver {
     }
 
     /// Starts a receiver that responds to every request with this status and these headers.
-    pub(crate) async fn answering(status: u16, headers: &'static str) -> Self {
-        Self::start(move |_| Answer::Whole(response(status, headers, b"as you like"))).await
+    pub(crate) async fn start_with_status(status: u16, headers: &'static str) -> Self {
+        Self::start(move |_| ScriptedResponse::Complete(response_bytes(status, headers, b"as you like")))
+            .await
     }
 
     pub(crate) fn url(&self) -> String {
@@ -123,16 +126,16 @@ impl Receiver {
     }
 
     /// Returns the number of connections that the client has not closed.
-    pub(crate) fn open(&self) -> usize {
+    pub(crate) fn open_connections(&self) -> usize {
         self.open.load(Ordering::Relaxed)
     }
 
-    pub(crate) fn seen(&self) -> Vec<Seen> {
+    pub(crate) fn requests(&self) -> Vec<RecordedRequest> {
         self.seen.lock().unwrap().clone()
     }
 }
 
-pub(crate) fn response(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
+pub(crate) fn response_bytes(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
     let mut bytes = format!(
         "HTTP/1.1 {status} Whatever\r\ncontent-length: {}\r\n{headers}\r\n",
         body.len()
@@ -145,22 +148,22 @@ pub(crate) fn response(status: u16, headers: &str, body: &[u8]) -> Vec<u8> {
 async fn serve(
     mut stream: TcpStream,
     connection: usize,
-    seen: &Mutex<Vec<Seen>>,
-    script: &(dyn Fn(&Seen) -> Answer + Send + Sync),
+    seen: &Mutex<Vec<RecordedRequest>>,
+    script: &(dyn Fn(&RecordedRequest) -> ScriptedResponse + Send + Sync),
     flooded: &AtomicU64,
 ) -> std::io::Result<()> {
     let mut buffer = Vec::new();
-    while let Some(request) = request(&mut stream, &mut buffer, connection).await? {
+    while let Some(request) = read_request(&mut stream, &mut buffer, connection).await? {
         seen.lock().unwrap().push(request.clone());
         match script(&request) {
-            Answer::Whole(bytes) => stream.write_all(&bytes).await?,
-            Answer::Close => return Ok(()),
-            Answer::Cut(bytes) => return stream.write_all(bytes.as_bytes()).await,
-            Answer::Reset => return stream.set_zero_linger(),
-            Answer::Silent => {
+            ScriptedResponse::Complete(bytes) => stream.write_all(&bytes).await?,
+            ScriptedResponse::Close => return Ok(()),
+            ScriptedResponse::Truncated(bytes) => return stream.write_all(bytes.as_bytes()).await,
+            ScriptedResponse::Reset => return stream.set_zero_linger(),
+            ScriptedResponse::Silent => {
                 stream.read_u8().await?;
             }
-            Answer::Trickle(head, more) => {
+            ScriptedResponse::Trickle(head, more) => {
                 stream.write_all(head.as_bytes()).await?;
                 let mut pauses = tokio::time::interval(Duration::from_millis(10));
                 loop {
@@ -168,7 +171,7 @@ async fn serve(
                     stream.write_all(more.as_bytes()).await?;
                 }
             }
-            Answer::Flood(head) => {
+            ScriptedResponse::Flood(head) => {
                 stream.write_all(head.as_bytes()).await?;
                 loop {
                     let sent = stream.write(&[b'x'; 64 * 1024]).await?;
@@ -180,11 +183,11 @@ async fn serve(
     Ok(())
 }
 
-pub(crate) async fn request(
+pub(crate) async fn read_request(
     stream: &mut (impl AsyncRead + Unpin),
     buffer: &mut Vec<u8>,
     connection: usize,
-) -> std::io::Result<Option<Seen>> {
+) -> std::io::Result<Option<RecordedRequest>> {
     let end = loop {
         if let Some(at) = buffer.windows(4).position(|four| four == b"\r\n\r\n") {
             break at;
@@ -207,7 +210,7 @@ pub(crate) async fn request(
             return Ok(None);
         }
     }
-    Ok(Some(Seen {
+    Ok(Some(RecordedRequest {
         connection,
         line,
         headers,
@@ -235,13 +238,13 @@ pub(crate) fn closed_port() -> tokio::net::TcpSocket {
     socket
 }
 
-/// Returns a `Net` that allows loopback addresses and has short timeouts.
-pub(crate) fn net() -> Net {
-    net_with(|_| ())
+/// Returns a `OutboundNetwork` that allows loopback addresses and has short timeouts.
+pub(crate) fn test_network() -> OutboundNetwork {
+    test_network_with(|_| ())
 }
 
-pub(crate) fn net_with(change: impl FnOnce(&mut NetConfig)) -> Net {
-    Net::new(config_with(change)).unwrap()
+pub(crate) fn test_network_with(change: impl FnOnce(&mut NetConfig)) -> OutboundNetwork {
+    OutboundNetwork::new(config_with(change)).unwrap()
 }
 
 pub(crate) fn config_with(change: impl FnOnce(&mut NetConfig)) -> NetConfig {
@@ -257,13 +260,13 @@ pub(crate) fn config_with(change: impl FnOnce(&mut NetConfig)) -> NetConfig {
 
 /// Waits until the condition is true, and panics on timeout.
 pub(crate) async fn eventually(is_true: impl Fn() -> bool) {
-    let looking = async {
-        let mut looks = tokio::time::interval(Duration::from_millis(10));
+    let polling = async {
+        let mut interval = tokio::time::interval(Duration::from_millis(10));
         while !is_true() {
-            looks.tick().await;
+            interval.tick().await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(10), looking)
+    tokio::time::timeout(Duration::from_secs(10), polling)
         .await
         .unwrap();
 }
@@ -279,13 +282,13 @@ pub(crate) fn destination(kind: &str, settings: &str, credential: &str) -> Desti
     }
 }
 
-pub(crate) fn webhook(url: &str, net: &Net) -> Arc<dyn Link> {
+pub(crate) fn open_webhook(url: &str, net: &OutboundNetwork) -> Arc<dyn DestinationClient> {
     let settings = format!(r#"{{"url":"{url}"}}"#);
     let credential = format!(r#"{{"secret":"{SECRET}"}}"#);
     registry::open(&destination("webhook", &settings, &credential), net).unwrap()
 }
 
-pub(crate) fn dispatch(body: &'static [u8]) -> Dispatch<'static> {
+pub(crate) fn sample_event(body: &'static [u8]) -> OutgoingEvent<'static> {
     let event = EventId {
         partition: Partition::for_tenant(&"acme".parse().unwrap()),
         seq: EventSeq {
@@ -294,7 +297,7 @@ pub(crate) fn dispatch(body: &'static [u8]) -> Dispatch<'static> {
         },
     };
     let now = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap();
-    Dispatch {
+    OutgoingEvent {
         event_id: event.to_string(),
         delivery: DeliveryId {
             event,
@@ -313,6 +316,6 @@ pub(crate) fn dispatch(body: &'static [u8]) -> Dispatch<'static> {
     }
 }
 
-pub(crate) async fn send(link: &dyn Link) -> Reply {
-    link.send(&[dispatch(br#"{"payload":"never shown"}"#)]).await
+pub(crate) async fn send_sample_event(link: &dyn DestinationClient) -> SendResult {
+    link.send(&[sample_event(br#"{"payload":"never shown"}"#)]).await
 }

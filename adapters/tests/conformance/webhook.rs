@@ -3,46 +3,47 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use pushrail_adapters::adapter::{Fault, Reply};
-use pushrail_adapters::net::Names;
+use pushrail_adapters::adapter::{SendFault, SendResult};
+use pushrail_adapters::net::NameSource;
 use pushrail_adapters::{registry, rules};
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Outcome};
 use pushrail_model::time::{Span, Timestamp};
 
 use crate::support::{
-    Answer, Receiver, SECRET, destination, dispatch, net, net_with, response, send, webhook,
+    MockReceiver, SECRET, ScriptedResponse, destination, open_webhook, response_bytes, sample_event,
+    send_sample_event, test_network, test_network_with,
 };
 
-pub(crate) fn outcome(reply: &Reply) -> Outcome {
-    rules::classify(registry::adapter("webhook").unwrap().spec(), reply)
+pub(crate) fn classify_result(reply: &SendResult) -> Outcome {
+    rules::classify(registry::find_adapter("webhook").unwrap().spec(), reply)
 }
 
-pub(crate) fn failure(reply: &Reply) -> Failure {
-    match outcome(reply) {
+pub(crate) fn expect_failure(reply: &SendResult) -> Failure {
+    match classify_result(reply) {
         Outcome::Failed(failure) => failure,
         Outcome::Delivered => panic!("delivered: {reply:?}"),
     }
 }
 
-pub(crate) fn class(reply: &Reply) -> (FailureClass, Cause) {
-    let failure = failure(reply);
+pub(crate) fn class_and_cause(reply: &SendResult) -> (FailureClass, Cause) {
+    let failure = expect_failure(reply);
     (failure.class, failure.cause)
 }
 
 #[tokio::test]
-async fn a_receiver_gets_the_payload_byte_for_byte_and_signed() {
-    let receiver = Receiver::answering(200, "").await;
+async fn delivers_exact_payload_with_signature() {
+    let receiver = MockReceiver::start_with_status(200, "").await;
     let body: &[u8] = b"{ \"a\":\t1.0,\r\n\"b\": \"\xc3\xa4\"}\n";
-    let dispatch = dispatch(body);
+    let dispatch = sample_event(body);
 
-    let reply = webhook(&receiver.url(), &net())
+    let reply = open_webhook(&receiver.url(), &test_network())
         .send(std::slice::from_ref(&dispatch))
         .await;
 
-    assert_eq!(outcome(&reply), Outcome::Delivered);
+    assert_eq!(classify_result(&reply), Outcome::Delivered);
     assert_eq!(reply.observed.remote, receiver.address.to_string());
     assert_eq!(&reply.observed.excerpt[..], b"as you like");
-    let seen = receiver.seen().remove(0);
+    let seen = receiver.requests().remove(0);
     assert_eq!(seen.line, "POST /hooks HTTP/1.1");
     assert_eq!(seen.body, body);
     assert_eq!(seen.header("content-type"), Some("application/json"));
@@ -82,16 +83,16 @@ async fn a_receiver_gets_the_payload_byte_for_byte_and_signed() {
 }
 
 #[tokio::test]
-async fn an_empty_event_says_how_long_it_is_and_a_probe_has_no_length() {
-    let receiver = Receiver::answering(200, "").await;
-    let link = webhook(&receiver.url(), &net());
+async fn content_length_on_empty_event_but_not_probe() {
+    let receiver = MockReceiver::start_with_status(200, "").await;
+    let link = open_webhook(&receiver.url(), &test_network());
 
-    let reply = link.send(&[dispatch(b"")]).await;
+    let reply = link.send(&[sample_event(b"")]).await;
     link.probe().await;
 
-    assert_eq!(outcome(&reply), Outcome::Delivered);
+    assert_eq!(classify_result(&reply), Outcome::Delivered);
     let lengths: Vec<_> = receiver
-        .seen()
+        .requests()
         .iter()
         .map(|seen| seen.header("content-length").map(str::to_owned))
         .collect();
@@ -99,14 +100,14 @@ async fn an_empty_event_says_how_long_it_is_and_a_probe_has_no_length() {
 }
 
 #[tokio::test]
-async fn each_status_means_what_the_table_says() {
+async fn classifies_each_status_per_rule_table() {
     use Cause::{Auth, Missing, Rejected, Server, Throttle, Timeout, TooLarge};
     use FailureClass::{Permanent, Transient};
-    let net = net();
+    let net = test_network();
     for status in [200, 201, 202, 204, 299] {
-        let receiver = Receiver::start(move |_| Answer::Whole(no_content(status))).await;
-        let reply = send(&*webhook(&receiver.url(), &net)).await;
-        assert_eq!(outcome(&reply), Outcome::Delivered, "{status}");
+        let receiver = MockReceiver::start(move |_| ScriptedResponse::Complete(empty_response(status))).await;
+        let reply = send_sample_event(&*open_webhook(&receiver.url(), &net)).await;
+        assert_eq!(classify_result(&reply), Outcome::Delivered, "{status}");
         assert_eq!(reply.observed.status, Some(status));
         assert_eq!(reply.observed.detail, "");
     }
@@ -142,141 +143,157 @@ async fn each_status_means_what_the_table_says() {
         (599, (Transient, Server)),
         (600, (Permanent, Rejected)),
     ] {
-        let receiver = Receiver::start(move |_| Answer::Whole(no_content(status))).await;
-        let reply = send(&*webhook(&receiver.url(), &net)).await;
-        let failure = failure(&reply);
+        let receiver = MockReceiver::start(move |_| ScriptedResponse::Complete(empty_response(status))).await;
+        let reply = send_sample_event(&*open_webhook(&receiver.url(), &net)).await;
+        let failure = expect_failure(&reply);
         assert_eq!((failure.class, failure.cause), expected, "{status}");
         assert_eq!(reply.observed.status, Some(status));
         assert_eq!(failure.disables, status == 410, "{status}");
-        let says_load = matches!(status, 429 | 502..=504 | 520..=529);
-        assert_eq!(failure.slow_down, says_load, "{status}");
+        let signals_overload = matches!(status, 429 | 502..=504 | 520..=529);
+        assert_eq!(failure.slow_down, signals_overload, "{status}");
         assert!(reply.observed.detail.contains(&status.to_string()), "{reply:?}");
     }
 }
 
 /// Returns an empty response. Statuses 204 and 304 must not have a body, so they get no `content-length` header.
-fn no_content(status: u16) -> Vec<u8> {
+fn empty_response(status: u16) -> Vec<u8> {
     match status {
         204 | 304 => format!("HTTP/1.1 {status} Whatever\r\n\r\n").into_bytes(),
-        _ => response(status, "", b""),
+        _ => response_bytes(status, "", b""),
     }
 }
 
 #[tokio::test]
-async fn a_success_is_delivered_whatever_its_body_says() {
-    let receiver = Receiver::start(|_| Answer::Whole(response(200, "", br#"{"error":"no, never"}"#))).await;
+async fn success_status_ignores_response_body() {
+    let receiver = MockReceiver::start(|_| {
+        ScriptedResponse::Complete(response_bytes(200, "", br#"{"error":"no, never"}"#))
+    })
+    .await;
 
-    let reply = send(&*webhook(&receiver.url(), &net())).await;
+    let reply = send_sample_event(&*open_webhook(&receiver.url(), &test_network())).await;
 
-    assert_eq!(outcome(&reply), Outcome::Delivered);
+    assert_eq!(classify_result(&reply), Outcome::Delivered);
     assert_eq!(&reply.observed.excerpt[..], br#"{"error":"no, never"}"#);
 }
 
 #[tokio::test]
-async fn a_redirect_is_never_followed() {
-    let receiver = Receiver::start(|_| Answer::Whole(response(307, "location: /elsewhere\r\n", b""))).await;
+async fn never_follows_redirects() {
+    let receiver = MockReceiver::start(|_| {
+        ScriptedResponse::Complete(response_bytes(307, "location: /elsewhere\r\n", b""))
+    })
+    .await;
 
-    let reply = send(&*webhook(&receiver.url(), &net())).await;
+    let reply = send_sample_event(&*open_webhook(&receiver.url(), &test_network())).await;
 
-    assert_eq!(class(&reply), (FailureClass::Permanent, Cause::Rejected));
-    assert_eq!(receiver.seen().len(), 1);
+    assert_eq!(
+        class_and_cause(&reply),
+        (FailureClass::Permanent, Cause::Rejected)
+    );
+    assert_eq!(receiver.requests().len(), 1);
 }
 
 #[tokio::test]
-async fn a_connection_is_used_again_also_after_a_failure() {
-    let receiver = Receiver::start(|seen| {
+async fn reuses_connection_after_error_status() {
+    let receiver = MockReceiver::start(|seen| {
         let status = if seen.header("webhook-id").is_some() {
             500
         } else {
             404
         };
-        Answer::Whole(response(status, "", &[b'x'; 40 * 1024]))
+        ScriptedResponse::Complete(response_bytes(status, "", &[b'x'; 40 * 1024]))
     })
     .await;
-    let link = webhook(&receiver.url(), &net());
+    let link = open_webhook(&receiver.url(), &test_network());
 
     for _ in 0..5 {
-        assert_eq!(send(&*link).await.observed.status, Some(500));
+        assert_eq!(send_sample_event(&*link).await.observed.status, Some(500));
     }
     assert_eq!(link.probe().await.observed.status, Some(404));
 
-    let connections: Vec<usize> = receiver.seen().iter().map(|seen| seen.connection).collect();
+    let connections: Vec<usize> = receiver.requests().iter().map(|seen| seen.connection).collect();
     assert_eq!(connections, [0, 0, 0, 0, 0, 0]);
 }
 
 #[tokio::test]
 async fn retry_after_is_read_from_failures_only() {
-    let net = net();
-    for (status, asked) in [
+    let net = test_network();
+    for (status, expected_delay) in [
         (429, Some(Span::from_secs(7))),
         (500, Some(Span::from_secs(7))),
         (301, Some(Span::from_secs(7))),
         (200, None),
     ] {
-        let receiver = Receiver::answering(status, "retry-after: 7\r\n").await;
-        let reply = send(&*webhook(&receiver.url(), &net)).await;
-        assert_eq!(reply.observed.retry_after, asked, "{status}");
+        let receiver = MockReceiver::start_with_status(status, "retry-after: 7\r\n").await;
+        let reply = send_sample_event(&*open_webhook(&receiver.url(), &net)).await;
+        assert_eq!(reply.observed.retry_after, expected_delay, "{status}");
     }
     let date = "retry-after: Sun, 06 Nov 1994 08:50:37 GMT\r\ndate: Sun, 06 Nov 1994 08:49:37 GMT\r\n";
-    let receiver = Receiver::answering(503, date).await;
-    let reply = send(&*webhook(&receiver.url(), &net)).await;
+    let receiver = MockReceiver::start_with_status(503, date).await;
+    let reply = send_sample_event(&*open_webhook(&receiver.url(), &net)).await;
     assert_eq!(reply.observed.retry_after, Some(Span::from_secs(60)));
 }
 
 #[tokio::test]
-async fn a_date_to_retry_after_is_measured_by_the_attempts_clock_where_the_receiver_shows_none() {
-    let receiver = Receiver::answering(503, "retry-after: Sun, 06 Nov 1994 08:50:37 GMT\r\n").await;
-    let mut dispatch = dispatch(b"x");
+async fn retry_after_date_defaults_to_attempt_clock() {
+    let receiver =
+        MockReceiver::start_with_status(503, "retry-after: Sun, 06 Nov 1994 08:50:37 GMT\r\n").await;
+    let mut dispatch = sample_event(b"x");
     dispatch.now = Timestamp(784_111_777_000_000); // a minute before
 
-    let reply = webhook(&receiver.url(), &net()).send(&[dispatch]).await;
+    let reply = open_webhook(&receiver.url(), &test_network())
+        .send(&[dispatch])
+        .await;
 
-    let wait = Span::from_secs(60).0 - reply.took.0;
+    let wait = Span::from_secs(60).0 - reply.duration.0;
     assert_eq!(reply.observed.retry_after, Some(Span(wait)));
 }
 
 #[tokio::test]
-async fn interim_answers_are_passed_over() {
-    let receiver = Receiver::start(|_| {
+async fn skips_informational_responses() {
+    let receiver = MockReceiver::start(|_| {
         let mut bytes = b"HTTP/1.1 103 Early Hints\r\nlink: </x>\r\n\r\n".to_vec();
-        bytes.extend(response(202, "", b""));
-        Answer::Whole(bytes)
+        bytes.extend(response_bytes(202, "", b""));
+        ScriptedResponse::Complete(bytes)
     })
     .await;
 
-    let reply = send(&*webhook(&receiver.url(), &net())).await;
+    let reply = send_sample_event(&*open_webhook(&receiver.url(), &test_network())).await;
 
     assert_eq!(reply.observed.status, Some(202));
 }
 
 #[tokio::test]
-async fn broken_connections_and_strange_protocols_are_transient() {
-    let net = net();
-    for answer in [
-        Answer::Close,
-        Answer::Whole(b"SSH-2.0-OpenSSH_9.6\r\n".to_vec()),
-        Answer::Whole(b"HTTP/9.9 200 OK\r\n\r\n".to_vec()),
+async fn connection_and_protocol_errors_are_transient() {
+    let net = test_network();
+    for response in [
+        ScriptedResponse::Close,
+        ScriptedResponse::Complete(b"SSH-2.0-OpenSSH_9.6\r\n".to_vec()),
+        ScriptedResponse::Complete(b"HTTP/9.9 200 OK\r\n\r\n".to_vec()),
     ] {
-        let receiver = Receiver::start(move |_| answer.clone()).await;
+        let receiver = MockReceiver::start(move |_| response.clone()).await;
 
-        let reply = send(&*webhook(&receiver.url(), &net)).await;
+        let reply = send_sample_event(&*open_webhook(&receiver.url(), &net)).await;
 
-        assert_eq!(reply.fault, Some(Fault::Broken), "{reply:?}");
-        assert_eq!(class(&reply), (FailureClass::Transient, Cause::Network));
-        assert!(!failure(&reply).slow_down);
-        assert_eq!(receiver.seen().len(), 1, "nothing is sent twice");
+        assert_eq!(reply.fault, Some(SendFault::Broken), "{reply:?}");
+        assert_eq!(class_and_cause(&reply), (FailureClass::Transient, Cause::Network));
+        assert!(!expect_failure(&reply).slow_down);
+        assert_eq!(receiver.requests().len(), 1, "nothing is sent twice");
     }
 }
 
 #[tokio::test]
-async fn a_refused_connection_is_transient_and_names_host_and_port() {
+async fn refused_connection_is_transient() {
     let closed = crate::support::closed_port();
     let address = closed.local_addr().unwrap();
 
-    let reply = send(&*webhook(&format!("http://{address}/secret-path"), &net())).await;
+    let reply = send_sample_event(&*open_webhook(
+        &format!("http://{address}/secret-path"),
+        &test_network(),
+    ))
+    .await;
 
-    assert_eq!(reply.fault, Some(Fault::Connect));
-    assert_eq!(class(&reply), (FailureClass::Transient, Cause::Network));
+    assert_eq!(reply.fault, Some(SendFault::Connect));
+    assert_eq!(class_and_cause(&reply), (FailureClass::Transient, Cause::Network));
     let named = reply.observed.detail.matches(&address.to_string()).count();
     assert_eq!(named, 1, "{reply:?}");
     assert!(reply.observed.detail.contains("refused"), "{reply:?}");
@@ -284,55 +301,58 @@ async fn a_refused_connection_is_transient_and_names_host_and_port() {
 }
 
 #[tokio::test]
-async fn a_name_that_does_not_resolve_is_transient() {
-    let net = net_with(|config| config.names = Names::Only(BTreeMap::new()));
+async fn dns_failure_is_transient() {
+    let net = test_network_with(|config| config.names = NameSource::Static(BTreeMap::new()));
 
-    let reply = send(&*webhook("http://hooks.example/x", &net)).await;
+    let reply = send_sample_event(&*open_webhook("http://hooks.example/x", &net)).await;
 
-    assert_eq!(reply.fault, Some(Fault::Dns));
-    assert_eq!(class(&reply), (FailureClass::Transient, Cause::Network));
+    assert_eq!(reply.fault, Some(SendFault::Dns));
+    assert_eq!(class_and_cause(&reply), (FailureClass::Transient, Cause::Network));
     assert_eq!(reply.observed.detail, "hooks.example:80: host name not found");
 }
 
 #[tokio::test]
-async fn tls_that_never_answers_is_a_connection_that_timed_out() {
+async fn stalled_tls_handshake_is_connect_timeout() {
     let listener = crate::support::listen().await;
     let url = format!("https://{}/", listener.local_addr().unwrap());
-    let net = net_with(|config| config.connect_timeout = Duration::from_millis(200));
+    let net = test_network_with(|config| config.connect_timeout = Duration::from_millis(200));
 
-    let reply = send(&*webhook(&url, &net)).await;
+    let reply = send_sample_event(&*open_webhook(&url, &net)).await;
 
-    assert_eq!(reply.fault, Some(Fault::ConnectTimeout), "{reply:?}");
-    assert_eq!(class(&reply), (FailureClass::Transient, Cause::Timeout));
-    assert!(failure(&reply).slow_down);
+    assert_eq!(reply.fault, Some(SendFault::ConnectTimeout), "{reply:?}");
+    assert_eq!(class_and_cause(&reply), (FailureClass::Transient, Cause::Timeout));
+    assert!(expect_failure(&reply).slow_down);
 }
 
 #[tokio::test]
-async fn what_cannot_be_a_request_is_permanent_and_not_sent() {
-    let receiver = Receiver::answering(200, "").await;
-    let mut odd = dispatch(b"x");
+async fn unsendable_event_fails_permanently() {
+    let receiver = MockReceiver::start_with_status(200, "").await;
+    let mut odd = sample_event(b"x");
     odd.content_type = "text/plain\r\nx-evil: 1";
 
-    let reply = webhook(&receiver.url(), &net()).send(&[odd]).await;
+    let reply = open_webhook(&receiver.url(), &test_network()).send(&[odd]).await;
 
-    assert_eq!(reply.fault, Some(Fault::Unsendable));
-    assert_eq!(class(&reply), (FailureClass::Permanent, Cause::Rejected));
-    assert_eq!(receiver.seen().len(), 0);
+    assert_eq!(reply.fault, Some(SendFault::Unsendable));
+    assert_eq!(
+        class_and_cause(&reply),
+        (FailureClass::Permanent, Cause::Rejected)
+    );
+    assert_eq!(receiver.requests().len(), 0);
 }
 
 #[tokio::test]
-async fn a_detail_shows_neither_payload_nor_credential_nor_headers() {
-    let net = net_with(|config| config.total_timeout = Duration::from_millis(300));
-    for answer in [
-        Answer::Close,
-        Answer::Silent,
-        Answer::Whole(b"HTTP/9.9 200 OK\r\nx-seen: header-value\r\n\r\n".to_vec()),
-        Answer::Whole(response(500, "x-seen: header-value\r\n", b"")),
+async fn error_detail_omits_payload_and_secrets() {
+    let net = test_network_with(|config| config.total_timeout = Duration::from_millis(300));
+    for response in [
+        ScriptedResponse::Close,
+        ScriptedResponse::Silent,
+        ScriptedResponse::Complete(b"HTTP/9.9 200 OK\r\nx-seen: header-value\r\n\r\n".to_vec()),
+        ScriptedResponse::Complete(response_bytes(500, "x-seen: header-value\r\n", b"")),
     ] {
-        let receiver = Receiver::start(move |_| answer.clone()).await;
+        let receiver = MockReceiver::start(move |_| response.clone()).await;
         let url = format!("{}/path-token?key=query-token", receiver.url());
 
-        let reply = send(&*webhook(&url, &net)).await;
+        let reply = send_sample_event(&*open_webhook(&url, &net)).await;
 
         assert_ne!(reply.observed.detail, "");
         for hidden in [
@@ -350,18 +370,20 @@ async fn a_detail_shows_neither_payload_nor_credential_nor_headers() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_repeats_a_hidden_header_puts_it_nowhere() {
+async fn redacts_echoed_secret_header() {
     const ECHO: &[u8] = br#"{"you sent":{"authorization":"Bearer 3f0a9c1be7"}}"#;
-    let receiver =
-        Receiver::start(|_| Answer::Whole(response(400, "x-seen: Bearer 3f0a9c1be7\r\n", ECHO))).await;
+    let receiver = MockReceiver::start(|_| {
+        ScriptedResponse::Complete(response_bytes(400, "x-seen: Bearer 3f0a9c1be7\r\n", ECHO))
+    })
+    .await;
     let settings = format!(r#"{{"url":"{}"}}"#, receiver.url());
     let credential = format!(r#"{{"secret":"{SECRET}","headers":{{"authorization":"Bearer 3f0a9c1be7"}}}}"#);
-    let link = registry::open(&destination("webhook", &settings, &credential), &net()).unwrap();
+    let link = registry::open(&destination("webhook", &settings, &credential), &test_network()).unwrap();
 
-    let reply = send(&*link).await;
+    let reply = send_sample_event(&*link).await;
 
     assert_eq!(
-        receiver.seen()[0].header("authorization"),
+        receiver.requests()[0].header("authorization"),
         Some("Bearer 3f0a9c1be7")
     );
     assert_eq!(

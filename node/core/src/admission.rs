@@ -12,7 +12,7 @@ use axum::extract::{Request, State};
 use axum::http::Response;
 use axum::http::request::Parts;
 use axum::middleware::Next;
-use pushrail_adapters::shares::{Share, Shares};
+use pushrail_adapters::fair_share::{FairShareLimiter, FairSharePermit};
 use pushrail_api::access::{self, Method};
 use pushrail_api::v1::Access;
 use pushrail_api::{NODE_HEADER, shape};
@@ -49,7 +49,7 @@ const RECHECK: Duration = Duration::from_millis(10);
 #[derive(Clone)]
 pub(crate) struct Admission {
     pub(crate) guard: Guard,
-    in_flight: Shares,
+    in_flight: FairShareLimiter,
 }
 
 /// An authorized caller. The HTTP API serves a request by making a gRPC call within the same process. It attaches this
@@ -65,19 +65,23 @@ impl Admission {
     pub(crate) fn new(guard: Guard) -> Self {
         Self {
             guard,
-            in_flight: Shares::new(IN_FLIGHT_BYTES_MAX),
+            in_flight: FairShareLimiter::new(IN_FLIGHT_BYTES_MAX),
         }
     }
 
     /// Checks the key and the role for the gRPC method at `path`, and reserves memory for the request.
-    pub(crate) fn admit(&self, path: &str, request: &Parts) -> Result<(Admitted, Share), Status> {
+    pub(crate) fn admit(&self, path: &str, request: &Parts) -> Result<(Admitted, FairSharePermit), Status> {
         let admitted = self.authorize(path, request)?;
         let share = self.reserve(admitted.caller.as_ref(), request)?;
         Ok((admitted, share))
     }
 
     /// Reserves memory for a request of an authorized caller, and records that the connection belongs to this caller.
-    pub(crate) fn reserve(&self, caller: Option<&Caller>, request: &Parts) -> Result<Share, Status> {
+    pub(crate) fn reserve(
+        &self,
+        caller: Option<&Caller>,
+        request: &Parts,
+    ) -> Result<FairSharePermit, Status> {
         let holder = caller.map(Caller::holder);
         match (request.extensions.get::<ClientConnection>(), &holder) {
             (Some(client), Some(holder)) => client.identify(holder),
@@ -86,7 +90,7 @@ impl Admission {
         }
         let share = self
             .in_flight
-            .take(&holder.unwrap_or_default(), REQUEST_OVERHEAD_BYTES);
+            .try_acquire(&holder.unwrap_or_default(), REQUEST_OVERHEAD_BYTES);
         share.ok_or_else(|| status::write(body::BUSY))
     }
 

@@ -68,7 +68,7 @@ pub(crate) fn payload(kept: &Payload) -> Option<bytes::Bytes> {
     // A deleted payload has no bytes but keeps its recorded length, so it is returned without being decompressed.
     match kept.is_sealed() || kept.bytes.is_empty() {
         true => Some(kept.bytes.clone()),
-        false => payload::open(kept).ok(),
+        false => payload::decompress(kept).ok(),
     }
 }
 

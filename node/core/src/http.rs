@@ -12,7 +12,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode};
 use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use flate2::read::MultiGzDecoder;
-use pushrail_adapters::shares::Share;
+use pushrail_adapters::fair_share::FairSharePermit;
 use pushrail_api::http::{self, Binding, Found};
 use pushrail_api::v1::Access;
 use pushrail_api::{access, openapi, origin};
@@ -128,9 +128,14 @@ impl HttpApi {
         Ok(respond(&json))
     }
 
-    /// Authorizes a request for the gRPC method at `path`, and then reads its body. The returned `Share` reserves the
+    /// Authorizes a request for the gRPC method at `path`, and then reads its body. The returned `FairSharePermit` reserves the
     /// request's memory, and must be kept until the call has finished.
-    async fn admit(&self, path: &str, parts: &mut Parts, body: Body) -> Result<(Bytes, Share), Problem> {
+    async fn admit(
+        &self,
+        path: &str,
+        parts: &mut Parts,
+        body: Body,
+    ) -> Result<(Bytes, FairSharePermit), Problem> {
         let admitted = self.admission.admit(path, parts);
         let (admitted, mut share) = admitted.map_err(|status| Problem::of(&status))?;
         parts.extensions.insert(admitted);
@@ -170,7 +175,12 @@ fn not_allowed(methods: &[&str]) -> Response {
 }
 
 /// Decompresses a body, and reserves the memory for the result in `share`.
-fn unpacked(headers: &HeaderMap, body: Bytes, bytes_max: usize, share: &mut Share) -> Result<Bytes, Problem> {
+fn unpacked(
+    headers: &HeaderMap,
+    body: Bytes,
+    bytes_max: usize,
+    share: &mut FairSharePermit,
+) -> Result<Bytes, Problem> {
     let coding = headers.get(CONTENT_ENCODING).map(HeaderValue::as_bytes);
     match coding.unwrap_or_default().to_ascii_lowercase().as_slice() {
         b"" | b"identity" => return Ok(body),
@@ -186,7 +196,7 @@ fn unpacked(headers: &HeaderMap, body: Bytes, bytes_max: usize, share: &mut Shar
                 let (bytes, limit) = (plain.len(), bytes_max);
                 return Err(Problem::of_body(ApiError::RequestTooLarge { bytes, limit }));
             }
-            bytes if !share.grow(bytes) => return Err(Problem::of_body(body::BUSY)),
+            bytes if !share.try_grow(bytes) => return Err(Problem::of_body(body::BUSY)),
             _ => {}
         }
     }

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use pushrail_adapters::identity::{Identity, signing};
-use pushrail_adapters::net::Net;
+use pushrail_adapters::identity::{TenantTokenIssuer, signing};
+use pushrail_adapters::net::OutboundNetwork;
 use pushrail_machine::query::{self, config};
 use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::ids::TenantNo;
@@ -24,11 +24,11 @@ const CLOCK_OFFSET: Span = Span::from_secs(60);
 /// Returns a copy of `net` whose destinations get the tokens of this tenant. The tenant is identified by its number,
 /// because its id can be reused.
 pub(crate) fn net_for(
-    net: &Net,
+    net: &OutboundNetwork,
     replica: &Replica,
     keyring: &Arc<Keyring>,
     tenant: (Partition, TenantNo),
-) -> Net {
+) -> OutboundNetwork {
     net.with_identity(Arc::new(TenantIdentity {
         replica: replica.clone(),
         keyring: Arc::clone(keyring),
@@ -48,8 +48,8 @@ struct TenantIdentity {
     tenant: (Partition, TenantNo),
 }
 
-impl Identity for TenantIdentity {
-    fn token(&self, audience: &str) -> Result<String, String> {
+impl TenantTokenIssuer for TenantIdentity {
+    fn issue_token(&self, audience: &str) -> Result<String, String> {
         let view = self.replica.view();
         let issuer = query::issuer(&view).map_err(unreadable)?;
         let key = issuer.signing_key(key_time(&self.replica, &view).map_err(unreadable)?);

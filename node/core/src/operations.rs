@@ -27,8 +27,8 @@ mod turns;
 use std::collections::HashMap;
 use std::sync::{Arc, OnceLock};
 
-use pushrail_adapters::net::Net;
-use pushrail_adapters::shares::Shares;
+use pushrail_adapters::fair_share::FairShareLimiter;
+use pushrail_adapters::net::OutboundNetwork;
 use pushrail_api::v1;
 use pushrail_machine::store::StoreError;
 use pushrail_model::ids::TenantId;
@@ -61,7 +61,7 @@ pub(crate) struct Operations {
 
 struct Inner {
     replica: Replica,
-    net: Net,
+    net: OutboundNetwork,
     keyring: Arc<Keyring>,
     scripts: Scripts,
     limits: OperationLimits,
@@ -69,9 +69,9 @@ struct Inner {
     routing: RoutingTables,
     quotas: Quotas,
     hash_key: OnceLock<u64>,
-    publishing: Shares,
-    followers: Shares,
-    previews: Shares,
+    publishing: FairShareLimiter,
+    followers: FairShareLimiter,
+    previews: FairShareLimiter,
     imports: Arc<Semaphore>,
     turns: Turns,
     key_generator: KeyGenerator,
@@ -83,7 +83,7 @@ impl Operations {
     /// their credentials.
     pub(crate) fn new(
         replica: Replica,
-        net: Net,
+        net: OutboundNetwork,
         keyring: Arc<Keyring>,
         limits: OperationLimits,
         tester: DestinationTester,
@@ -99,9 +99,9 @@ impl Operations {
             routing: RoutingTables::default(),
             quotas: Quotas::default(),
             hash_key: OnceLock::new(),
-            publishing: Shares::new(publish::PUBLISHING_BYTES_MAX),
-            followers: Shares::new(follow::FOLLOWERS_MAX),
-            previews: Shares::new(preview::PREVIEWS_MAX),
+            publishing: FairShareLimiter::new(publish::PUBLISHING_BYTES_MAX),
+            followers: FairShareLimiter::new(follow::FOLLOWERS_MAX),
+            previews: FairShareLimiter::new(preview::PREVIEWS_MAX),
             imports: Arc::new(Semaphore::new(1)),
             turns: Turns::default(),
             key_generator: KeyGenerator::default(),
@@ -127,7 +127,7 @@ impl Operations {
         &self.inner.keyless_without_issuer
     }
 
-    fn net(&self) -> &Net {
+    fn net(&self) -> &OutboundNetwork {
         &self.inner.net
     }
 
@@ -154,8 +154,8 @@ impl Operations {
             *bytes.entry(&event.tenant).or_default() += publish::bytes(event);
         }
         let shares = bytes.into_iter();
-        let shares =
-            shares.filter_map(|(tenant, bytes)| Some((tenant, self.inner.publishing.take(tenant, bytes)?)));
+        let shares = shares
+            .filter_map(|(tenant, bytes)| Some((tenant, self.inner.publishing.try_acquire(tenant, bytes)?)));
         let shares: HashMap<_, _> = shares.collect();
         // If a batch has events of several tenants, reject only the events of tenants that have reached their memory
         // limit.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures::future::BoxFuture;
 use pushrail_adapters::drivers::DriverConfig;
-use pushrail_adapters::net::{Names, Net, NetConfig, NetError};
+use pushrail_adapters::net::{NameSource, NetConfig, NetError, OutboundNetwork};
 use pushrail_console::{self, Console};
 use pushrail_raft::config::{AllowAllFilter, LogLimits, PeerFilter, RaftTimings, ReplicaConfig, ScrubPolicy};
 use pushrail_raft::error::{FatalError, StartError};
@@ -106,7 +106,7 @@ pub struct Environment {
     /// Which peers can be reached.
     pub peers: Arc<dyn PeerFilter>,
     /// The resolver for host names.
-    pub names: Names,
+    pub names: NameSource,
     /// The page of the sandbox's receiver, to which the console links.
     pub receiver_page: Option<String>,
     /// The version and commit of the binary that runs the node.
@@ -118,7 +118,7 @@ impl Default for Environment {
         Self {
             clock: Arc::new(SystemClock),
             peers: Arc::new(AllowAllFilter),
-            names: Names::System,
+            names: NameSource::System,
             receiver_page: None,
             build: None,
         }
@@ -170,7 +170,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
     let sign_on = sign_on
         .map(|config| SignOn::new(config, Arc::clone(&keyring)))
         .transpose()?;
-    let net = Net::new(NetConfig {
+    let net = OutboundNetwork::new(NetConfig {
         allowed_networks: config.delivery.allowed_networks.clone(),
         refused_networks: config.delivery.refused_networks.clone(),
         connect_timeout: config.delivery.connect_timeout,

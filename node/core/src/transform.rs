@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use pushrail_adapters::webhooks::overrides::Overrides;
+use pushrail_adapters::webhooks::overrides::RequestOverrides;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::event::Event;
 use pushrail_scripts::{Output, ScriptError, ScriptEvent, Scripts, Target};
@@ -42,7 +42,7 @@ impl Request {
 
     /// Returns the transform's changes to the URL, method and headers. Fails if the destination type does not allow
     /// them.
-    pub(crate) fn overrides(&self, kind: &str) -> Result<Option<Overrides>, String> {
+    pub(crate) fn overrides(&self, kind: &str) -> Result<Option<RequestOverrides>, String> {
         if self.url.is_empty() && self.method.is_empty() && self.headers.is_empty() {
             return Ok(None);
         }
@@ -51,7 +51,7 @@ impl Request {
                 "`url`, `method` and `headers` can be changed only for webhooks, not for {kind} destinations"
             ));
         }
-        Overrides::parse(&self.url, &self.method, &self.headers).map(Some)
+        RequestOverrides::parse(&self.url, &self.method, &self.headers).map(Some)
     }
 }
 

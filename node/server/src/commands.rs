@@ -129,7 +129,9 @@ pub fn main() -> ExitCode {
     // such a child.
     match std::env::args_os().nth(1).unwrap_or_default().to_str() {
         Some(pushrail_scripts::WORKER_ARGUMENT) => return pushrail_scripts::work(),
-        Some(pushrail_adapters::drivers::WORKER_ARGUMENT) => return pushrail_adapters::drivers::work(),
+        Some(pushrail_adapters::drivers::WORKER_ARGUMENT) => {
+            return pushrail_adapters::drivers::run_driver_process();
+        }
         Some(_) | None => {}
     }
     if let Err(error) = profile::apply(std::env::args_os().collect()) {

@@ -6,13 +6,13 @@ use http::{HeaderMap, Method, StatusCode, Version};
 use pushrail_fuzzer::Fuzzer;
 use pushrail_model::time::Timestamp;
 
-use super::sts::{ANSWER_BYTES, ROLE_TIME, life};
+use super::sts::{RESPONSE_BYTES_MAX, ROLE_SESSION_DURATION, remaining_lifetime};
 use super::*;
-use crate::auth::sign::sigv4::{self, Scope};
-use crate::net::Request;
+use crate::auth::sign::sigv4::{self, SigningScope};
+use crate::net::HttpRequest;
 
 #[test]
-fn any_response_is_parsed_within_limits() {
+fn parses_any_response_within_limits() {
     let samples = [
         "<?xml version=\"1.0\"?><Error><Code>NoSuchBucket</Code></Error>",
         "<Code>InvalidIdentityToken</Code><Message>Incorrect token audience</Message>",
@@ -23,10 +23,10 @@ fn any_response_is_parsed_within_limits() {
     let now = Timestamp(1_700_000_000_000_000);
 
     Fuzzer::new(samples)
-        .bytes_max(ANSWER_BYTES)
+        .bytes_max(RESPONSE_BYTES_MAX)
         .memory(64 * 1024, 48)
         .run(|body| {
-            let answer = Answer {
+            let response = HttpResponse {
                 status: StatusCode::BAD_REQUEST,
                 version: Version::HTTP_11,
                 headers: HeaderMap::new(),
@@ -34,21 +34,26 @@ fn any_response_is_parsed_within_limits() {
                 excerpt_cut: false,
                 remote: String::new(),
             };
-            assert!(error_code(&answer).unwrap_or_default().chars().count() <= 64);
-            assert!(web_identity::refused(&answer, "audience").detail.len() <= 512);
+            assert!(error_code(&response).unwrap_or_default().chars().count() <= 64);
+            assert!(web_identity::classify_error(&response, "audience").detail.len() <= 512);
             let text = String::from_utf8_lossy(body);
-            let part = |name| element(&text, name);
-            assert!(life(part("Expiration"), now) <= ROLE_TIME);
+            let part = |name| xml_element_text(&text, name);
+            assert!(remaining_lifetime(part("Expiration"), now) <= ROLE_SESSION_DURATION);
             if let (Some(id), Some(secret)) = (part("AccessKeyId"), part("SecretAccessKey")) {
                 let keys = Credentials::new(id, secret, part("SessionToken").map(str::to_owned), None, "");
-                let request = Request {
+                let request = HttpRequest {
                     method: Method::GET,
                     url: "https://example.com".parse().unwrap(),
                     headers: HeaderMap::new(),
                     body: Bytes::new(),
                 };
                 let (service, region) = ("s3", "eu-west-1");
-                drop(sigv4::signed(request, &keys, Scope { service, region }, now));
+                drop(sigv4::sign_request(
+                    request,
+                    &keys,
+                    SigningScope { service, region },
+                    now,
+                ));
             }
         });
 }

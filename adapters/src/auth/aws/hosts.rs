@@ -55,7 +55,7 @@ pub(crate) fn service_labels(host: &str) -> Option<&str> {
 }
 
 /// Returns whether older nodes, which support only data format 2, recognize the AWS domain of this name.
-pub(crate) fn is_in_format_2(name: &str) -> bool {
+pub(crate) fn is_domain_known_in_format_2(name: &str) -> bool {
     let domains = ["amazonaws.com", "amazonaws.com.cn", "api.aws"];
     domains.iter().any(|domain| name.ends_with(domain))
 }

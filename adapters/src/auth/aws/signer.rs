@@ -12,50 +12,50 @@ use bytes::Bytes;
 use pushrail_model::time::Timestamp;
 use url::Url;
 
-use crate::adapter::Fault;
+use crate::adapter::SendFault;
 use crate::auth::aws::{self, EXTERNAL_ID, ROLE, SESSION_TOKEN, sts, web_identity};
-use crate::auth::sign::sigv4::{self, Scope};
-use crate::auth::tokens::Tokens;
-use crate::http::echo::Echo;
+use crate::auth::sign::sigv4::{self, SigningScope};
+use crate::auth::tokens::TokenCache;
 use crate::http::endpoint;
-use crate::identity::{self, Identity};
-use crate::net::{Answer, Connections, Failed, Net, Request};
-use crate::settings::Invalid;
-use crate::settings::values::{Given, Values};
+use crate::http::redact::SecretRedactor;
+use crate::identity::{self, TenantTokenIssuer};
+use crate::net::{HttpConnections, HttpRequest, HttpResponse, OutboundNetwork, SendError};
+use crate::settings::InvalidField;
+use crate::settings::values::{FieldValues, ValidatedConfig};
 
 /// How many of the latest tokens, and of the latest temporary keys, are masked in responses. Requests with the previous
 /// keys can still be in progress after a renewal.
 const MASKED_MAX: usize = 2;
 
 /// Signs the requests of one destination.
-pub(crate) struct Signer {
+pub(crate) struct AwsSigner {
     region: String,
-    source: Source,
+    source: KeySource,
 }
 
 /// Where the signing keys come from.
-enum Source {
+enum KeySource {
     Stored(Credentials),
-    Role(Box<Role>),
+    Role(Box<AssumedRole>),
 }
 
-struct Role {
+struct AssumedRole {
     arn: String,
     sts: Url,
-    proof: Proof,
-    connections: Connections,
-    keys: Tokens<Credentials>,
-    secrets: Mutex<Secrets>,
+    auth_method: RoleAuthMethod,
+    connections: HttpConnections,
+    keys: TokenCache<Credentials>,
+    secrets: Mutex<RecentSecrets>,
 }
 
 /// How a destination proves that it may assume a role.
-enum Proof {
+enum RoleAuthMethod {
     AccessKey {
         keys: Credentials,
         external_id: String,
     },
     WebIdentity {
-        identity: Option<Arc<dyn Identity>>,
+        identity: Option<Arc<dyn TenantTokenIssuer>>,
         audience: String,
     },
 }
@@ -63,44 +63,47 @@ enum Proof {
 /// The secrets of the latest exchanges with STS, newest first. A compatible service is its own STS, so it can repeat
 /// them in any response.
 #[derive(Default)]
-struct Secrets {
+struct RecentSecrets {
     tokens: VecDeque<String>,
     keys: VecDeque<Credentials>,
-    echo: Option<Arc<Echo>>,
+    redactor: Option<Arc<SecretRedactor>>,
 }
 
-impl Signer {
+impl AwsSigner {
     /// Reads the credential and the role. If the destination is an AWS-compatible service, such as MinIO, STS requests
     /// go to the service's own `endpoint`.
-    pub(crate) fn of(
-        given: &Given,
+    pub(crate) fn from_config(
+        config: &ValidatedConfig,
         region: &str,
         endpoint: Option<&Url>,
-        net: &Net,
-    ) -> Result<Self, Vec<Invalid>> {
-        let settings = &given.settings;
+        net: &OutboundNetwork,
+    ) -> Result<Self, Vec<InvalidField>> {
+        let settings = &config.settings;
         let (arn, external_id) = (settings.text(ROLE.name), settings.text(EXTERNAL_ID.name));
-        let role = |sts, proof| {
-            Source::Role(Box::new(Role {
+        let role = |sts, auth_method| {
+            KeySource::Role(Box::new(AssumedRole {
                 arn: arn.to_owned(),
                 sts,
-                proof,
-                connections: net.connections(),
-                keys: Tokens::default(),
+                auth_method,
+                connections: net.new_http_connections(),
+                keys: TokenCache::default(),
                 secrets: Mutex::default(),
             }))
         };
-        let source = if aws::identity_field(given).is_some() {
+        let source = if aws::identity_field(config).is_some() {
             check_web_identity(arn, external_id)?;
-            let (sts, audience) = web_identity::target(settings, region, endpoint)?;
+            let (sts, audience) = web_identity::sts_url_and_audience(settings, region, endpoint)?;
             let identity = net.identity();
-            role(sts, Proof::WebIdentity { identity, audience })
+            role(sts, RoleAuthMethod::WebIdentity { identity, audience })
         } else if arn.is_empty() {
-            Source::Stored(stored_keys(&given.credential, "required")?)
+            KeySource::Stored(stored_keys(&config.credential, "required")?)
         } else {
-            let why = "required, unless `settings.authentication` is `web_identity`";
-            let (keys, external_id) = (stored_keys(&given.credential, why)?, external_id.to_owned());
-            role(sts_url(region, endpoint)?, Proof::AccessKey { keys, external_id })
+            let reason = "required, unless `settings.authentication` is `web_identity`";
+            let (keys, external_id) = (stored_keys(&config.credential, reason)?, external_id.to_owned());
+            role(
+                sts_url(region, endpoint)?,
+                RoleAuthMethod::AccessKey { keys, external_id },
+            )
         };
         Ok(Self {
             region: region.to_owned(),
@@ -109,119 +112,125 @@ impl Signer {
     }
 
     /// Signs a request for this service.
-    pub(crate) async fn signed(
+    pub(crate) async fn sign_request(
         &self,
-        request: Request,
+        request: HttpRequest,
         service: &str,
         now: Timestamp,
-    ) -> Result<Request, Failed> {
+    ) -> Result<HttpRequest, SendError> {
         match &self.source {
-            Source::Stored(keys) => sign(request, keys, service, &self.region, now),
-            Source::Role(role) => {
-                let keys = role.keys.get(role.assume(&self.region, now)).await?;
+            KeySource::Stored(keys) => sign(request, keys, service, &self.region, now),
+            KeySource::Role(role) => {
+                let keys = role.keys.get_or_renew(role.assume(&self.region, now)).await?;
                 sign(request, &keys, service, &self.region, now)
             }
         }
     }
 
     /// Discards the role's keys that signed a rejected request, and returns whether it can be signed with new keys.
-    pub(crate) fn replaces(&self, refused: &Request) -> bool {
-        let Source::Role(role) = &self.source else {
+    pub(crate) fn invalidate(&self, rejected: &HttpRequest) -> bool {
+        let KeySource::Role(role) = &self.source else {
             return false;
         };
-        let token = refused.headers.get("x-amz-security-token");
+        let token = rejected.headers.get("x-amz-security-token");
         let token = token.and_then(|token| token.to_str().ok());
-        let issued = role.secrets().keys.clone();
+        let issued = role.lock_secrets().keys.clone();
         role.keys
-            .replaces(issued.iter().find(|keys| keys.session_token() == token))
+            .invalidate(issued.iter().find(|keys| keys.session_token() == token))
     }
 
     /// Masks the role's tokens and temporary keys in a response.
-    pub(crate) fn hide(&self, answer: &mut Answer) {
-        if let Source::Role(role) = &self.source
-            && let Some(echo) = role.echo()
+    pub(crate) fn redact_response(&self, response: &mut HttpResponse) {
+        if let KeySource::Role(role) = &self.source
+            && let Some(redactor) = role.redactor()
         {
-            echo.hide(answer);
+            redactor.redact_response(response);
         }
     }
 }
 
-impl Role {
+impl AssumedRole {
     /// Gets new temporary keys from STS.
-    async fn assume(&self, region: &str, now: Timestamp) -> Result<(Credentials, Duration), Failed> {
-        let request = self.request(region, now)?;
-        let answer = self.connections.exchange(request, sts::ANSWER_BYTES).await;
-        let answer = answer.map_err(|failed| self.masked(failed))?;
-        let (keys, life) = sts::keys(&answer, now).ok_or_else(|| match &self.proof {
-            Proof::AccessKey { .. } => sts::refused(&answer),
-            Proof::WebIdentity { audience, .. } => web_identity::refused(&answer, audience),
-        })?;
-        self.remember(|secrets| secrets.keys.push_front(keys.clone()));
-        Ok((keys, life))
+    async fn assume(&self, region: &str, now: Timestamp) -> Result<(Credentials, Duration), SendError> {
+        let request = self.build_sts_request(region, now)?;
+        let response = self.connections.send(request, sts::RESPONSE_BYTES_MAX).await;
+        let response = response.map_err(|failed| self.redact_error(failed))?;
+        let (keys, lifetime) =
+            sts::parse_temporary_keys(&response, now).ok_or_else(|| match &self.auth_method {
+                RoleAuthMethod::AccessKey { .. } => sts::classify_error(&response),
+                RoleAuthMethod::WebIdentity { audience, .. } => {
+                    web_identity::classify_error(&response, audience)
+                }
+            })?;
+        self.record_secrets(|secrets| secrets.keys.push_front(keys.clone()));
+        Ok((keys, lifetime))
     }
 
-    fn request(&self, region: &str, now: Timestamp) -> Result<Request, Failed> {
-        match &self.proof {
-            Proof::AccessKey { keys, external_id } => {
-                let request = sts::request(&self.sts, "AssumeRole", &self.arn, ("ExternalId", external_id));
+    fn build_sts_request(&self, region: &str, now: Timestamp) -> Result<HttpRequest, SendError> {
+        match &self.auth_method {
+            RoleAuthMethod::AccessKey { keys, external_id } => {
+                let request =
+                    sts::build_request(&self.sts, "AssumeRole", &self.arn, ("ExternalId", external_id));
                 sign(request, keys, "sts", region, now)
             }
-            Proof::WebIdentity { identity, audience } => {
-                let token = token(identity.as_deref(), audience)?;
-                self.remember(|secrets| secrets.tokens.push_front(token.clone()));
+            RoleAuthMethod::WebIdentity { identity, audience } => {
+                let token = issue_identity_token(identity.as_deref(), audience)?;
+                self.record_secrets(|secrets| secrets.tokens.push_front(token.clone()));
                 let (action, extra) = ("AssumeRoleWithWebIdentity", ("WebIdentityToken", token.as_str()));
-                Ok(sts::request(&self.sts, action, &self.arn, extra))
+                Ok(sts::build_request(&self.sts, action, &self.arn, extra))
             }
         }
     }
 
     /// Masks a connection error, which can quote the server, for example the text of an HTTP/2 `GOAWAY` frame.
-    fn masked(&self, failed: Failed) -> Failed {
-        let Some(echo) = self.echo() else { return failed };
-        let detail = echo.without(&Bytes::from(failed.detail), false);
-        Failed {
+    fn redact_error(&self, failed: SendError) -> SendError {
+        let Some(redactor) = self.redactor() else {
+            return failed;
+        };
+        let detail = redactor.redact_body(&Bytes::from(failed.detail), false);
+        SendError {
             fault: failed.fault,
             detail: String::from_utf8_lossy(&detail).into_owned(),
         }
     }
 
-    fn remember(&self, add: impl FnOnce(&mut Secrets)) {
-        let mut secrets = self.secrets();
+    fn record_secrets(&self, add: impl FnOnce(&mut RecentSecrets)) {
+        let mut secrets = self.lock_secrets();
         add(&mut secrets);
         secrets.tokens.truncate(MASKED_MAX);
         secrets.keys.truncate(MASKED_MAX);
         let keys = secrets.keys.iter();
         let keys = keys.flat_map(|keys| [keys.secret_access_key(), keys.session_token().unwrap_or_default()]);
-        let echo = Echo::of_tokens(secrets.tokens.iter().map(String::as_str).chain(keys));
-        secrets.echo = Some(Arc::new(echo));
+        let redactor = SecretRedactor::from_tokens(secrets.tokens.iter().map(String::as_str).chain(keys));
+        secrets.redactor = Some(Arc::new(redactor));
     }
 
-    fn echo(&self) -> Option<Arc<Echo>> {
-        self.secrets().echo.clone()
+    fn redactor(&self) -> Option<Arc<SecretRedactor>> {
+        self.lock_secrets().redactor.clone()
     }
 
-    fn secrets(&self) -> MutexGuard<'_, Secrets> {
+    fn lock_secrets(&self) -> MutexGuard<'_, RecentSecrets> {
         self.secrets.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn check_web_identity(role: &str, external_id: &str) -> Result<(), Vec<Invalid>> {
-    let (field, why) = if role.is_empty() {
+fn check_web_identity(role: &str, external_id: &str) -> Result<(), Vec<InvalidField>> {
+    let (field, reason) = if role.is_empty() {
         ("settings.role", "required if `authentication` is `web_identity`")
     } else if !external_id.is_empty() {
-        let why = "must be empty if `authentication` is `web_identity`; the trust policy checks the subject instead";
-        ("settings.external_id", why)
+        let reason = "must be empty if `authentication` is `web_identity`; the trust policy checks the subject instead";
+        ("settings.external_id", reason)
     } else {
         return Ok(());
     };
-    Err(vec![Invalid::new(field, why)])
+    Err(vec![InvalidField::new(field, reason)])
 }
 
 /// Returns the credential's access key, or an error for each half that is missing.
-fn stored_keys(credential: &Values, why: &str) -> Result<Credentials, Vec<Invalid>> {
+fn stored_keys(credential: &FieldValues, reason: &str) -> Result<Credentials, Vec<InvalidField>> {
     let names = ["access_key_id", "secret_access_key"];
     let missing = names.iter().filter(|name| credential.text(name).is_empty());
-    let missing = missing.map(|name| Invalid::new(format!("credential.{name}"), why));
+    let missing = missing.map(|name| InvalidField::new(format!("credential.{name}"), reason));
     let missing: Vec<_> = missing.collect();
     if !missing.is_empty() {
         return Err(missing);
@@ -238,32 +247,35 @@ fn stored_keys(credential: &Values, why: &str) -> Result<Credentials, Vec<Invali
 }
 
 /// Returns the URL to which `AssumeRole` is sent.
-fn sts_url(region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<Invalid>> {
-    match endpoint.filter(|endpoint| !aws::is_amazons(endpoint)) {
+fn sts_url(region: &str, endpoint: Option<&Url>) -> Result<Url, Vec<InvalidField>> {
+    match endpoint.filter(|endpoint| !aws::is_aws_endpoint(endpoint)) {
         Some(endpoint) => Ok(endpoint.clone()),
-        None => endpoint::parse(&format!("https://sts.{}/", aws::domain(region)?))
-            .map_err(|why| vec![Invalid::new("settings.region", why)]),
+        None => endpoint::parse(&format!("https://sts.{}/", aws::region_domain(region)?))
+            .map_err(|reason| vec![InvalidField::new("settings.region", reason)]),
     }
 }
 
-fn token(identity: Option<&dyn Identity>, audience: &str) -> Result<String, Failed> {
+fn issue_identity_token(
+    identity: Option<&dyn TenantTokenIssuer>,
+    audience: &str,
+) -> Result<String, SendError> {
     let identity = identity.ok_or_else(|| "no issuer is configured".to_owned());
-    let token = identity.and_then(|identity| identity.token(audience));
-    token.map_err(|why| Failed {
-        fault: Fault::NoToken,
-        detail: identity::no_token(&why).observed.detail,
+    let token = identity.and_then(|identity| identity.issue_token(audience));
+    token.map_err(|reason| SendError {
+        fault: SendFault::NoToken,
+        detail: identity::no_token_result(&reason).observed.detail,
     })
 }
 
 fn sign(
-    request: Request,
+    request: HttpRequest,
     keys: &Credentials,
     service: &str,
     region: &str,
     now: Timestamp,
-) -> Result<Request, Failed> {
-    sigv4::signed(request, keys, Scope { service, region }, now).ok_or_else(|| Failed {
-        fault: Fault::Unsendable,
+) -> Result<HttpRequest, SendError> {
+    sigv4::sign_request(request, keys, SigningScope { service, region }, now).ok_or_else(|| SendError {
+        fault: SendFault::Unsendable,
         detail: "the request could not be signed with the access key".to_owned(),
     })
 }

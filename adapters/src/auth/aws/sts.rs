@@ -11,25 +11,25 @@ use pushrail_model::time::Timestamp;
 use url::Url;
 use url::form_urlencoded::Serializer;
 
-use crate::auth::aws::{CLOCK_SKEW, element, error_code};
+use crate::auth::aws::{CLOCK_SKEW, error_code, xml_element_text};
 use crate::auth::tokens;
 use crate::http::AGENT;
-use crate::net::{Answer, Failed, Request};
+use crate::net::{HttpRequest, HttpResponse, SendError};
 
 /// The lifetime to request for the temporary keys of an IAM role. Every role allows at least one hour.
-pub(super) const ROLE_TIME: Duration = Duration::from_secs(3600);
+pub(super) const ROLE_SESSION_DURATION: Duration = Duration::from_secs(3600);
 /// The maximum number of bytes to read from a response.
-pub(super) const ANSWER_BYTES: usize = 16 * 1024;
+pub(super) const RESPONSE_BYTES_MAX: usize = 16 * 1024;
 
 /// Builds an unsigned request for a role's keys. `extra` is the action's own parameter, which is omitted if its value
 /// is empty.
-pub(super) fn request(url: &Url, action: &str, role: &str, extra: (&str, &str)) -> Request {
+pub(super) fn build_request(url: &Url, action: &str, role: &str, extra: (&str, &str)) -> HttpRequest {
     let mut form = Serializer::new(String::new());
     form.append_pair("Action", action)
         .append_pair("Version", "2011-06-15")
         .append_pair("RoleArn", role)
         .append_pair("RoleSessionName", "pushrail")
-        .append_pair("DurationSeconds", &ROLE_TIME.as_secs().to_string());
+        .append_pair("DurationSeconds", &ROLE_SESSION_DURATION.as_secs().to_string());
     let (name, value) = extra;
     if !value.is_empty() {
         form.append_pair(name, value);
@@ -40,7 +40,7 @@ pub(super) fn request(url: &Url, action: &str, role: &str, extra: (&str, &str)) 
         CONTENT_TYPE,
         HeaderValue::from_static("application/x-www-form-urlencoded; charset=utf-8"),
     );
-    Request {
+    HttpRequest {
         method: Method::POST,
         url: url.clone(),
         headers,
@@ -49,28 +49,31 @@ pub(super) fn request(url: &Url, action: &str, role: &str, extra: (&str, &str)) 
 }
 
 /// Returns the temporary keys in a successful response, and their lifetime.
-pub(super) fn keys(answer: &Answer, now: Timestamp) -> Option<(Credentials, Duration)> {
-    let text = String::from_utf8_lossy(&answer.excerpt);
-    let part = |name: &str| element(&text, name).filter(|_| answer.status.is_success());
+pub(super) fn parse_temporary_keys(
+    response: &HttpResponse,
+    now: Timestamp,
+) -> Option<(Credentials, Duration)> {
+    let text = String::from_utf8_lossy(&response.excerpt);
+    let part = |name: &str| xml_element_text(&text, name).filter(|_| response.status.is_success());
     let (id, secret) = (part("AccessKeyId")?, part("SecretAccessKey")?);
     let token = part("SessionToken")?.to_owned();
     let keys = Credentials::new(id, secret, Some(token), None, "pushrail");
-    Some((keys, life(part("Expiration"), now)))
+    Some((keys, remaining_lifetime(part("Expiration"), now)))
 }
 
 /// Classifies a failed `AssumeRole`.
-pub(super) fn refused(answer: &Answer) -> Failed {
-    let code = error_code(answer).unwrap_or_default();
+pub(super) fn classify_error(response: &HttpResponse) -> SendError {
+    let code = error_code(response).unwrap_or_default();
     let status = match is_transient(&code) {
         true => StatusCode::SERVICE_UNAVAILABLE,
-        false => answer.status,
+        false => response.status,
     };
-    Failed {
+    SendError {
         detail: format!(
             "could not assume the IAM role: STS responded to AssumeRole with {}: {code}",
-            answer.status
+            response.status
         ),
-        ..tokens::refused(status, &code)
+        ..tokens::classify_error(status, &code)
     }
 }
 
@@ -86,13 +89,15 @@ pub(super) fn is_transient(code: &str) -> bool {
     transient.iter().any(|prefix| code.starts_with(prefix))
 }
 
-/// Returns the lifetime of temporary keys that expire at `ends`. If `ends` is missing, returns the lifetime that was
+/// Returns the lifetime of temporary keys that expire at `expires_at`. If `expires_at` is missing, returns the lifetime that was
 /// requested from STS.
-pub(super) fn life(ends: Option<&str>, now: Timestamp) -> Duration {
-    let ends = ends.and_then(|ends| ends.parse::<jiff::Timestamp>().ok());
-    let micros = ends.and_then(|ends| u64::try_from(ends.as_microsecond()).ok());
-    let life = micros.map(|micros| Duration::from_micros(micros.saturating_sub(now.0)));
-    life.unwrap_or(ROLE_TIME).min(ROLE_TIME)
+pub(super) fn remaining_lifetime(expires_at: Option<&str>, now: Timestamp) -> Duration {
+    let expires_at = expires_at.and_then(|expires_at| expires_at.parse::<jiff::Timestamp>().ok());
+    let micros = expires_at.and_then(|expires_at| u64::try_from(expires_at.as_microsecond()).ok());
+    let lifetime = micros.map(|micros| Duration::from_micros(micros.saturating_sub(now.0)));
+    lifetime
+        .unwrap_or(ROLE_SESSION_DURATION)
+        .min(ROLE_SESSION_DURATION)
 }
 
 #[cfg(test)]
@@ -100,16 +105,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_live_until_their_expiry_time() {
+    fn key_lifetime_follows_expiry_time() {
         let now = Timestamp(1_700_000_000_000_000);
-        for (ends, seconds) in [
+        for (expires_at, seconds) in [
             (Some("2023-11-14T22:13:50Z"), 30),
             (Some("2023-11-14T22:13:10.000Z"), 0),
             (Some("2024-11-14T22:13:50Z"), 3600),
             (Some("soon"), 3600),
             (None, 3600),
         ] {
-            assert_eq!(life(ends, now), Duration::from_secs(seconds), "{ends:?}");
+            assert_eq!(
+                remaining_lifetime(expires_at, now),
+                Duration::from_secs(seconds),
+                "{expires_at:?}"
+            );
         }
     }
 }

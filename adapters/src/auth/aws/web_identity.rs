@@ -7,48 +7,48 @@
 use http::StatusCode;
 use url::Url;
 
-use crate::auth::aws::{domain, element, error_code, hosts, is_amazons, sts};
+use crate::auth::aws::{error_code, hosts, is_aws_endpoint, region_domain, sts, xml_element_text};
 use crate::auth::tokens;
 use crate::http::endpoint;
 use crate::net::trust::CA_CERTIFICATE;
-use crate::net::{Answer, Failed};
-use crate::settings::Invalid;
-use crate::settings::values::Values;
+use crate::net::{HttpResponse, SendError};
+use crate::settings::InvalidField;
+use crate::settings::values::FieldValues;
 
 /// The audience of tokens for Amazon's STS, in every partition.
-pub(crate) const AMAZON: &str = "sts.amazonaws.com";
+pub(crate) const AWS_AUDIENCE: &str = "sts.amazonaws.com";
 
 /// Returns the audience for a compatible service at `endpoint`, or `None` if the endpoint is Amazon's.
-pub(crate) fn own_audience(endpoint: &Url) -> Option<String> {
-    (!is_amazons(endpoint)).then(|| endpoint.origin().ascii_serialization())
+pub(crate) fn custom_audience(endpoint: &Url) -> Option<String> {
+    (!is_aws_endpoint(endpoint)).then(|| endpoint.origin().ascii_serialization())
 }
 
 /// Returns the URL to which a destination's token is sent, and the token's audience.
-pub(super) fn target(
-    settings: &Values,
+pub(super) fn sts_url_and_audience(
+    settings: &FieldValues,
     region: &str,
     endpoint: Option<&Url>,
-) -> Result<(Url, String), Vec<Invalid>> {
-    if let Some((endpoint, audience)) = endpoint.zip(endpoint.and_then(own_audience)) {
+) -> Result<(Url, String), Vec<InvalidField>> {
+    if let Some((endpoint, audience)) = endpoint.zip(endpoint.and_then(custom_audience)) {
         return Ok((endpoint.clone(), audience));
     }
     if !hosts::is_region(region) {
-        let why = format!("must be one of Amazon's regions, such as eu-central-1, not `{region}`");
-        return Err(vec![Invalid::new("settings.region", why)]);
+        let reason = format!("must be one of Amazon's regions, such as eu-central-1, not `{region}`");
+        return Err(vec![InvalidField::new("settings.region", reason)]);
     }
     // With its own certificate authority, a tenant could impersonate STS.
     if !settings.text(CA_CERTIFICATE.name).is_empty() {
-        let why =
+        let reason =
             "must be empty if `web_identity` is used with Amazon, whose certificates are publicly trusted";
-        return Err(vec![Invalid::new("settings.ca_certificate", why)]);
+        return Err(vec![InvalidField::new("settings.ca_certificate", reason)]);
     }
-    let url = endpoint::parse(&format!("https://sts.{}/", domain(region)?));
-    let url = url.map_err(|why| vec![Invalid::new("settings.region", why)])?;
-    Ok((url, AMAZON.to_owned()))
+    let url = endpoint::parse(&format!("https://sts.{}/", region_domain(region)?));
+    let url = url.map_err(|reason| vec![InvalidField::new("settings.region", reason)])?;
+    Ok((url, AWS_AUDIENCE.to_owned()))
 }
 
 /// A known error, which has this code and whose message contains `phrase`.
-struct Known {
+struct KnownStsError {
     code: &'static str,
     phrase: &'static str,
     is_transient: bool,
@@ -56,8 +56,8 @@ struct Known {
     advice: &'static str,
 }
 
-const fn permanent(code: &'static str, phrase: &'static str, advice: &'static str) -> Known {
-    Known {
+const fn permanent_error(code: &'static str, phrase: &'static str, advice: &'static str) -> KnownStsError {
+    KnownStsError {
         code,
         phrase,
         is_transient: false,
@@ -65,10 +65,10 @@ const fn permanent(code: &'static str, phrase: &'static str, advice: &'static st
     }
 }
 
-const fn transient(code: &'static str, advice: &'static str) -> Known {
-    Known {
+const fn transient_error(code: &'static str, advice: &'static str) -> KnownStsError {
+    KnownStsError {
         is_transient: true,
-        ..permanent(code, "", advice)
+        ..permanent_error(code, "", advice)
     }
 }
 
@@ -79,52 +79,52 @@ const AUDIENCE: &str = "set the client ID of the OpenID Connect provider to {aud
 const NO_ROLE: &str = "check that `role` is the ARN of a role that exists";
 
 /// The errors in botocore's model of the action, those that all actions share, and MinIO's. The first match applies.
-const KNOWN: &[Known] = &[
-    permanent(
+const KNOWN_ERRORS: &[KnownStsError] = &[
+    permanent_error(
         "AccessDenied",
         "",
         "check that `role` exists, and that its trust policy allows sts:AssumeRoleWithWebIdentity for the issuer and \
          subject in the setup steps and for the audience {audience}",
     ),
-    permanent(
+    permanent_error(
         "InvalidIdentityToken",
         "No OpenIDConnect provider",
         "create an OpenID Connect provider for the issuer in the role's account, as the setup steps show",
     ),
-    permanent("InvalidIdentityToken", "audience", AUDIENCE),
+    permanent_error("InvalidIdentityToken", "audience", AUDIENCE),
     // Amazon also returns this code if fetching the issuer's keys takes too long.
-    transient("InvalidIdentityToken", UNVERIFIED),
-    transient("IDPCommunicationError", UNVERIFIED),
-    permanent(
+    transient_error("InvalidIdentityToken", UNVERIFIED),
+    transient_error("IDPCommunicationError", UNVERIFIED),
+    permanent_error(
         "IDPRejectedClaim",
         "",
         "check that the OpenID Connect provider has the issuer in the setup steps and the client ID {audience}",
     ),
-    transient("ExpiredTokenException", EXPIRED),
-    transient("ExpiredToken", EXPIRED),
-    permanent(
+    transient_error("ExpiredTokenException", EXPIRED),
+    transient_error("ExpiredToken", EXPIRED),
+    permanent_error(
         "RegionDisabledException",
         "",
         "activate STS for the destination's region in the account settings of IAM",
     ),
-    permanent("ValidationError", "", NO_ROLE),
-    transient("Throttling", "STS is throttling requests"),
+    permanent_error("ValidationError", "", NO_ROLE),
+    transient_error("Throttling", "STS is throttling requests"),
     // MinIO uses one code for nearly all errors, including a failure to fetch the issuer's keys.
-    permanent("InvalidParameterValue", "RoleArn", NO_ROLE),
-    permanent("InvalidParameterValue", "Client ID", AUDIENCE),
-    transient("InvalidParameterValue", UNVERIFIED),
+    permanent_error("InvalidParameterValue", "RoleArn", NO_ROLE),
+    permanent_error("InvalidParameterValue", "Client ID", AUDIENCE),
+    transient_error("InvalidParameterValue", UNVERIFIED),
 ];
 
 /// Classifies a response that contains no keys.
 ///
 /// Invariant: the detail quotes nothing from the response, because a server can repeat the token in any form.
-pub(super) fn refused(answer: &Answer, audience: &str) -> Failed {
+pub(super) fn classify_error(response: &HttpResponse, audience: &str) -> SendError {
     let (code, text) = (
-        error_code(answer).unwrap_or_default(),
-        String::from_utf8_lossy(&answer.excerpt),
+        error_code(response).unwrap_or_default(),
+        String::from_utf8_lossy(&response.excerpt),
     );
-    let message = element(&text, "Message").unwrap_or_default();
-    let known = KNOWN
+    let message = xml_element_text(&text, "Message").unwrap_or_default();
+    let known = KNOWN_ERRORS
         .iter()
         .find(|known| known.code == code && message.contains(known.phrase));
     let (is_transient, explanation) = match known {
@@ -132,19 +132,19 @@ pub(super) fn refused(answer: &Answer, audience: &str) -> Failed {
             let advice = known.advice.replace("{audience}", audience);
             (known.is_transient, format!(": {}; {advice}", known.code))
         }
-        None if answer.status.is_success() => (true, ", but without keys".to_owned()),
-        None if answer.status.is_server_error() || sts::is_transient(&code) => (true, String::new()),
+        None if response.status.is_success() => (true, ", but without keys".to_owned()),
+        None if response.status.is_server_error() || sts::is_transient(&code) => (true, String::new()),
         None => (false, "; check that the server supports this action".to_owned()),
     };
     let status = match is_transient {
         true => StatusCode::SERVICE_UNAVAILABLE,
-        false => answer.status,
+        false => response.status,
     };
-    Failed {
+    SendError {
         detail: format!(
             "could not assume the role: STS responded to AssumeRoleWithWebIdentity with {}{explanation}",
-            answer.status
+            response.status
         ),
-        ..tokens::refused(status, "")
+        ..tokens::classify_error(status, "")
     }
 }

@@ -7,7 +7,7 @@ use pushrail_fuzzer::Fuzzer;
 use super::*;
 
 #[test]
-fn any_token_response_is_parsed_within_limits() {
+fn parses_any_token_response_within_limits() {
     let samples = [
         r#"{"access_token":"ya29.a","expires_in":3599,"token_type":"Bearer"}"#,
         r#"{"accessToken":"ya29.b","expireTime":"2023-11-14T23:13:20Z"}"#,
@@ -17,7 +17,7 @@ fn any_token_response_is_parsed_within_limits() {
 
     let fuzzer = Fuzzer::new(samples).bytes_max(RESPONSE_BYTES_MAX);
     fuzzer.memory(64 * 1024, 256).run(|body| {
-        let answer = Answer {
+        let response = HttpResponse {
             status: StatusCode::OK,
             version: Version::HTTP_11,
             headers: HeaderMap::new(),
@@ -25,9 +25,9 @@ fn any_token_response_is_parsed_within_limits() {
             excerpt_cut: false,
             remote: String::new(),
         };
-        match granted(&answer, Timestamp(1_700_000_000_000_000)) {
-            Some(granted) => assert!(oauth::bearer(&granted.token).is_ok()),
-            None => assert!(!tokens::is_refusal(&failure(&answer, &[]))),
+        match parse_access_token(&response, Timestamp(1_700_000_000_000_000)) {
+            Some(granted) => assert!(oauth::bearer_header(&granted.token).is_ok()),
+            None => assert!(!tokens::is_rejection(&classify_error(&response, &[]))),
         }
     });
 }

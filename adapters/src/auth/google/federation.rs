@@ -11,14 +11,14 @@ use pushrail_model::time::Timestamp;
 use serde_json::json;
 use url::Url;
 
-use crate::auth::bearer::{self, Advice, Bearer, Granted};
+use crate::auth::bearer::{self, AccessToken, BearerAuth, KnownTokenError};
 use crate::auth::oauth;
 use crate::http::endpoint;
-use crate::net::{Failed, Net, Request};
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Text};
-use crate::settings::values::{Given, Values};
-use crate::spec::{Field, KeylessFields, Presence};
+use crate::net::{HttpRequest, OutboundNetwork, SendError};
+use crate::settings::InvalidField;
+use crate::settings::value_type::{TextFormat, ValueType};
+use crate::settings::values::{FieldValues, ValidatedConfig};
+use crate::spec::{FieldPresence, FieldSpec, KeylessFields};
 
 #[cfg(test)]
 mod fuzz;
@@ -28,31 +28,31 @@ const IAM_CREDENTIALS: &str = "https://iamcredentials.googleapis.com";
 /// The scope of a token that is used only to impersonate a service account.
 const IAM_SCOPE: &str = "https://www.googleapis.com/auth/iam";
 /// The lifetime to request for a service account's token. A longer one requires an organization policy.
-const IMPERSONATED_TIME: Duration = Duration::from_secs(3600);
+const IMPERSONATED_TOKEN_LIFETIME: Duration = Duration::from_secs(3600);
 
 /// The setting that turns federation on.
-pub(crate) const PROVIDER: Field = Field {
+pub(crate) const PROVIDER: FieldSpec = FieldSpec {
     name: "workload_identity_provider",
-    form: Form::Text(Text {
-        words: "a name of the form `projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER`",
+    form: ValueType::Text(TextFormat {
+        description: "a name of the form `projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER`",
         check: |text| match text {
             "" => Ok(()),
-            text => provider_name(text).map(drop),
+            text => parse_provider_name(text).map(drop),
         },
     }),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "The workload identity provider that trusts this service's issuer. If set, the destination needs no \
            credential, and does not use a stored key.",
     example: "projects/123456789012/locations/global/workloadIdentityPools/events/providers/events",
 };
 /// The setting for impersonation.
-pub(crate) const SERVICE_ACCOUNT: Field = Field {
+pub(crate) const SERVICE_ACCOUNT: FieldSpec = FieldSpec {
     name: "service_account",
-    form: Form::Text(Text {
-        words: "an email address of up to 256 characters that ends with `.gserviceaccount.com`",
+    form: ValueType::Text(TextFormat {
+        description: "an email address of up to 256 characters that ends with `.gserviceaccount.com`",
         check: check_service_account,
     }),
-    presence: Presence::Default(""),
+    presence: FieldPresence::Default(""),
     docs: "The service account to impersonate with `workload_identity_provider`. By default, the federated identity \
            accesses the resource directly.",
     example: "event-writer@acme-prod.iam.gserviceaccount.com",
@@ -64,44 +64,44 @@ pub(crate) const KEYLESS_FIELDS: KeylessFields = KeylessFields {
 };
 
 /// The errors of STS: <https://cloud.google.com/iam/docs/troubleshooting-workload-identity-federation>.
-const STS_ADVICE: &[Advice] = &[
-    Advice {
-        signs: &["Error connecting to the given credential", "ID Token signature"],
+const STS_ADVICE: &[KnownTokenError] = &[
+    KnownTokenError {
+        patterns: &["Error connecting to the given credential", "ID Token signature"],
         is_transient: true,
         text: "Google could not get the issuer's current keys; if this continues, ask the operator to check that the \
                issuer is reachable from the internet",
     },
-    Advice {
-        signs: &["is stale", "in the future"],
+    KnownTokenError {
+        patterns: &["is stale", "in the future"],
         is_transient: true,
         text: "Google considers the token expired or not yet valid; if this continues, ask the operator to check the \
                nodes' clocks",
     },
-    Advice {
-        signs: &["invalid_target"],
+    KnownTokenError {
+        patterns: &["invalid_target"],
         is_transient: false,
         text: "check that `workload_identity_provider` is correct, and that the pool and the provider are enabled",
     },
-    Advice {
-        signs: &["unauthorized_client"],
+    KnownTokenError {
+        patterns: &["unauthorized_client"],
         is_transient: false,
         text: "check that the provider's attribute condition accepts the subject in the setup steps",
     },
-    Advice {
-        signs: &["invalid_grant"],
+    KnownTokenError {
+        patterns: &["invalid_grant"],
         is_transient: false,
         text: "check that the provider has the issuer in the setup steps, and the default audience",
     },
 ];
-const IMPERSONATION_ADVICE: &[Advice] = &[Advice {
-    signs: &["PERMISSION_DENIED", "NOT_FOUND"],
+const IMPERSONATION_ADVICE: &[KnownTokenError] = &[KnownTokenError {
+    patterns: &["PERMISSION_DENIED", "NOT_FOUND"],
     is_transient: false,
     text: "check that `service_account` exists, that the subject in the setup steps has \
            `roles/iam.workloadIdentityUser` on it, and that `iamcredentials.googleapis.com` is enabled",
 }];
 
 /// A federated identity.
-pub(crate) struct Federation {
+pub(crate) struct FederatedIdentity {
     /// The provider's full resource name.
     provider: String,
     /// The audience of the issuer's token.
@@ -109,44 +109,45 @@ pub(crate) struct Federation {
     exchange: Url,
     impersonation: Option<Url>,
     scope: &'static str,
-    pub(super) bearer: Bearer,
+    pub(super) bearer: BearerAuth,
 }
 
 /// Returns the field that makes a destination use the cluster's issuer, if it is set.
-pub(crate) fn identity_field(given: &Given) -> Option<&'static str> {
-    (!given.settings.text(PROVIDER.name).is_empty()).then_some("settings.workload_identity_provider")
+pub(crate) fn identity_field(config: &ValidatedConfig) -> Option<&'static str> {
+    (!config.settings.text(PROVIDER.name).is_empty()).then_some("settings.workload_identity_provider")
 }
 
-impl Federation {
+impl FederatedIdentity {
     /// Reads the settings, and returns `None` if they name no provider. `service` is a URL of the destination's API.
-    pub(super) fn of(
-        settings: &Values,
+    pub(super) fn from_settings(
+        settings: &FieldValues,
         scope: &'static str,
         service: &Url,
-        net: &Net,
-    ) -> Result<Option<Self>, Invalid> {
-        let invalid = |name: &str, why: String| Invalid::new(format!("settings.{name}"), why);
+        net: &OutboundNetwork,
+    ) -> Result<Option<Self>, InvalidField> {
+        let invalid = |name: &str, reason: String| InvalidField::new(format!("settings.{name}"), reason);
         let account = settings.text(SERVICE_ACCOUNT.name);
         let name = match (settings.text(PROVIDER.name), account) {
             ("", "") => return Ok(None),
             ("", _) => {
-                let why = "required with `settings.service_account`".to_owned();
-                return Err(invalid(PROVIDER.name, why));
+                let reason = "required with `settings.service_account`".to_owned();
+                return Err(invalid(PROVIDER.name, reason));
             }
-            (text, _) => provider_name(text).map_err(|why| invalid(PROVIDER.name, why))?,
+            (text, _) => parse_provider_name(text).map_err(|reason| invalid(PROVIDER.name, reason))?,
         };
         let provider = format!("//iam.googleapis.com/{name}");
         let origin = service.origin().ascii_serialization();
         let is_google = match settings.url("endpoint") {
-            Some(endpoint) => is_google(endpoint).map_err(|why| invalid("endpoint", why))?,
+            Some(endpoint) => is_google_service(endpoint).map_err(|reason| invalid("endpoint", reason))?,
             None => true,
         };
         let (audience, sts, iam) = match is_google {
             true => (format!("https:{provider}"), STS, IAM_CREDENTIALS),
             false => (origin.clone(), origin.as_str(), origin.as_str()),
         };
-        let url =
-            |base: &str, path: &str| endpoint::below(base, path).map_err(|why| invalid("endpoint", why));
+        let url = |base: &str, path: &str| {
+            endpoint::join_path(base, path).map_err(|reason| invalid("endpoint", reason))
+        };
         let path = format!("v1/projects/-/serviceAccounts/{account}:generateAccessToken");
         let exchange = url(sts, "v1/token")?;
         Ok(Some(Self {
@@ -154,31 +155,39 @@ impl Federation {
             audience,
             impersonation: (!account.is_empty()).then(|| url(iam, &path)).transpose()?,
             scope,
-            bearer: Bearer::new(service, &exchange, net),
+            bearer: BearerAuth::new(service, &exchange, net),
             exchange,
         }))
     }
 
     /// Adds an access token to the request.
-    pub(super) async fn authorized(&self, request: Request, now: Timestamp) -> Result<Request, Failed> {
-        self.bearer.authorized(request, Box::pin(self.token(now))).await
+    pub(super) async fn authorize(
+        &self,
+        request: HttpRequest,
+        now: Timestamp,
+    ) -> Result<HttpRequest, SendError> {
+        self.bearer
+            .authorize(request, Box::pin(self.fetch_token(now)))
+            .await
     }
 
-    async fn token(&self, now: Timestamp) -> Result<Granted, Failed> {
+    async fn fetch_token(&self, now: Timestamp) -> Result<AccessToken, SendError> {
         let Some(url) = &self.impersonation else {
-            return self.federated_token(self.scope, now).await;
+            return self.fetch_federated_token(self.scope, now).await;
         };
-        let federated = self.federated_token(IAM_SCOPE, now).await?;
-        let body = json!({ "scope": [self.scope], "lifetime": format!("{}s", IMPERSONATED_TIME.as_secs()) });
-        let mut request = bearer::post(url, "application/json", body.to_string());
+        let federated = self.fetch_federated_token(IAM_SCOPE, now).await?;
+        let body = json!({ "scope": [self.scope], "lifetime": format!("{}s", IMPERSONATED_TOKEN_LIFETIME.as_secs()) });
+        let mut request = bearer::post_request(url, "application/json", body.to_string());
         request
             .headers
-            .insert(AUTHORIZATION, oauth::bearer(&federated.token)?);
-        self.bearer.request(request, IMPERSONATION_ADVICE, now).await
+            .insert(AUTHORIZATION, oauth::bearer_header(&federated.token)?);
+        self.bearer
+            .request_token(request, IMPERSONATION_ADVICE, now)
+            .await
     }
 
-    async fn federated_token(&self, scope: &str, now: Timestamp) -> Result<Granted, Failed> {
-        let assertion = self.bearer.assertion(&self.audience)?;
+    async fn fetch_federated_token(&self, scope: &str, now: Timestamp) -> Result<AccessToken, SendError> {
+        let assertion = self.bearer.issue_assertion(&self.audience)?;
         let pairs = [
             ("grant_type", "urn:ietf:params:oauth:grant-type:token-exchange"),
             ("audience", self.provider.as_str()),
@@ -190,15 +199,15 @@ impl Federation {
             ("subject_token", assertion.as_str()),
             ("subject_token_type", "urn:ietf:params:oauth:token-type:jwt"),
         ];
-        let request = bearer::form(&self.exchange, &pairs);
-        self.bearer.request(request, STS_ADVICE, now).await
+        let request = bearer::form_request(&self.exchange, &pairs);
+        self.bearer.request_token(request, STS_ADVICE, now).await
     }
 }
 
 /// Returns whether an endpoint is the public, regional or Private Service Connect endpoint of Cloud Storage or
 /// BigQuery. Any other URL in `googleapis.com` is an error, because some of Google's APIs forward requests to their
 /// customers' programs, which must not get an access token.
-fn is_google(endpoint: &Url) -> Result<bool, String> {
+fn is_google_service(endpoint: &Url) -> Result<bool, String> {
     let host = endpoint.host_str().unwrap_or_default().trim_end_matches('.');
     let Some(name) = host.strip_suffix(".googleapis.com") else {
         return Ok(false);
@@ -219,7 +228,7 @@ fn is_google(endpoint: &Url) -> Result<bool, String> {
 }
 
 /// Validates a provider's name, and removes the prefix that Google's console and credential files show before it.
-fn provider_name(text: &str) -> Result<&str, String> {
+fn parse_provider_name(text: &str) -> Result<&str, String> {
     let prefixes = ["https://iam.googleapis.com/", "//iam.googleapis.com/"];
     let name = prefixes.iter().find_map(|prefix| text.strip_prefix(prefix));
     let name = name.unwrap_or(text);
@@ -235,8 +244,8 @@ fn provider_name(text: &str) -> Result<&str, String> {
         provider,
     ] = parts.as_slice()
     else {
-        let why = "must have the form projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER";
-        return Err(why.to_owned());
+        let reason = "must have the form projects/NUMBER/locations/global/workloadIdentityPools/POOL/providers/PROVIDER";
+        return Err(reason.to_owned());
     };
     if !(1..=20).contains(&number.len()) || !number.bytes().all(|byte| byte.is_ascii_digit()) {
         return Err(

@@ -4,9 +4,9 @@ use serde_json::{Map, Value};
 use url::form_urlencoded::Serializer;
 
 use crate::auth::oauth::{AUDIENCE, SCOPE, TOKEN_PARAMETERS};
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Members};
-use crate::settings::values::Values;
+use crate::settings::InvalidField;
+use crate::settings::value_type::{MapFormat, ValueType};
+use crate::settings::values::FieldValues;
 
 /// The maximum number of extra parameters. Providers need one or two.
 const PARAMETERS_MAX: usize = 16;
@@ -21,13 +21,13 @@ const RESERVED: [&str; 5] = [
     "client_assertion_type",
 ];
 
-pub(super) const MEMBERS: Members = Members {
-    words: "an object of up to 16 parameter names and values, each value of 1 to 1,024 bytes",
-    check,
+pub(super) const MEMBERS: MapFormat = MapFormat {
+    description: "an object of up to 16 parameter names and values, each value of 1 to 1,024 bytes",
+    check: validate_parameters,
 };
 
 /// Returns the body of a token request, without the client's id and secret.
-pub(super) fn form(settings: &Values) -> Result<String, Vec<Invalid>> {
+pub(super) fn build_form_body(settings: &FieldValues) -> Result<String, Vec<InvalidField>> {
     let extra = settings.map(TOKEN_PARAMETERS.name);
     let mut form = Serializer::new(String::new());
     form.append_pair("grant_type", "client_credentials");
@@ -37,8 +37,8 @@ pub(super) fn form(settings: &Values) -> Result<String, Vec<Invalid>> {
         }
         if extra.keys().any(|other| other.eq_ignore_ascii_case(name)) {
             let field = format!("settings.{}.{name}", TOKEN_PARAMETERS.name);
-            let why = format!("is already set by `settings.{name}`; remove one of them");
-            return Err(vec![Invalid::new(field, why)]);
+            let reason = format!("is already set by `settings.{name}`; remove one of them");
+            return Err(vec![InvalidField::new(field, reason)]);
         }
         form.append_pair(name, settings.text(name));
     }
@@ -48,22 +48,22 @@ pub(super) fn form(settings: &Values) -> Result<String, Vec<Invalid>> {
     Ok(form.finish())
 }
 
-fn check(parameters: &Map<String, Value>) -> Result<(), Vec<Invalid>> {
+fn validate_parameters(parameters: &Map<String, Value>) -> Result<(), Vec<InvalidField>> {
     if parameters.len() > PARAMETERS_MAX {
         let count = parameters.len();
-        let why = format!("has {count} parameters, and the limit is {PARAMETERS_MAX}");
-        return Err(vec![Invalid::new("", why)]);
+        let reason = format!("has {count} parameters, and the limit is {PARAMETERS_MAX}");
+        return Err(vec![InvalidField::new("", reason)]);
     }
-    let wrong = parameters.iter().filter_map(|(name, value)| {
-        let why = check_one(name, value).err()?;
+    let errors = parameters.iter().filter_map(|(name, value)| {
+        let reason = validate_parameter(name, value).err()?;
         let name: String = name.chars().take(NAME_BYTES_MAX).collect();
-        Some(Invalid::new(format!(".{}", name.escape_debug()), why))
+        Some(InvalidField::new(format!(".{}", name.escape_debug()), reason))
     });
-    let wrong: Vec<Invalid> = wrong.collect();
-    if wrong.is_empty() { Ok(()) } else { Err(wrong) }
+    let errors: Vec<InvalidField> = errors.collect();
+    if errors.is_empty() { Ok(()) } else { Err(errors) }
 }
 
-fn check_one(name: &str, value: &Value) -> Result<(), String> {
+fn validate_parameter(name: &str, value: &Value) -> Result<(), String> {
     // These are the characters that RFC 6749 allows in the name of a parameter.
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._".contains(&byte);
     if !(1..=NAME_BYTES_MAX).contains(&name.len()) || !name.bytes().all(is_allowed) {
@@ -82,7 +82,7 @@ fn check_one(name: &str, value: &Value) -> Result<(), String> {
     }
     match value.as_str() {
         None | Some("") => Err("must be a string that is not empty".to_owned()),
-        Some(text) => (Form::PHRASE.check)(text),
+        Some(text) => (ValueType::FREE_TEXT.check)(text),
     }
 }
 
@@ -92,20 +92,20 @@ mod tests {
 
     use super::*;
     use crate::settings::values;
-    use crate::spec::Field;
+    use crate::spec::FieldSpec;
 
-    const FIELDS: &[Field] = &[SCOPE, AUDIENCE, TOKEN_PARAMETERS];
+    const FIELDS: &[FieldSpec] = &[SCOPE, AUDIENCE, TOKEN_PARAMETERS];
 
-    fn body(parameters: &Value) -> Result<String, String> {
+    fn form_body(parameters: &Value) -> Result<String, String> {
         let settings = json!({ "scope": "a b", "token_parameters": parameters });
-        let settings = values::read("settings", FIELDS, settings.as_object().unwrap());
-        let body = settings.and_then(|settings| form(&settings));
+        let settings = values::validate("settings", FIELDS, settings.as_object().unwrap());
+        let body = settings.and_then(|settings| build_form_body(&settings));
         body.map_err(|invalid| invalid[0].to_string())
     }
 
     #[test]
-    fn a_value_cannot_add_another_parameter() {
-        let body = body(&json!({ "audience": "a&client_id=b" }));
+    fn value_cannot_inject_parameter() {
+        let body = form_body(&json!({ "audience": "a&client_id=b" }));
 
         assert_eq!(
             body.unwrap(),
@@ -114,7 +114,7 @@ mod tests {
     }
 
     #[test]
-    fn an_invalid_parameter_is_rejected_by_name() {
+    fn error_names_invalid_parameter() {
         let many: Map<String, Value> = (0..17).map(|number| (format!("p{number}"), json!("x"))).collect();
 
         for (parameters, expected) in [
@@ -130,7 +130,7 @@ mod tests {
             ),
             (Value::Object(many), ": has 17 parameters, and the limit is 16"),
         ] {
-            let error = body(&parameters).unwrap_err();
+            let error = form_body(&parameters).unwrap_err();
 
             assert!(
                 error.starts_with(&format!("settings.token_parameters{expected}")),

@@ -13,15 +13,15 @@ use serde_json::Value;
 use sha2::{Digest as _, Sha256};
 
 /// A private RSA key. Its `Debug` output hides the key.
-pub(crate) struct Key(KeyPair);
+pub(crate) struct RsaSigningKey(KeyPair);
 
-impl fmt::Debug for Key {
+impl fmt::Debug for RsaSigningKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Key(…)")
     }
 }
 
-impl Key {
+impl RsaSigningKey {
     /// Parses a PEM key. Line breaks may be written as `\n`, as is common in environment variables. The error never
     /// contains the input.
     pub(crate) fn parse(pem: &str) -> Result<Self, String> {
@@ -29,14 +29,14 @@ impl Key {
         if pem.contains("ENCRYPTED") {
             return Err("must be a key without a passphrase".to_owned());
         }
-        let wrong = || "must be a private RSA key in PEM format: -----BEGIN PRIVATE KEY-----…".to_owned();
-        let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).map_err(|_| wrong())?;
+        let error = || "must be a private RSA key in PEM format: -----BEGIN PRIVATE KEY-----…".to_owned();
+        let key = PrivateKeyDer::from_pem_slice(pem.as_bytes()).map_err(|_| error())?;
         let pair = if let PrivateKeyDer::Pkcs8(key) = &key {
             KeyPair::from_pkcs8(key.secret_pkcs8_der())
         } else if let PrivateKeyDer::Pkcs1(key) = &key {
             KeyPair::from_der(key.secret_pkcs1_der())
         } else {
-            return Err(wrong());
+            return Err(error());
         };
         // The error describes what is wrong with the key, but contains no key material.
         pair.map(Self).map_err(|error| {
@@ -57,7 +57,7 @@ impl Key {
     }
 
     /// Returns a signed token with these claims.
-    pub(crate) fn token(&self, key_id: Option<&str>, claims: &Value) -> Option<String> {
+    pub(crate) fn sign_token(&self, key_id: Option<&str>, claims: &Value) -> Option<String> {
         let mut header = serde_json::json!({ "alg": "RS256", "typ": "JWT" });
         if let (Some(id), Some(header)) = (key_id, header.as_object_mut()) {
             header.insert("kid".to_owned(), id.into());
@@ -78,21 +78,21 @@ impl Key {
 
     /// Returns the public key's fingerprint: `SHA256:` followed by its hash in base64.
     pub(crate) fn fingerprint(&self) -> String {
-        let hash = Sha256::digest(public_info(self.0.public_key().as_ref()));
+        let hash = Sha256::digest(subject_public_key_info(self.0.public_key().as_ref()));
         format!("SHA256:{}", STANDARD.encode(hash))
     }
 }
 
 /// Wraps a public RSA key (PKCS #1) in the `SubjectPublicKeyInfo` structure that certificates use (RFC 5280).
-fn public_info(key: &[u8]) -> Vec<u8> {
+fn subject_public_key_info(key: &[u8]) -> Vec<u8> {
     const RSA_ENCRYPTION: &[u8] = &[
         0x30, 0x0d, 0x06, 0x09, 0x2a, 0x86, 0x48, 0x86, 0xf7, 0x0d, 0x01, 0x01, 0x01, 0x05, 0x00,
     ];
     let bits = [&[0], key].concat();
-    der(0x30, &[RSA_ENCRYPTION, &der(0x03, &bits)].concat())
+    encode_der(0x30, &[RSA_ENCRYPTION, &encode_der(0x03, &bits)].concat())
 }
 
-fn der(tag: u8, content: &[u8]) -> Vec<u8> {
+fn encode_der(tag: u8, content: &[u8]) -> Vec<u8> {
     let length = content.len().to_be_bytes();
     let length: Vec<u8> = length.into_iter().skip_while(|byte| *byte == 0).collect();
     let mut out = vec![tag];
@@ -117,30 +117,30 @@ mod tests {
     const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/keys/rsa.pem");
 
     #[test]
-    fn a_key_is_known_by_the_fingerprint_that_openssl_computes() {
-        let key = Key::parse(&std::fs::read_to_string(FILE).unwrap()).unwrap();
+    fn fingerprint_matches_openssl() {
+        let key = RsaSigningKey::parse(&std::fs::read_to_string(FILE).unwrap()).unwrap();
         let script = "openssl rsa -in \"$0\" -pubout -outform DER | openssl dgst -sha256 -binary | base64";
-        let said = Command::new("sh").args(["-c", script, FILE]).output().unwrap();
+        let output = Command::new("sh").args(["-c", script, FILE]).output().unwrap();
 
-        let expected = String::from_utf8(said.stdout).unwrap();
+        let expected = String::from_utf8(output.stdout).unwrap();
 
         assert_eq!(key.fingerprint(), format!("SHA256:{}", expected.trim()));
     }
 
     #[test]
-    fn a_key_is_read_as_people_keep_it_and_nothing_of_a_wrong_one_is_repeated() {
+    fn parses_pem_keys_without_leaking_them() {
         let pem = std::fs::read_to_string(FILE).unwrap();
 
-        assert!(Key::parse(&pem.replace('\n', "\\n")).is_ok());
-        assert!(Key::parse(&pem.replace('\n', "\r\n")).is_ok());
-        for wrong in [
+        assert!(RsaSigningKey::parse(&pem.replace('\n', "\\n")).is_ok());
+        assert!(RsaSigningKey::parse(&pem.replace('\n', "\r\n")).is_ok());
+        for invalid in [
             "hunter2",
             "-----BEGIN PRIVATE KEY-----\nhunter2\n-----END PRIVATE KEY-----\n",
         ] {
-            let why = Key::parse(wrong).unwrap_err();
-            assert!(why.contains("PEM") && !why.contains("hunter2"), "{why}");
+            let reason = RsaSigningKey::parse(invalid).unwrap_err();
+            assert!(reason.contains("PEM") && !reason.contains("hunter2"), "{reason}");
         }
-        let encrypted = Key::parse("-----BEGIN ENCRYPTED PRIVATE KEY-----").unwrap_err();
+        let encrypted = RsaSigningKey::parse("-----BEGIN ENCRYPTED PRIVATE KEY-----").unwrap_err();
         assert!(encrypted.contains("passphrase"));
     }
 }

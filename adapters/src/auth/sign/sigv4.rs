@@ -11,11 +11,11 @@ use aws_sigv4::sign::v4;
 use http::{HeaderName, HeaderValue};
 use pushrail_model::time::Timestamp;
 
-use crate::net::Request;
+use crate::net::HttpRequest;
 
 /// The service and region for which a signature is valid.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Scope<'a> {
+pub(crate) struct SigningScope<'a> {
     /// The service, as Amazon names it: `s3`.
     pub(crate) service: &'a str,
     /// The region of the bucket or queue.
@@ -23,12 +23,12 @@ pub(crate) struct Scope<'a> {
 }
 
 /// Signs a request. Returns `None` if a header or the URL cannot be signed.
-pub(crate) fn signed(
-    mut request: Request,
+pub(crate) fn sign_request(
+    mut request: HttpRequest,
     credentials: &Credentials,
-    scope: Scope<'_>,
+    scope: SigningScope<'_>,
     now: Timestamp,
-) -> Option<Request> {
+) -> Option<HttpRequest> {
     // A request is signed again after its keys were rejected.
     for name in ["authorization", "x-amz-date", "x-amz-security-token"] {
         request.headers.remove(name);

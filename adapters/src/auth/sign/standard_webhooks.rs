@@ -10,7 +10,7 @@ use hmac::{Hmac, KeyInit, Mac};
 use rand::Rng;
 use sha2::Sha256;
 
-use crate::settings::form::Text;
+use crate::settings::value_type::TextFormat;
 
 /// The prefix of a secret in base64.
 const PREFIX: &str = "whsec_";
@@ -22,22 +22,22 @@ const BYTES: std::ops::RangeInclusive<usize> = 24..=75;
 /// The maximum size of a `plain:` secret.
 const PLAIN_BYTES_MAX: usize = 256;
 /// The size of a generated secret, which equals the size of the hash.
-const MADE_BYTES: usize = 32;
+const GENERATED_BYTES: usize = 32;
 
 /// A signing secret. Its `Debug` output hides the value.
 #[derive(Clone)]
-pub struct Secret(Vec<u8>);
+pub struct SigningSecret(Vec<u8>);
 
-impl fmt::Debug for Secret {
+impl fmt::Debug for SigningSecret {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Secret(…)")
     }
 }
 
-impl Secret {
+impl SigningSecret {
     /// The format of a field that contains a signing secret.
-    pub(crate) const FORM: Text = Text {
-        words: "24 to 75 bytes in standard base64, optionally prefixed with `whsec_`; or `plain:` followed by a string \
+    pub(crate) const FORM: TextFormat = TextFormat {
+        description: "24 to 75 bytes in standard base64, optionally prefixed with `whsec_`; or `plain:` followed by a string \
              of up to 256 bytes",
         check: |text| Self::parse(text).map(drop),
     };
@@ -45,15 +45,15 @@ impl Secret {
     /// Parses `whsec_…`, the same without the prefix, or `plain:…`. The error never contains the input.
     pub fn parse(text: &str) -> Result<Self, String> {
         if let Some(plain) = text.strip_prefix(PLAIN) {
-            let fits = (1..=PLAIN_BYTES_MAX).contains(&plain.len()) && !plain.contains(char::is_control);
-            let why = || {
+            let is_valid = (1..=PLAIN_BYTES_MAX).contains(&plain.len()) && !plain.contains(char::is_control);
+            let reason = || {
                 format!("{PLAIN} must be followed by 1 to {PLAIN_BYTES_MAX} bytes without control characters")
             };
-            return fits.then(|| Self(plain.into())).ok_or_else(why);
+            return is_valid.then(|| Self(plain.into())).ok_or_else(reason);
         }
-        let must_be = |but: &str| {
+        let must_be = |problem: &str| {
             format!(
-                "must be {} to {} bytes in standard base64{but}, optionally prefixed with {PREFIX}; to use a plain \
+                "must be {} to {} bytes in standard base64{problem}, optionally prefixed with {PREFIX}; to use a plain \
                  string as the secret, prefix it with {PLAIN}",
                 BYTES.start(),
                 BYTES.end()
@@ -69,7 +69,7 @@ impl Secret {
 
     /// Generates a secret with a secure random number generator that the operating system seeds.
     pub fn generate() -> Self {
-        let mut bytes = vec![0; MADE_BYTES];
+        let mut bytes = vec![0; GENERATED_BYTES];
         rand::rng().fill_bytes(&mut bytes);
         Self(bytes)
     }
@@ -82,11 +82,14 @@ impl Secret {
     /// Returns a message's signature for the `webhook-signature` header. `timestamp` is in Unix seconds.
     pub fn sign(&self, id: &str, timestamp: u64, body: &[u8]) -> String {
         let head = format!("{id}.{timestamp}.");
-        format!("v1,{}", STANDARD.encode(self.mac(&[head.as_bytes(), body])))
+        format!(
+            "v1,{}",
+            STANDARD.encode(self.hmac_sha256(&[head.as_bytes(), body]))
+        )
     }
 
     /// Returns the HMAC-SHA256 of the concatenated parts.
-    pub(crate) fn mac(&self, parts: &[&[u8]]) -> [u8; 32] {
+    pub(crate) fn hmac_sha256(&self, parts: &[&[u8]]) -> [u8; 32] {
         let mut mac = Hmac::<Sha256>::new_from_slice(&self.0).expect("HMAC takes keys of any length");
         for part in parts {
             mac.update(part);
@@ -100,8 +103,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_example_of_the_specification_is_signed_alike() {
-        let secret = Secret::parse("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
+    fn signature_matches_spec_example() {
+        let secret = SigningSecret::parse("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap();
 
         let signature = secret.sign(
             "msg_p5jXN8AQM9LWM0D4loKWxJek",
@@ -113,19 +116,19 @@ mod tests {
     }
 
     #[test]
-    fn a_made_secret_is_read_back_and_never_the_same() {
-        let made = Secret::generate();
+    fn generated_secrets_round_trip_and_differ() {
+        let generated = SigningSecret::generate();
 
-        let read = Secret::parse(&made.to_text()).unwrap();
+        let read = SigningSecret::parse(&generated.to_text()).unwrap();
 
-        assert_eq!(read.0, made.0);
-        assert_ne!(Secret::generate().0, made.0);
+        assert_eq!(read.0, generated.0);
+        assert_ne!(SigningSecret::generate().0, generated.0);
     }
 
     #[test]
-    fn a_secret_of_another_form_is_refused_without_repeating_it() {
+    fn rejects_invalid_secret_without_leaking_it() {
         let bytes = |n: usize| format!("{PREFIX}{}", STANDARD.encode(vec![7; n]));
-        for wrong in [
+        for invalid in [
             "",
             "MfKQ9r8GKYqr",
             "MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaS*",
@@ -136,17 +139,17 @@ mod tests {
             &bytes(23),
             &bytes(76),
         ] {
-            let why = Secret::parse(wrong).unwrap_err();
-            assert!(!why.contains("MfKQ") && !why.contains("BwcH"), "{why}");
-            assert!(why.contains("plain:"), "{why}");
+            let reason = SigningSecret::parse(invalid).unwrap_err();
+            assert!(!reason.contains("MfKQ") && !reason.contains("BwcH"), "{reason}");
+            assert!(reason.contains("plain:"), "{reason}");
         }
-        assert!(Secret::parse(&bytes(24)).is_ok());
-        assert!(Secret::parse(&bytes(75)).is_ok());
+        assert!(SigningSecret::parse(&bytes(24)).is_ok());
+        assert!(SigningSecret::parse(&bytes(75)).is_ok());
     }
 
     #[test]
-    fn a_secret_of_another_sender_is_the_key_that_it_is_there() {
-        let key = |text: &str| Secret::parse(text).unwrap().0;
+    fn accepts_secret_formats_of_other_senders() {
+        let key = |text: &str| SigningSecret::parse(text).unwrap().0;
 
         let with_prefix = key("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw");
 
@@ -159,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_does_not_show_itself() {
-        assert_eq!(format!("{:?}", Secret::generate()), "Secret(…)");
+    fn debug_output_hides_secret() {
+        assert_eq!(format!("{:?}", SigningSecret::generate()), "Secret(…)");
     }
 }

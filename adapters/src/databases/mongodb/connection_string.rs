@@ -12,8 +12,8 @@ use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode
 use rand::seq::SliceRandom as _;
 
 use crate::http::endpoint;
-use crate::net::records::{Records, Service};
-use crate::net::stream::Tls;
+use crate::net::records::{DnsService, ServiceRecords};
+use crate::net::stream::TlsMode;
 
 /// The most hosts in a connection string.
 const HOSTS_MAX: usize = 100;
@@ -69,19 +69,19 @@ const IGNORED_OPTIONS: &[&str] = &[
 
 /// A valid connection string without a user.
 #[derive(Clone, Debug)]
-pub(super) struct Server {
+pub(super) struct MongoServerConfig {
     pub(super) text: String,
     pub(super) database: String,
-    pub(super) tls: Tls,
+    pub(super) tls: TlsMode,
     /// The DNS service to look up. It is set only for a `mongodb+srv` URL.
-    pub(super) service: Option<Service>,
+    pub(super) service: Option<DnsService>,
     hosts: Vec<String>,
     hosts_max: usize,
     /// The percent-decoded value of each option, keyed by the option's lower-case name.
     options: BTreeMap<String, String>,
 }
 
-impl Server {
+impl MongoServerConfig {
     /// Parses a connection string. An error never quotes an option's value, because the value could be a secret.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
         let (rest, is_srv) = match text.split_once("://") {
@@ -102,27 +102,27 @@ impl Server {
             return Err("must name a database: mongodb://host:27017/database".to_owned());
         }
         endpoint::check_options(query)?;
-        let mut options = options(query)?;
+        let mut options = parse_options(query)?;
         let hosts: Vec<String> = hosts.split(',').map(str::to_ascii_lowercase).collect();
         check_hosts(&hosts)?;
-        let is = |name: &str, value: &str| options.get(name).is_some_and(|given| given == value);
+        let is = |name: &str, value: &str| options.get(name).is_some_and(|input| input == value);
         let is_off = is("tls", "false") || is("ssl", "false");
         let tls = if is("tlsinsecure", "true") || is("tlsallowinvalidcertificates", "true") {
-            Tls::Unchecked
+            TlsMode::Unchecked
         } else if !is_off && (is_srv || is("tls", "true") || is("ssl", "true")) {
-            Tls::Verified
+            TlsMode::Verified
         } else {
-            Tls::Off
+            TlsMode::Off
         };
         let service = match hosts.as_slice() {
             _ if !is_srv => None,
-            [domain] if !domain.contains(':') => Some(Service {
+            [domain] if !domain.contains(':') => Some(DnsService {
                 name: options.remove("srvservicename").unwrap_or("mongodb".to_owned()),
                 domain: domain.clone(),
             }),
             _ => return Err("mongodb+srv:// requires one host name without a port".to_owned()),
         };
-        let hosts_max = match options.get("srvmaxhosts").map(|given| given.parse()) {
+        let hosts_max = match options.get("srvmaxhosts").map(|input| input.parse()) {
             None | Some(Ok(0)) => HOSTS_MAX,
             Some(Ok(hosts_max)) => hosts_max,
             Some(Err(_)) => return Err("`srvMaxHosts` must be a whole number".to_owned()),
@@ -137,20 +137,20 @@ impl Server {
             hosts_max,
             options,
         };
-        ConnectionString::parse(server.for_driver("", "")).map_err(|_| {
+        ConnectionString::parse(server.to_driver_uri("", "")).map_err(|_| {
             "is not a valid connection string: check its hosts, database and options".to_owned()
         })?;
         Ok(server)
     }
 
     /// Returns this server configuration, updated with the hosts and options from its DNS records.
-    pub(super) fn with_records(&self, service: &Service, records: Records) -> Result<Self, String> {
+    pub(super) fn with_records(&self, service: &DnsService, records: ServiceRecords) -> Result<Self, String> {
         let domain = service.domain.trim_end_matches('.');
         let parent = match domain.split_once('.') {
             Some((_, parent)) if parent.contains('.') => parent,
             _ => domain,
         };
-        check_hosts(&records.servers).map_err(|why| format!("the SRV records of {domain} {why}"))?;
+        check_hosts(&records.servers).map_err(|reason| format!("the SRV records of {domain} {reason}"))?;
         let suffix = format!(".{parent}");
         for server in &records.servers {
             if !server
@@ -187,20 +187,20 @@ impl Server {
     }
 
     /// Returns whether the client certificate is the login, so that no password is sent.
-    pub(super) fn logs_in_by_certificate(&self) -> bool {
+    pub(super) fn uses_certificate_auth(&self) -> bool {
         self.options.get("authmechanism").is_some_and(|name| name == X509)
     }
 
     /// Writes the connection string for the driver.
-    pub(super) fn for_driver(&self, user: &str, password: &str) -> String {
+    pub(super) fn to_driver_uri(&self, user: &str, password: &str) -> String {
         let encoded = |text: &str| utf8_percent_encode(text, NON_ALPHANUMERIC).to_string();
         let login = match user {
             "" => String::new(),
-            user if self.logs_in_by_certificate() => format!("{}@", encoded(user)),
+            user if self.uses_certificate_auth() => format!("{}@", encoded(user)),
             user => format!("{}:{}@", encoded(user), encoded(password)),
         };
         let options = self.options.iter();
-        let options = options.filter(|(name, _)| match self.logs_in_by_certificate() {
+        let options = options.filter(|(name, _)| match self.uses_certificate_auth() {
             // Such users always belong to `$external`, the driver's default, even if a TXT record names another source.
             true => name.as_str() != "authsource",
             false => !user.is_empty() || !name.starts_with("auth"),
@@ -213,13 +213,13 @@ impl Server {
     }
 }
 
-fn options(query: &str) -> Result<BTreeMap<String, String>, String> {
+fn parse_options(query: &str) -> Result<BTreeMap<String, String>, String> {
     let mut options = BTreeMap::new();
     for option in query.split('&').filter(|option| !option.is_empty()) {
-        let (given, value) = option
+        let (input, value) = option
             .split_once('=')
             .ok_or("each option must be written as name=value")?;
-        let name = given.to_ascii_lowercase();
+        let name = input.to_ascii_lowercase();
         let mut value = percent_decode_str(value).decode_utf8_lossy().into_owned();
         let is_in = |names: &[&str]| names.contains(&name.as_str());
         if is_in(IGNORED_OPTIONS) {
@@ -228,10 +228,10 @@ fn options(query: &str) -> Result<BTreeMap<String, String>, String> {
         if is_in(TLS_OPTIONS) {
             value.make_ascii_lowercase();
             if value != "true" && value != "false" {
-                return Err(format!("`{given}` must be true or false"));
+                return Err(format!("`{input}` must be true or false"));
             }
         } else if !is_in(DRIVER_OPTIONS) && !is_in(SRV_OPTIONS) {
-            let shown: String = given.chars().take(40).collect();
+            let shown: String = input.chars().take(40).collect();
             return Err(format!(
                 "the option `{shown}` is not allowed; Pushrail uses `authMechanism`, `authSource`, \
                  `directConnection`, `loadBalanced`, `replicaSet`, `srvMaxHosts`, `srvServiceName`, `tls` and \
@@ -245,7 +245,7 @@ fn options(query: &str) -> Result<BTreeMap<String, String>, String> {
             ));
         }
         if options.insert(name, value).is_some() {
-            return Err(format!("the option `{given}` is repeated"));
+            return Err(format!("the option `{input}` is repeated"));
         }
     }
     Ok(options)

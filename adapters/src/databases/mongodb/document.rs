@@ -5,17 +5,21 @@ use base64::engine::general_purpose::STANDARD;
 use mongodb::bson::{Bson, DateTime, Document, doc};
 use pushrail_model::time::Timestamp;
 
-use crate::adapter::{Dispatch, Fault};
-use crate::databases::mongodb::{payload, unsendable};
+use crate::adapter::{OutgoingEvent, SendFault};
+use crate::databases::mongodb::{payload, unsendable_error};
 use crate::envelope;
-use crate::net::Failed;
-use crate::settings::columns::{self, Columns, Part};
-use crate::settings::path::Found;
+use crate::net::SendError;
+use crate::settings::columns::{self, ColumnMapping, EventPart};
+use crate::settings::path::PayloadValue;
 
 /// Builds an event's document. The event's id becomes `_id`, so the collection rejects a duplicate.
-pub(super) fn of(dispatch: &Dispatch<'_>, as_text: bool, fields: &Columns) -> Result<Document, Failed> {
+pub(super) fn from_event(
+    dispatch: &OutgoingEvent<'_>,
+    as_text: bool,
+    fields: &ColumnMapping,
+) -> Result<Document, SendError> {
     let at = |at: Timestamp| {
-        let at = envelope::moment(at).map_err(unsendable);
+        let at = envelope::to_datetime(at).map_err(unsendable_error);
         at.map(|at| DateTime::from_millis(at.as_millisecond()))
     };
     let details = dispatch.details;
@@ -35,13 +39,13 @@ pub(super) fn of(dispatch: &Dispatch<'_>, as_text: bool, fields: &Columns) -> Re
         let attributes = attributes.map(|(name, value)| (name.clone(), Bson::from(value.as_str())));
         document.insert("attributes", attributes.collect::<Document>());
     }
-    for ((name, part), found) in fields.iter().zip(columns::fields(fields, dispatch)) {
+    for ((name, part), found) in fields.iter().zip(columns::find_payload_fields(fields, dispatch)) {
         let value = match (part, found) {
-            (Part::Field(path), Some(found)) => field(found).map_err(|why| Failed {
-                fault: Fault::Unsendable,
-                detail: format!("{path} does not fit the field `{name}`: {why}"),
+            (EventPart::Field(path), Some(found)) => field_to_bson(found).map_err(|reason| SendError {
+                fault: SendFault::Unsendable,
+                detail: format!("{path} does not fit the field `{name}`: {reason}"),
             })?,
-            (Part::Attribute(name), _) => details.attributes.get(name).map_or(Bson::Null, Bson::from),
+            (EventPart::Attribute(name), _) => details.attributes.get(name).map_or(Bson::Null, Bson::from),
             _ => Bson::Null,
         };
         document.insert(name.as_str(), value);
@@ -60,13 +64,13 @@ pub(super) fn of(dispatch: &Dispatch<'_>, as_text: bool, fields: &Columns) -> Re
 
 /// Converts a field of the payload. Unlike the payload as a whole, it never falls back to a string, which would change
 /// its type without an error.
-fn field(found: Found<'_>) -> Result<Bson, &'static str> {
+fn field_to_bson(found: PayloadValue<'_>) -> Result<Bson, &'static str> {
     match found {
-        Found::Text(text) => Ok(Bson::String(text)),
-        Found::Flag(flag) => Ok(Bson::Boolean(flag)),
-        Found::Number(json) => (payload::to_bson(json).filter(|number| number.as_str().is_none()))
+        PayloadValue::Text(text) => Ok(Bson::String(text)),
+        PayloadValue::Boolean(flag) => Ok(Bson::Boolean(flag)),
+        PayloadValue::Number(json) => (payload::to_bson(json).filter(|number| number.as_str().is_none()))
             .ok_or("the number is too large or too precise for a Decimal128"),
-        Found::Json(json) => payload::to_bson(json)
+        PayloadValue::Json(json) => payload::to_bson(json)
             .ok_or("it has a key with U+0000, an unpaired surrogate, or more than 127 levels of nesting"),
     }
 }

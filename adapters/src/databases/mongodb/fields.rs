@@ -2,10 +2,10 @@
 
 use serde_json::{Map, Value};
 
-use crate::settings::Invalid;
-use crate::settings::columns::{self, Columns, Part};
-use crate::settings::form::{Form, Members};
-use crate::spec::{Field, Presence};
+use crate::settings::InvalidField;
+use crate::settings::columns::{self, ColumnMapping, EventPart};
+use crate::settings::value_type::{MapFormat, ValueType};
+use crate::spec::{FieldPresence, FieldSpec};
 
 /// The fields that Pushrail itself writes.
 const RESERVED: [&str; 10] = [
@@ -22,40 +22,44 @@ const RESERVED: [&str; 10] = [
 ];
 
 /// The `fields` setting.
-pub(super) const FIELD: Field = Field {
+pub(super) const FIELD: FieldSpec = FieldSpec {
     name: "fields",
-    form: Form::Map(Members {
-        words: "an object that maps each of at most 32 field names to a path in the payload, such as \
+    form: ValueType::Map(MapFormat {
+        description: "an object that maps each of at most 32 field names to a path in the payload, such as \
              `payload.order.total`, or to `attribute.` followed by an attribute's name",
-        check: |members| read(members).map(drop),
+        check: |members| parse_setting(members).map(drop),
     }),
-    presence: Presence::Default("{}"),
+    presence: FieldPresence::Default("{}"),
     docs: "Adds top-level fields to each document. A field is null if the event lacks its value.",
     example: r#"{"order_id":"payload.order.id","total":"payload.order.total"}"#,
 };
 
-/// Reads the setting. Each part is a [`Part::Field`] or a [`Part::Attribute`].
-pub(super) fn read(members: &Map<String, Value>) -> Result<Columns, Vec<Invalid>> {
-    let (fields, mut wrong) = columns::parts(members);
+/// Reads the setting. Each part is a [`EventPart::Field`] or a [`EventPart::Attribute`].
+pub(super) fn parse_setting(members: &Map<String, Value>) -> Result<ColumnMapping, Vec<InvalidField>> {
+    let (fields, mut errors) = columns::parse_entries(members);
     for (name, part) in &fields {
-        let why = if RESERVED.contains(&name.as_str()) {
+        let reason = if RESERVED.contains(&name.as_str()) {
             "is a field that Pushrail already writes; choose another name"
         } else if name.starts_with('$') || name.contains('.') {
             "a field's name must not start with `$` or contain a dot"
-        } else if !matches!(part, Part::Field(_) | Part::Attribute(_)) {
+        } else if !matches!(part, EventPart::Field(_) | EventPart::Attribute(_)) {
             "must be a path such as payload.order.total, or attribute. followed by an attribute's name"
         } else {
             continue;
         };
-        wrong.push(Invalid::new(format!(".{name}"), why));
+        errors.push(InvalidField::new(format!(".{name}"), reason));
     }
     if members.len() > columns::COLUMNS_MAX {
-        let why = format!(
+        let reason = format!(
             "must have at most {} fields, not {}",
             columns::COLUMNS_MAX,
             members.len()
         );
-        wrong.push(Invalid::new("", why));
+        errors.push(InvalidField::new("", reason));
     }
-    if wrong.is_empty() { Ok(fields) } else { Err(wrong) }
+    if errors.is_empty() {
+        Ok(fields)
+    } else {
+        Err(errors)
+    }
 }

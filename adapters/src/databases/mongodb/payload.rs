@@ -14,29 +14,29 @@ const DOUBLE_DIGITS: usize = 17;
 /// JSON is not interpreted.
 pub(super) fn to_bson(mut json: &str) -> Option<Bson> {
     serde_json::from_str::<IgnoredAny>(json).ok()?;
-    value(&mut json, DEPTH_MAX)
+    parse_value(&mut json, DEPTH_MAX)
 }
 
 /// Consumes one value from the start of `rest`.
-fn value(rest: &mut &str, levels_left: usize) -> Option<Bson> {
-    if consume(rest, '{') {
+fn parse_value(rest: &mut &str, levels_left: usize) -> Option<Bson> {
+    if consume_bracket(rest, '{') {
         let (levels_left, mut document) = (levels_left.checked_sub(1)?, Document::new());
-        while !consume(rest, '}') {
+        while !consume_bracket(rest, '}') {
             // BSON keys are NUL-terminated, so a key cannot contain NUL.
-            let key = string(rest).filter(|key| !key.contains('\0'))?;
-            document.insert(key, value(rest, levels_left)?);
+            let key = parse_string(rest).filter(|key| !key.contains('\0'))?;
+            document.insert(key, parse_value(rest, levels_left)?);
         }
         return Some(Bson::Document(document));
     }
-    if consume(rest, '[') {
+    if consume_bracket(rest, '[') {
         let (levels_left, mut array) = (levels_left.checked_sub(1)?, Vec::new());
-        while !consume(rest, ']') {
-            array.push(value(rest, levels_left)?);
+        while !consume_bracket(rest, ']') {
+            array.push(parse_value(rest, levels_left)?);
         }
         return Some(Bson::Array(array));
     }
     if rest.starts_with('"') {
-        return string(rest).map(Bson::String);
+        return parse_string(rest).map(Bson::String);
     }
     let end = rest.find(|next| is_separator(next) || next == ']' || next == '}');
     let (literal, after) = rest.split_at(end.unwrap_or(rest.len()));
@@ -46,12 +46,12 @@ fn value(rest: &mut &str, levels_left: usize) -> Option<Bson> {
         "null" => Some(Bson::Null),
         "true" => Some(Bson::Boolean(true)),
         "false" => Some(Bson::Boolean(false)),
-        literal => Some(number(literal)),
+        literal => Some(parse_number(literal)),
     }
 }
 
 /// Skips separators, and then consumes `bracket` if it is the next character. Returns whether it consumed `bracket`.
-fn consume(rest: &mut &str, bracket: char) -> bool {
+fn consume_bracket(rest: &mut &str, bracket: char) -> bool {
     *rest = rest.trim_start_matches(is_separator);
     rest.strip_prefix(bracket).map(|after| *rest = after).is_some()
 }
@@ -62,7 +62,7 @@ fn is_separator(next: char) -> bool {
     next.is_ascii_whitespace() || next == ',' || next == ':'
 }
 
-fn string(rest: &mut &str) -> Option<String> {
+fn parse_string(rest: &mut &str) -> Option<String> {
     let mut strings = serde_json::Deserializer::from_str(rest).into_iter::<String>();
     let string = strings.next()?.ok()?;
     *rest = rest.get(strings.byte_offset()..)?;
@@ -70,10 +70,10 @@ fn string(rest: &mut &str) -> Option<String> {
 }
 
 /// Converts a JSON number to the first of these types that can hold it: an integer, a double, a Decimal128 or a string.
-fn number(literal: &str) -> Bson {
+fn parse_number(literal: &str) -> Bson {
     // Parse `-0` as a double, because integers have no negative zero.
     let usual = match literal.contains(['.', 'e', 'E']) || literal == "-0" {
-        true => double(literal).map(Bson::Double),
+        true => parse_exact_double(literal).map(Bson::Double),
         false => (literal.parse().map(Bson::Int32))
             .or_else(|_| literal.parse().map(Bson::Int64))
             .ok(),
@@ -83,7 +83,7 @@ fn number(literal: &str) -> Bson {
         .unwrap_or_else(|| literal.into())
 }
 
-fn double(literal: &str) -> Option<f64> {
+fn parse_exact_double(literal: &str) -> Option<f64> {
     let mantissa = literal.split(['e', 'E']).next()?;
     let significant = mantissa.trim_matches(['-', '0', '.']);
     let digits = significant.bytes().filter(u8::is_ascii_digit).count();
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_gets_the_first_type_that_holds_it() {
+    fn number_uses_first_lossless_bson_type() {
         let decimal = |text: &str| Bson::Decimal128(text.parse().unwrap());
         let too_long = "1234567890".repeat(4);
 
@@ -136,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_keep_their_order_and_have_no_special_meaning() {
+    fn keys_stay_ordered_and_literal() {
         let json = r#" { "z" : [ 1 , { } , [ ] , "],\":" ] , "$numberLong":"7", "a.b":null, "":true } "#;
 
         let Some(Bson::Document(document)) = to_bson(json) else {
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn invalid_json_and_what_bson_cannot_hold_is_not_converted() {
+    fn rejects_invalid_or_unrepresentable_json() {
         let nested = |levels| "[".repeat(levels) + &"]".repeat(levels);
 
         assert!(to_bson(&nested(DEPTH_MAX)).is_some());
@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn fuzz_any_payload_is_converted_within_limits() {
+    fn fuzz_converts_any_payload_within_limits() {
         let samples = [
             r#"{"a":[1,-2.5e3,"x\n",null],"b":{"c":99999999999999999999}}"#.to_owned(),
             json_within_strings(200),

@@ -5,14 +5,14 @@ use std::error::Error as _;
 use mongodb::bson::{Bson, Document};
 use mongodb::error::{Error, ErrorKind};
 
-use crate::adapter::{EXISTED, EventReply, Fault};
+use crate::adapter::{ALREADY_EXISTED_DETAIL, EventSendResult, SendFault};
 use crate::databases::mongodb::rules;
-use crate::net::Failed;
+use crate::net::SendError;
 
 const DUPLICATE_KEY: i64 = 11_000;
 
 /// Describes an error of the driver.
-pub(super) fn failed(error: &Error) -> Failed {
+pub(super) fn convert_driver_error(error: &Error) -> SendError {
     // The driver reports every failed login as an authentication error, even if the server is only shutting down. Use
     // the error's source, which has the server's own code.
     let source = error
@@ -23,8 +23,8 @@ pub(super) fn failed(error: &Error) -> Failed {
         _ => error,
     };
     let ErrorKind::Command(command) = error.kind.as_ref() else {
-        return Failed {
-            fault: fault_of(&error.kind),
+        return SendError {
+            fault: classify_error_kind(&error.kind),
             detail: error.kind.to_string(),
         };
     };
@@ -33,12 +33,12 @@ pub(super) fn failed(error: &Error) -> Failed {
         .into_iter()
         .find(|label| error.contains_label(label))
     {
-        Some(label) => Failed {
-            fault: Fault::Code(label.to_owned()),
+        Some(label) => SendError {
+            fault: SendFault::Code(label.to_owned()),
             detail: format!("error {code}: {message}"),
         },
-        None => Failed {
-            fault: Fault::Code(code.to_string()),
+        None => SendError {
+            fault: SendFault::Code(code.to_string()),
             detail: message.clone(),
         },
     }
@@ -48,31 +48,34 @@ pub(super) fn failed(error: &Error) -> Failed {
     clippy::wildcard_enum_match_arm,
     reason = "the driver's many other errors all map to the same fault"
 )]
-fn fault_of(kind: &ErrorKind) -> Fault {
+fn classify_error_kind(kind: &ErrorKind) -> SendFault {
     match kind {
-        ErrorKind::Authentication { .. } => Fault::Code(rules::NOT_AUTHENTICATED.to_owned()),
-        ErrorKind::DnsResolve { .. } => Fault::Dns,
+        ErrorKind::Authentication { .. } => SendFault::Code(rules::NOT_AUTHENTICATED.to_owned()),
+        ErrorKind::DnsResolve { .. } => SendFault::Dns,
         ErrorKind::ServerSelection { .. }
         | ErrorKind::ProxyConnect { .. }
-        | ErrorKind::ConnectionPoolCleared { .. } => Fault::Connect,
-        ErrorKind::InvalidArgument { .. } => Fault::Unsendable,
-        _ => Fault::Broken,
+        | ErrorKind::ConnectionPoolCleared { .. } => SendFault::Connect,
+        ErrorKind::InvalidArgument { .. } => SendFault::Unsendable,
+        _ => SendFault::Broken,
     }
 }
 
 /// Returns a reply for each of the `sent` events, or an empty list if the server inserted all of them.
-pub(super) fn events(response: &Document, sent: usize) -> Result<Vec<EventReply>, Failed> {
+pub(super) fn parse_event_results(
+    response: &Document,
+    sent: usize,
+) -> Result<Vec<EventSendResult>, SendError> {
     if let Ok(concern) = response.get_document("writeConcernError") {
-        return Err(Failed {
-            fault: Fault::Code(rules::NOT_REPLICATED.to_owned()),
+        return Err(SendError {
+            fault: SendFault::Code(rules::NOT_REPLICATED.to_owned()),
             detail: concern.get_str("errmsg").unwrap_or_default().to_owned(),
         });
     }
-    let incomplete = || Failed {
-        fault: Fault::Broken,
+    let incomplete = || SendError {
+        fault: SendFault::Broken,
         detail: format!("the server's response lacks a result for some of the {sent} documents"),
     };
-    let count = |document: &Document, key| usize::try_from(integer(document, key)?).ok();
+    let count = |document: &Document, key| usize::try_from(integer_field(document, key)?).ok();
     let errors = response.get_array("writeErrors").map(Vec::as_slice);
     let errors = errors.unwrap_or_default();
     if count(response, "n").is_some_and(|inserted| inserted < sent.saturating_sub(errors.len())) {
@@ -81,15 +84,15 @@ pub(super) fn events(response: &Document, sent: usize) -> Result<Vec<EventReply>
     let mut events = Vec::new();
     for error in errors {
         let error = error.as_document().ok_or_else(incomplete)?;
-        events.resize(sent, EventReply::default());
+        events.resize(sent, EventSendResult::default());
         let event = count(error, "index").and_then(|index| events.get_mut(index));
-        *event.ok_or_else(incomplete)? = write_error(error);
+        *event.ok_or_else(incomplete)? = parse_write_error(error);
     }
     Ok(events)
 }
 
-fn write_error(error: &Document) -> EventReply {
-    let code = integer(error, "code").unwrap_or_default();
+fn parse_write_error(error: &Document) -> EventSendResult {
+    let code = integer_field(error, "code").unwrap_or_default();
     // Cut the message at its first brace, because the rest quotes values from the event.
     let message = error.get_str("errmsg").unwrap_or_default();
     let message = message.split(" {").next().unwrap_or_default();
@@ -99,12 +102,12 @@ fn write_error(error: &Document) -> EventReply {
         |pattern| pattern.keys().eq(["_id"]),
     );
     match code == DUPLICATE_KEY && is_id {
-        true => EventReply {
+        true => EventSendResult {
             fault: None,
-            detail: EXISTED.to_owned(),
+            detail: ALREADY_EXISTED_DETAIL.to_owned(),
         },
-        false => EventReply {
-            fault: Some(Fault::EventCode(code.to_string())),
+        false => EventSendResult {
+            fault: Some(SendFault::EventCode(code.to_string())),
             detail: format!(
                 "the server returned error {code}: {}{}",
                 message.trim_end_matches(':'),
@@ -116,26 +119,30 @@ fn write_error(error: &Document) -> EventReply {
 
 /// Lists the top-level fields that violate the collection's `$jsonSchema`. The server's message names none of them.
 fn invalid_fields(error: &Document) -> Option<String> {
-    fn list<'a>(document: &'a Document, key: &str) -> &'a [Bson] {
+    fn array_field<'a>(document: &'a Document, key: &str) -> &'a [Bson] {
         document.get_array(key).map(Vec::as_slice).unwrap_or_default()
     }
     let details = error.get_document("errInfo").ok()?.get_document("details").ok()?;
     let mut names = Vec::new();
-    for rule in list(details, "schemaRulesNotSatisfied")
+    for rule in array_field(details, "schemaRulesNotSatisfied")
         .iter()
         .filter_map(Bson::as_document)
     {
-        let invalid = list(rule, "propertiesNotSatisfied")
+        let invalid = array_field(rule, "propertiesNotSatisfied")
             .iter()
             .filter_map(Bson::as_document);
         names.extend(invalid.filter_map(|property| property.get_str("propertyName").ok()));
-        names.extend(list(rule, "missingProperties").iter().filter_map(Bson::as_str));
+        names.extend(
+            array_field(rule, "missingProperties")
+                .iter()
+                .filter_map(Bson::as_str),
+        );
     }
     (!names.is_empty()).then(|| format!(" in `{}`", names.join("`, `")))
 }
 
 /// Returns a field that holds an integer of either size.
-pub(super) fn integer(document: &Document, key: &str) -> Option<i64> {
+pub(super) fn integer_field(document: &Document, key: &str) -> Option<i64> {
     let value = document.get(key)?;
     value.as_i32().map(i64::from).or_else(|| Bson::as_i64(value))
 }
@@ -147,7 +154,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_duplicate_of_the_events_id_is_a_repeat() {
+    fn only_event_id_conflict_is_duplicate() {
         let message = |index: &str| {
             format!("E11000 duplicate key error index: {index} dup key: {{ a: \"index: _id_ \" }}")
         };
@@ -158,11 +165,11 @@ mod tests {
             { "index": 3, "code": 11_000, "errmsg": message("a_1") },
         ] };
 
-        let events = events(&response, 5).unwrap();
+        let events = parse_event_results(&response, 5).unwrap();
 
         let results = events
             .iter()
-            .map(|event| (event.fault.is_none(), event.detail == EXISTED));
+            .map(|event| (event.fault.is_none(), event.detail == ALREADY_EXISTED_DETAIL));
         let (existed, rejected, inserted) = ((true, true), (false, false), (true, false));
         assert!(
             results.eq([existed, existed, rejected, rejected, inserted]),
@@ -171,23 +178,30 @@ mod tests {
     }
 
     #[test]
-    fn a_response_that_leaves_a_document_in_doubt_fails_the_batch() {
-        let unreplicated = Fault::Code(rules::NOT_REPLICATED.to_owned());
+    fn ambiguous_write_response_fails_batch() {
+        let unreplicated = SendFault::Code(rules::NOT_REPLICATED.to_owned());
 
         for (response, fault) in [
             (doc! { "n": 2, "writeConcernError": { "code": 64 } }, unreplicated),
-            (doc! { "n": 1 }, Fault::Broken),
+            (doc! { "n": 1 }, SendFault::Broken),
             (
                 doc! { "n": 0, "writeErrors": [{ "index": 0, "code": 121 }] },
-                Fault::Broken,
+                SendFault::Broken,
             ),
             (
                 doc! { "n": 1, "writeErrors": [{ "index": 2, "code": 121 }] },
-                Fault::Broken,
+                SendFault::Broken,
             ),
-            (doc! { "n": 1, "writeErrors": [{ "code": 121 }] }, Fault::Broken),
+            (
+                doc! { "n": 1, "writeErrors": [{ "code": 121 }] },
+                SendFault::Broken,
+            ),
         ] {
-            assert_eq!(events(&response, 2).unwrap_err().fault, fault, "{response}");
+            assert_eq!(
+                parse_event_results(&response, 2).unwrap_err().fault,
+                fault,
+                "{response}"
+            );
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Tests the insert command, connection strings and the classification of codes.
 
 use super::*;
-use crate::net::stream::Tls;
+use crate::net::stream::TlsMode;
 use crate::registry;
-use crate::samples::{dispatch, golden};
+use crate::samples::{assert_golden, sample_event};
 
-fn opened(url: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
+fn open_client(url: &str) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
     let spec = pushrail_model::destination::DestinationSpec {
         kind: "mongodb".to_owned(),
         settings: serde_json::json!({ "url": url, "collection": "events" })
@@ -14,68 +14,75 @@ fn opened(url: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         credential: bytes::Bytes::from_static(br#"{"user":"pushrail","password":"p@ss/word"}"#),
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    registry::open(&spec, &Net::new(crate::net::NetConfig::default()).unwrap())
+    registry::open(
+        &spec,
+        &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
+    )
 }
 
 #[test]
-fn a_batch_is_the_command_of_the_golden_file() {
+fn insert_command_matches_golden_file() {
     let batch = [
-        dispatch("evt_1", br#"{"$date":1,"many":9007199254740993,"price":12.10}"#),
-        dispatch("evt_2", "no json, ä".as_bytes()),
-        dispatch("evt_3", b"\xff\x00"),
+        sample_event("evt_1", br#"{"$date":1,"many":9007199254740993,"price":12.10}"#),
+        sample_event("evt_2", "no json, ä".as_bytes()),
+        sample_event("evt_3", b"\xff\x00"),
         // A BSON key cannot contain NUL.
-        dispatch("evt_4", br#"{"a\u0000b":1}"#),
+        sample_event("evt_4", br#"{"a\u0000b":1}"#),
     ];
 
-    let shown = opened("mongodb://a.example.com,b.example.com:27018/shop").unwrap();
-    let shown = shown.show(&batch).unwrap();
+    let preview = open_client("mongodb://a.example.com,b.example.com:27018/shop").unwrap();
+    let preview = preview.preview_request(&batch).unwrap();
 
-    golden(
+    assert_golden(
         "mongodb",
-        &format!("{}\n\n{}\n", shown.url, String::from_utf8_lossy(&shown.body)),
+        &format!("{}\n\n{}\n", preview.url, String::from_utf8_lossy(&preview.body)),
     );
 }
 
 #[test]
-fn connection_strings_are_accepted_as_they_are_copied() {
+fn accepts_common_connection_strings() {
     for (good, tls) in [
-        ("mongodb://a.example.com/shop", Tls::Off),
+        ("mongodb://a.example.com/shop", TlsMode::Off),
         (
             "mongodb://a,b:27018,c/shop?replicaSet=rs0&tls=true",
-            Tls::Verified,
+            TlsMode::Verified,
         ),
         (
             "mongodb+srv://cluster0.example.mongodb.net/shop?retryWrites=true&w=majority",
-            Tls::Verified,
+            TlsMode::Verified,
         ),
         (
             "mongodb://a/shop?tls=true&tlsAllowInvalidCertificates=true",
-            Tls::Unchecked,
+            TlsMode::Unchecked,
         ),
     ] {
-        assert_eq!(Server::parse(good).map(|server| server.tls), Ok(tls), "{good}");
+        assert_eq!(
+            MongoServerConfig::parse(good).map(|server| server.tls),
+            Ok(tls),
+            "{good}"
+        );
     }
-    for (wrong, expected) in [
+    for (invalid, expected) in [
         ("mongodb://a.example.com", "name a database"),
         ("https://a.example.com/shop", "mongodb://"),
         ("mongodb://me:hunter2@a.example.com/shop", "credential"),
         ("mongodb://a:x/shop", "connection string"),
     ] {
-        let invalid = opened(wrong).err().unwrap();
+        let invalid = open_client(invalid).err().unwrap();
         assert!(
-            invalid[0].why.contains(expected) && !invalid[0].why.contains("hunter2"),
+            invalid[0].reason.contains(expected) && !invalid[0].reason.contains("hunter2"),
             "{invalid:?}"
         );
     }
-    let server = Server::parse("mongodb://a,b/shop").unwrap();
+    let server = MongoServerConfig::parse("mongodb://a,b/shop").unwrap();
     assert_eq!(
-        server.for_driver("me", "p@ss/word"),
+        server.to_driver_uri("me", "p@ss/word"),
         "mongodb://me:p%40ss%2Fword@a,b/shop?"
     );
 }
 
 #[test]
-fn options_that_use_the_nodes_files_identity_or_sockets_are_rejected() {
+fn rejects_options_using_node_resources() {
     for (rest, expected) in [
         ("a/x?authMechanism=MONGODB-OIDC", "SCRAM-SHA-256"),
         ("a/x?AUTHMECHANISM=MONGODB%2DAWS", "SCRAM-SHA-256"),
@@ -87,21 +94,23 @@ fn options_that_use_the_nodes_files_identity_or_sockets_are_rejected() {
         ("%2Frun%2Fmongo.sock/x", "Unix sockets"),
         ("a,mongo.SOCK/x", "Unix sockets"),
     ] {
-        let why = Server::parse(&format!("mongodb://{rest}")).unwrap_err();
+        let reason = MongoServerConfig::parse(&format!("mongodb://{rest}")).unwrap_err();
 
         assert!(
-            why.contains(expected) && !why.contains("hunter2"),
-            "{rest}: {why}"
+            reason.contains(expected) && !reason.contains("hunter2"),
+            "{rest}: {reason}"
         );
     }
 }
 
 #[test]
-fn harmless_options_are_accepted_and_only_allowed_ones_reach_the_driver() {
+fn only_allowed_options_reach_driver() {
     let url = "mongodb://a/x?minPoolSize=200&maxPoolSize=200&maxConnecting=200&appName=shop&w=1&\
                authSource=a%26minPoolSize%3D9&authMechanism=SCRAM-SHA-1&replicaSet=rs0&tls=true";
 
-    let written = Server::parse(url).unwrap().for_driver("me", "secret");
+    let written = MongoServerConfig::parse(url)
+        .unwrap()
+        .to_driver_uri("me", "secret");
 
     assert_eq!(
         written,
@@ -110,10 +119,11 @@ fn harmless_options_are_accepted_and_only_allowed_ones_reach_the_driver() {
 }
 
 #[test]
-fn a_login_by_certificate_has_no_password_and_no_source() {
-    let server = Server::parse("mongodb://a/x?authMechanism=MONGODB-X509&authSource=admin").unwrap();
+fn certificate_auth_omits_password_and_source() {
+    let server =
+        MongoServerConfig::parse("mongodb://a/x?authMechanism=MONGODB-X509&authSource=admin").unwrap();
 
-    let written = ["", "CN=me"].map(|user| server.for_driver(user, "unused"));
+    let written = ["", "CN=me"].map(|user| server.to_driver_uri(user, "unused"));
 
     assert_eq!(
         written,
@@ -125,7 +135,7 @@ fn a_login_by_certificate_has_no_password_and_no_source() {
 }
 
 #[test]
-fn the_pools_and_monitors_of_any_cluster_fit_the_relays_limit() {
+fn connection_pools_fit_relay_limit() {
     for hosts in 1..=100 {
         let connections = hosts * (1 + pool_size(hosts) as usize);
 
@@ -137,16 +147,16 @@ fn the_pools_and_monitors_of_any_cluster_fit_the_relays_limit() {
 }
 
 #[test]
-fn dns_records_supply_hosts_of_the_same_domain_and_three_options() {
-    let server = Server::parse("mongodb+srv://db.example.com/x?replicaSet=own").unwrap();
+fn dns_records_limit_hosts_and_options() {
+    let server = MongoServerConfig::parse("mongodb+srv://db.example.com/x?replicaSet=own").unwrap();
     let resolved = |servers: &[&str], texts: &[&str]| {
-        let owned = |all: &[&str]| all.iter().map(|one| (*one).to_owned()).collect();
-        let records = Records {
+        let owned = |all: &[&str]| all.iter().map(|text| (*text).to_owned()).collect();
+        let records = ServiceRecords {
             servers: owned(servers),
             texts: owned(texts),
         };
         let resolved = server.with_records(server.service.as_ref().unwrap(), records);
-        resolved.map(|resolved| resolved.for_driver("me", "secret"))
+        resolved.map(|resolved| resolved.to_driver_uri("me", "secret"))
     };
     let good = ["a.example.com:1", "b.example.com:2"];
 
@@ -163,11 +173,11 @@ fn dns_records_supply_hosts_of_the_same_domain_and_three_options() {
 }
 
 #[test]
-fn only_the_listed_codes_are_permanent() {
+fn only_listed_codes_are_permanent() {
     use pushrail_model::outcome::{FailureClass, Outcome};
 
     let is_transient = |code: &str| {
-        let reply = Reply::failed(Fault::EventCode(code.to_owned()), "");
+        let reply = SendResult::from_fault(SendFault::EventCode(code.to_owned()), "");
         let outcome = crate::rules::classify(&SPEC, &reply);
         matches!(outcome, Outcome::Failed(failure) if failure.class == FailureClass::Transient)
     };
@@ -181,7 +191,7 @@ fn only_the_listed_codes_are_permanent() {
 }
 
 #[test]
-fn fuzz_no_connection_string_or_dns_record_gives_the_driver_more_than_is_allowed() {
+fn fuzz_driver_gets_only_allowed_options() {
     use mongodb::options::{AuthMechanism, ConnectionString, HostInfo, ServerAddress};
 
     // Each sample has a connection string, an SRV target and a TXT record, separated by spaces.
@@ -208,17 +218,17 @@ fn fuzz_no_connection_string_or_dns_record_gives_the_driver_more_than_is_allowed
         .memory(128 * 1024, 64)
         .run_text(|text| {
             let mut parts = text.split(' ').map(str::to_owned);
-            let Ok(mut server) = Server::parse(&parts.next().unwrap()) else {
+            let Ok(mut server) = MongoServerConfig::parse(&parts.next().unwrap()) else {
                 return;
             };
             if let Some(service) = server.service.clone() {
-                let records = Records {
+                let records = ServiceRecords {
                     servers: parts.next().into_iter().collect(),
                     texts: parts.next().into_iter().collect(),
                 };
                 server = server.with_records(&service, records).unwrap_or(server);
             }
-            let Ok(parsed) = ConnectionString::parse(server.for_driver("me", "secret")) else {
+            let Ok(parsed) = ConnectionString::parse(server.to_driver_uri("me", "secret")) else {
                 return;
             };
             let HostInfo::HostIdentifiers(hosts) = &parsed.host_info else {

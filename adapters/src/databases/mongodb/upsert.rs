@@ -7,10 +7,10 @@ use std::collections::BTreeSet;
 
 use mongodb::bson::{Bson, Document, RawArrayBuf, RawDocumentBuf, doc, rawdoc};
 
-use super::{Collection, document, response, unsendable};
-use crate::adapter::{Dispatch, EventReply, Fault};
+use super::{CollectionClient, document, response, unsendable_error};
+use crate::adapter::{EventSendResult, OutgoingEvent, SendFault};
 use crate::databases::upsert::{self, EVENT_ID_PREFIX};
-use crate::net::Failed;
+use crate::net::SendError;
 use crate::settings::template;
 use crate::settings::upsert_key::{DOCUMENT_EVENT_ID, UpsertKey};
 
@@ -19,44 +19,44 @@ const DUPLICATE_KEY: &str = "11000";
 /// The fields that only some events have. An update removes those that its event lacks.
 const OPTIONAL: [&str; 4] = ["ordering_key", "attributes", "payload", "payload_base64"];
 
-impl Collection {
+impl CollectionClient {
     /// Upserts a batch, and returns a result for each event. The list may be empty if all of them were stored.
     pub(super) async fn upsert(
         &self,
         key: &UpsertKey,
-        batch: &[Dispatch<'_>],
-    ) -> Result<Vec<EventReply>, Failed> {
-        let name = template::table(&self.name, batch);
+        batch: &[OutgoingEvent<'_>],
+    ) -> Result<Vec<EventSendResult>, SendError> {
+        let name = template::expand_table_name(&self.name, batch);
         let collation = self.key_collation(&name, key).await?;
-        let (updates, keys) = self.updates(key, batch, &collation)?;
-        if batch.iter().any(Dispatch::is_test) {
+        let (updates, keys) = self.build_updates(key, batch, &collation)?;
+        if batch.iter().any(OutgoingEvent::is_test) {
             // `explain` checks the command and the privileges, but writes nothing.
             let explain = rawdoc! {
                 "explain": { "update": name.as_str(), "updates": updates },
                 "verbosity": "queryPlanner",
             };
-            return self.run(explain).await.map(|_| Vec::new());
+            return self.run_command(explain).await.map(|_| Vec::new());
         }
         let command = self.update_command(&name, updates);
-        let mut response = self.run(command.clone()).await?;
-        let mut events = response::events(&response, batch.len())?;
+        let mut response = self.run_command(command.clone()).await?;
+        let mut events = response::parse_event_results(&response, batch.len())?;
         // If two batches insert the same new key at once, one of them can fail. The document exists now, so the same
         // command updates it. A second failure is a conflict with the document of another key.
-        let duplicate = Some(Fault::EventCode(DUPLICATE_KEY.to_owned()));
+        let duplicate = Some(SendFault::EventCode(DUPLICATE_KEY.to_owned()));
         if events.iter().any(|event| event.fault == duplicate) {
-            response = self.run(command).await?;
-            events = response::events(&response, batch.len())?;
+            response = self.run_command(command).await?;
+            events = response::parse_event_results(&response, batch.len())?;
         }
         // The lookup only adds a detail to the attempts, so its failure is ignored.
-        if has_unchanged(&response)
+        if has_unchanged_document(&response)
             && let Some(ids) = self
-                .stored_ids(&name, lookup(key, batch, &keys), collation, batch.len())
+                .find_stored_event_ids(&name, lookup_filter(key, batch, &keys), collation, batch.len())
                 .await
         {
-            events.resize(batch.len(), EventReply::default());
+            events.resize(batch.len(), EventSendResult::default());
             for (event, dispatch) in events.iter_mut().zip(batch) {
                 if event.fault.is_none() {
-                    *event = upsert::accepted(ids.contains(&dispatch.event_id));
+                    *event = upsert::accepted_result(ids.contains(&dispatch.event_id));
                 }
             }
         }
@@ -64,36 +64,36 @@ impl Collection {
     }
 
     /// Builds the `update` command for display.
-    pub(super) fn usual_update(
+    pub(super) fn preview_update_command(
         &self,
         key: &UpsertKey,
-        batch: &[Dispatch<'_>],
-    ) -> Result<RawDocumentBuf, Failed> {
-        let (updates, _) = self.updates(key, batch, &simple_collation())?;
-        Ok(self.update_command(&template::table(&self.name, batch), updates))
+        batch: &[OutgoingEvent<'_>],
+    ) -> Result<RawDocumentBuf, SendError> {
+        let (updates, _) = self.build_updates(key, batch, &simple_collation())?;
+        Ok(self.update_command(&template::expand_table_name(&self.name, batch), updates))
     }
 
     /// Returns the collation of the unique index on the key. The result is never cached, because concurrent upserts
     /// would insert duplicates without an error after the index is dropped.
-    async fn key_collation(&self, name: &str, key: &UpsertKey) -> Result<Document, Failed> {
+    async fn key_collation(&self, name: &str, key: &UpsertKey) -> Result<Document, SendError> {
         let command = rawdoc! { "listIndexes": name, "maxTimeMS": self.time_limit_ms() };
-        let indexes = match self.run(command).await {
-            Err(failed) if failed.fault == Fault::Code(NO_COLLECTION.to_owned()) => Document::new(),
+        let indexes = match self.run_command(command).await {
+            Err(failed) if failed.fault == SendFault::Code(NO_COLLECTION.to_owned()) => Document::new(),
             response => response?,
         };
-        index_collation(&indexes, key).ok_or_else(|| upsert::no_index(key))
+        index_collation(&indexes, key).ok_or_else(|| upsert::missing_index_error(key))
     }
 
     /// Returns each event's update, and each event's key.
-    fn updates(
+    fn build_updates(
         &self,
         key: &UpsertKey,
-        batch: &[Dispatch<'_>],
+        batch: &[OutgoingEvent<'_>],
         collation: &Document,
-    ) -> Result<(RawArrayBuf, Vec<Document>), Failed> {
+    ) -> Result<(RawArrayBuf, Vec<Document>), SendError> {
         let (mut updates, mut keys) = (RawArrayBuf::new(), Vec::new());
         for dispatch in batch {
-            let mut fields = document::of(dispatch, self.as_text, &self.fields)?;
+            let mut fields = document::from_event(dispatch, self.as_text, &self.fields)?;
             let absent: Vec<&str> = OPTIONAL
                 .into_iter()
                 .filter(|name| !fields.contains_key(name))
@@ -109,11 +109,13 @@ impl Collection {
             }
             let update = doc! {
                 "q": filter,
-                "u": [replacement(&dispatch.event_id, fields, &absent)],
+                "u": [replacement_stage(&dispatch.event_id, fields, &absent)],
                 "upsert": true,
                 "collation": collation.clone(),
             };
-            updates.push(RawDocumentBuf::try_from(&update).map_err(|_| unsendable(Fault::Unsendable))?);
+            updates.push(
+                RawDocumentBuf::try_from(&update).map_err(|_| unsendable_error(SendFault::Unsendable))?,
+            );
             keys.push(values);
         }
         Ok((updates, keys))
@@ -130,7 +132,7 @@ impl Collection {
     }
 
     /// Returns the event ids of the documents that match a filter.
-    async fn stored_ids(
+    async fn find_stored_event_ids(
         &self,
         name: &str,
         filter: Document,
@@ -147,14 +149,17 @@ impl Collection {
             "singleBatch": true,
             "maxTimeMS": self.time_limit_ms() / 4,
         };
-        let response = self.run(RawDocumentBuf::try_from(&find).ok()?).await.ok()?;
+        let response = self
+            .run_command(RawDocumentBuf::try_from(&find).ok()?)
+            .await
+            .ok()?;
         let ids = first_batch(&response).filter_map(|found| found.get_str(DOCUMENT_EVENT_ID).ok());
         Some(ids.map(str::to_owned).collect())
     }
 }
 
 /// Returns the pipeline stage that sets `fields` and removes `absent`, unless the document has a later event.
-fn replacement(event_id: &str, fields: Document, absent: &[&str]) -> Document {
+fn replacement_stage(event_id: &str, fields: Document, absent: &[&str]) -> Document {
     let path = format!("${DOCUMENT_EVENT_ID}");
     let old = doc! { "$cond": [{ "$eq": [{ "$type": path.as_str() }, "string"] }, path.as_str(), ""] };
     // Unlike `$gt`, these operators ignore the collation, which may order digits as numbers.
@@ -170,7 +175,7 @@ fn replacement(event_id: &str, fields: Document, absent: &[&str]) -> Document {
 
 /// Returns the filter for the documents that hold one of these events. It includes the keys, so that it can use their
 /// index.
-fn lookup(key: &UpsertKey, batch: &[Dispatch<'_>], keys: &[Document]) -> Document {
+fn lookup_filter(key: &UpsertKey, batch: &[OutgoingEvent<'_>], keys: &[Document]) -> Document {
     let ids: Vec<Bson> = batch.iter().map(|event| event.event_id.as_str().into()).collect();
     let mut filter = doc! { DOCUMENT_EVENT_ID: { "$in": ids } };
     for name in &key.columns {
@@ -184,8 +189,8 @@ fn lookup(key: &UpsertKey, batch: &[Dispatch<'_>], keys: &[Document]) -> Documen
 }
 
 /// Returns whether an update matched a document without changing it. Its event is superseded or was resent.
-fn has_unchanged(response: &Document) -> bool {
-    let count = |name| response::integer(response, name).unwrap_or_default();
+fn has_unchanged_document(response: &Document) -> bool {
+    let count = |name| response::integer_field(response, name).unwrap_or_default();
     let inserted = response.get_array("upserted").map_or(0, Vec::len);
     usize::try_from(count("n").saturating_sub(count("nModified"))).is_ok_and(|rest| rest > inserted)
 }
@@ -193,9 +198,9 @@ fn has_unchanged(response: &Document) -> bool {
 /// Finds the unique index on exactly the key's fields in a response to `listIndexes`, and returns its collation.
 fn index_collation(response: &Document, key: &UpsertKey) -> Option<Document> {
     let index = first_batch(response).find(|index| {
-        let is_on_key = index
-            .get_document("key")
-            .is_ok_and(|fields| fields.len() == key.columns.len() && fields.keys().all(|name| key.has(name)));
+        let is_on_key = index.get_document("key").is_ok_and(|fields| {
+            fields.len() == key.columns.len() && fields.keys().all(|name| key.has_column(name))
+        });
         is_on_key
             && index.get_bool("unique").unwrap_or_default()
             && !index.contains_key("partialFilterExpression")
@@ -223,7 +228,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_complete_unique_index_on_exactly_the_key_is_accepted() {
+    fn requires_full_unique_index_on_key() {
         let key = UpsertKey {
             columns: vec!["a".to_owned(), "b".to_owned()],
             id_column: DOCUMENT_EVENT_ID.to_owned(),

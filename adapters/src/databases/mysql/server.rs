@@ -8,13 +8,13 @@ use tokio::time::{Instant, timeout_at};
 use url::Url;
 
 use super::{PORT, rules};
-use crate::adapter::Fault;
+use crate::adapter::SendFault;
 use crate::databases;
 use crate::net::relay::calls::RelayClient;
-use crate::net::stream::{Streams, Tls};
-use crate::net::{Failed, Net, client_certificate, innermost};
-use crate::settings::Invalid;
-use crate::settings::values::Values;
+use crate::net::stream::{StreamConnector, TlsMode};
+use crate::net::{OutboundNetwork, SendError, client_certificate, root_cause_message};
+use crate::settings::InvalidField;
+use crate::settings::values::FieldValues;
 
 /// The statement that starts each session. It overrides server defaults that would lose or change values. The
 /// `sql_mode` list must have no empty element, because MariaDB silently ignores all modes after an empty element.
@@ -35,7 +35,7 @@ const TABLE_PREFIX_CHARACTERS: usize = 40;
 
 /// The values of `ssl-mode`.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
+enum SslMode {
     VerifyIdentity,
     VerifyCa,
     Required,
@@ -43,18 +43,18 @@ enum Mode {
 }
 
 /// A destination's server, and how to log in to it.
-pub(super) struct Server {
+pub(super) struct MySqlServer {
     /// Host and port, as in the URL.
     pub(super) name: String,
     host: String,
     port: u16,
     login: OptsBuilder,
-    mode: Mode,
+    mode: SslMode,
     identity: Option<ClientIdentity>,
     /// Whether the last connection had to skip the host name check, as `VERIFY_CA` allows, because the server's
     /// certificate is for another name.
-    has_other_name: AtomicBool,
-    streams: Streams,
+    has_name_mismatch: AtomicBool,
+    streams: StreamConnector,
     relay: RelayClient,
 }
 
@@ -64,31 +64,35 @@ pub(super) struct Connection {
     pub(super) remote: String,
 }
 
-impl Server {
-    pub(super) fn new(url: &Url, credential: &Values, net: &Net) -> Result<Self, Invalid> {
+impl MySqlServer {
+    pub(super) fn new(
+        url: &Url,
+        credential: &FieldValues,
+        net: &OutboundNetwork,
+    ) -> Result<Self, InvalidField> {
         let mode = url
             .query_pairs()
             .find(|(name, _)| name.eq_ignore_ascii_case("ssl-mode"));
         let mode = mode.map(|(_, mode)| mode.to_ascii_uppercase().replace('-', "_"));
         let mode = match mode.as_deref() {
-            None | Some("VERIFY_IDENTITY") => Mode::VerifyIdentity,
-            Some("VERIFY_CA") => Mode::VerifyCa,
-            Some("REQUIRED") => Mode::Required,
-            Some("DISABLED") => Mode::Disabled,
+            None | Some("VERIFY_IDENTITY") => SslMode::VerifyIdentity,
+            Some("VERIFY_CA") => SslMode::VerifyCa,
+            Some("REQUIRED") => SslMode::Required,
+            Some("DISABLED") => SslMode::Disabled,
             Some(_) => {
-                let why = "`ssl-mode` must be VERIFY_IDENTITY, VERIFY_CA, REQUIRED or DISABLED";
-                return Err(Invalid::new("settings.url", why));
+                let reason = "`ssl-mode` must be VERIFY_IDENTITY, VERIFY_CA, REQUIRED or DISABLED";
+                return Err(InvalidField::new("settings.url", reason));
             }
         };
         let database = url.path().trim_start_matches('/');
         let database = percent_encoding::percent_decode_str(database).decode_utf8_lossy();
         if database.is_empty() {
-            let why = "must name a database: mysql://host:3306/database";
-            return Err(Invalid::new("settings.url", why));
+            let reason = "must name a database: mysql://host:3306/database";
+            return Err(InvalidField::new("settings.url", reason));
         }
         let remedy = "remove `ssl-mode=DISABLED` from `url`";
-        client_certificate::require_tls(credential, mode != Mode::Disabled, remedy)?;
-        let streams = net.streams();
+        client_certificate::require_tls(credential, mode != SslMode::Disabled, remedy)?;
+        let streams = net.stream_connector();
         let pem = streams
             .client_certificate
             .as_ref()
@@ -110,7 +114,7 @@ impl Server {
                 .init(vec![SESSION]),
             mode,
             identity,
-            has_other_name: AtomicBool::new(false),
+            has_name_mismatch: AtomicBool::new(false),
             streams,
             relay: net.relay(),
         })
@@ -119,31 +123,32 @@ impl Server {
     /// Opens a connection. With `VERIFY_CA`, a certificate from a private authority may have any host name. A
     /// certificate from a public authority must still match the host, because anyone can get such a certificate for
     /// their own domain. The driver cannot apply both policies in one handshake, so this may need two handshakes.
-    pub(super) async fn connect(&self, until: Instant) -> Result<Connection, Failed> {
-        if self.mode != Mode::VerifyCa || self.streams.extra_roots.is_empty() {
-            return self.connect_with(self.tls(), until).await;
+    pub(super) async fn connect(&self, until: Instant) -> Result<Connection, SendError> {
+        if self.mode != SslMode::VerifyCa || self.streams.extra_roots.is_empty() {
+            return self.connect_with_tls(self.tls_options(), until).await;
         }
         let tls = |any_name| {
             if any_name {
-                self.tls_for_any_name()
+                self.tls_options_without_name_check()
             } else {
-                self.tls()
+                self.tls_options()
             }
         };
-        let any_name = self.has_other_name.load(Ordering::Relaxed);
-        match self.connect_with(tls(any_name), until).await {
-            Err(Failed {
-                fault: Fault::Tls, ..
+        let any_name = self.has_name_mismatch.load(Ordering::Relaxed);
+        match self.connect_with_tls(tls(any_name), until).await {
+            Err(SendError {
+                fault: SendFault::Tls,
+                ..
             }) => {
-                self.has_other_name.store(!any_name, Ordering::Relaxed);
-                self.connect_with(tls(!any_name), until).await
+                self.has_name_mismatch.store(!any_name, Ordering::Relaxed);
+                self.connect_with_tls(tls(!any_name), until).await
             }
             result => result,
         }
     }
 
     /// Stops the statement that a closed connection left running on this table.
-    pub(super) async fn cancel(&self, connection_id: u32, table: &str, until: Instant) {
+    pub(super) async fn cancel_statement(&self, connection_id: u32, table: &str, until: Instant) {
         let Ok(Connection { mut client, .. }) = self.connect(until).await else {
             return;
         };
@@ -152,7 +157,7 @@ impl Server {
         let table: String = table.chars().take(TABLE_PREFIX_CHARACTERS).collect();
         let is_ours = |process: &Row| {
             process.get_opt("Id").and_then(Result::ok) == Some(connection_id)
-                && text(process, "Info").contains(&table)
+                && column_text(process, "Info").contains(&table)
         };
         let processes: Vec<Row> = client.query("SHOW PROCESSLIST").await.unwrap_or_default();
         if processes.iter().any(is_ours) {
@@ -164,50 +169,57 @@ impl Server {
     }
 
     /// Describes an error of the driver.
-    pub(super) fn failed(&self, error: &Error) -> Failed {
-        let mut message = innermost(error);
+    pub(super) fn convert_driver_error(&self, error: &Error) -> SendError {
+        let mut message = root_cause_message(error);
         let fault = match error {
-            Error::Server(error) => Fault::Code(rules::code(error)),
-            Error::Io(IoError::Tls(_)) | Error::Driver(DriverError::NoClientSslFlagFromServer) => Fault::Tls,
+            Error::Server(error) => SendFault::Code(rules::error_code(error)),
+            Error::Io(IoError::Tls(_)) | Error::Driver(DriverError::NoClientSslFlagFromServer) => {
+                SendFault::Tls
+            }
             Error::Io(IoError::Io(error))
                 if error.get_ref().is_some_and(|cause| cause.is::<rustls::Error>()) =>
             {
-                Fault::Tls
+                SendFault::Tls
             }
             // The driver knows the server's `max_allowed_packet`, and returns an I/O error instead of sending a larger
             // packet.
             Error::Io(IoError::Io(_)) if message.contains("max_allowed_packet") => {
-                Fault::Code(rules::PACKET_TOO_LARGE.to_owned())
+                SendFault::Code(rules::PACKET_TOO_LARGE.to_owned())
             }
             Error::Driver(
                 DriverError::UnknownAuthPlugin { .. }
                 | DriverError::MysqlOldPasswordDisabled
                 | DriverError::CleartextPluginDisabled,
-            ) => Fault::Code(rules::UNKNOWN_LOGIN.to_owned()),
-            Error::Io(IoError::Io(_)) | Error::Driver(_) | Error::Other(_) | Error::Url(_) => Fault::Broken,
+            ) => SendFault::Code(rules::UNKNOWN_LOGIN.to_owned()),
+            Error::Io(IoError::Io(_)) | Error::Driver(_) | Error::Other(_) | Error::Url(_) => {
+                SendFault::Broken
+            }
         };
         if matches!(error, Error::Driver(DriverError::NoClientSslFlagFromServer)) {
             message =
                 "the server does not offer TLS; add `?ssl-mode=DISABLED` to the URL to connect without \
                  encryption"
                     .to_owned();
-        } else if fault == Fault::Tls && message.contains("certificate") {
+        } else if fault == SendFault::Tls && message.contains("certificate") {
             message = format!("{message}; {TLS_HINT}");
         }
-        Failed {
+        SendError {
             fault,
             detail: format!("{}: {message}", self.name),
         }
     }
 
-    async fn connect_with(&self, tls: Option<SslOpts>, until: Instant) -> Result<Connection, Failed> {
-        let endpoint = self.relay.connect(Tls::Off, &self.host, self.port, until).await?;
+    async fn connect_with_tls(&self, tls: Option<SslOpts>, until: Instant) -> Result<Connection, SendError> {
+        let endpoint = self
+            .relay
+            .connect(TlsMode::Off, &self.host, self.port, until)
+            .await?;
         let (address, remote) = (endpoint.address(), endpoint.remote);
         let options = self.login.clone().ssl_opts(tls);
         let options = options
             .ip_or_hostname(address.ip().to_string())
             .tcp_port(address.port());
-        // Limit lock waits, so that a blocked statement ends even if `cancel` cannot connect. Some proxies do not
+        // Limit lock waits, so that a blocked statement ends even if `cancel_statement` cannot connect. Some proxies do not
         // support these variables, so a non-fatal error is ignored.
         let seconds = self.streams.total_timeout.as_secs() + 1;
         let lock_limits = format!(
@@ -222,33 +234,33 @@ impl Server {
             }
         };
         let result = timeout_at(until, login).await;
-        let result = result.map_err(|_| databases::login_timed_out(&self.name))?;
-        result.map_err(|error| match self.failed(&error) {
+        let result = result.map_err(|_| databases::login_timeout_error(&self.name))?;
+        result.map_err(|error| match self.convert_driver_error(&error) {
             // No event has been sent during the login, so an oversized packet must have come from the server. Report it
             // as a broken connection, not as an event that is too large.
-            Failed {
-                fault: Fault::Code(_),
+            SendError {
+                fault: SendFault::Code(_),
                 detail,
-            } if matches!(error, Error::Io(_)) => Failed {
-                fault: Fault::Broken,
+            } if matches!(error, Error::Io(_)) => SendError {
+                fault: SendFault::Broken,
                 detail,
             },
             failed => failed,
         })
     }
 
-    fn tls(&self) -> Option<SslOpts> {
+    fn tls_options(&self) -> Option<SslOpts> {
         let roots = self.streams.extra_roots.iter().cloned().map(Into::into);
         let tls = SslOpts::default()
             .with_root_certs(roots.collect())
             .with_client_identity(self.identity.clone())
-            .with_danger_tls_hostname_override(Some(databases::tls_name(&self.host).to_owned()))
-            .with_danger_accept_invalid_certs(self.mode == Mode::Required);
-        (self.mode != Mode::Disabled).then_some(tls)
+            .with_danger_tls_hostname_override(Some(databases::tls_server_name(&self.host).to_owned()))
+            .with_danger_accept_invalid_certs(self.mode == SslMode::Required);
+        (self.mode != SslMode::Disabled).then_some(tls)
     }
 
-    fn tls_for_any_name(&self) -> Option<SslOpts> {
-        let tls = self.tls()?.with_disable_built_in_roots(true);
+    fn tls_options_without_name_check(&self) -> Option<SslOpts> {
+        let tls = self.tls_options()?.with_disable_built_in_roots(true);
         Some(
             tls.with_danger_skip_domain_validation(true)
                 .with_danger_tls_hostname_override(Some(ANY_NAME)),
@@ -257,6 +269,6 @@ impl Server {
 }
 
 /// Returns the text in a column of a row, or an empty string if the column has no text.
-pub(super) fn text(row: &Row, column: &str) -> String {
+pub(super) fn column_text(row: &Row, column: &str) -> String {
     row.get_opt(column).and_then(Result::ok).unwrap_or_default()
 }

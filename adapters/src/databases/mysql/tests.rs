@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::registry;
-use crate::samples::{dispatch, golden};
+use crate::samples::{assert_golden, sample_event};
 
-fn opened(url: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
+fn open_client(url: &str) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
     let spec = pushrail_model::destination::DestinationSpec {
         kind: "mysql".to_owned(),
         settings: serde_json::json!({ "url": url, "table": "my`events" })
@@ -13,42 +13,45 @@ fn opened(url: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         credential: bytes::Bytes::from_static(br#"{"user":"pushrail"}"#),
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    registry::open(&spec, &Net::new(crate::net::NetConfig::default()).unwrap())
+    registry::open(
+        &spec,
+        &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
+    )
 }
 
 #[test]
-fn a_batch_is_the_statement_of_the_golden_file() {
+fn insert_statement_matches_golden_file() {
     let batch = [
-        dispatch("evt_1", br#"{"number":12345678901234567890.10}"#),
-        dispatch("evt_2", "two lines,\nä 'quoted'".as_bytes()),
+        sample_event("evt_1", br#"{"number":12345678901234567890.10}"#),
+        sample_event("evt_2", "two lines,\nä 'quoted'".as_bytes()),
     ];
 
-    let shown = opened("mysql://db.example.com/shop")
+    let preview = open_client("mysql://db.example.com/shop")
         .unwrap()
-        .show(&batch)
+        .preview_request(&batch)
         .unwrap();
 
-    golden(
+    assert_golden(
         "mysql",
-        &format!("{}\n\n{}", shown.url, String::from_utf8_lossy(&shown.body)),
+        &format!("{}\n\n{}", preview.url, String::from_utf8_lossy(&preview.body)),
     );
 }
 
 #[test]
-fn a_url_needs_a_database_and_a_valid_mode() {
-    assert!(opened("mariadb://[2001:db8::1]:3307/shop?ssl-mode=required").is_ok());
-    for (wrong, said) in [
+fn url_requires_database_and_valid_ssl_mode() {
+    assert!(open_client("mariadb://[2001:db8::1]:3307/shop?ssl-mode=required").is_ok());
+    for (invalid, expected) in [
         ("mysql://db.example.com", "name a database"),
         ("mysql://db.example.com/shop?ssl-mode=on", "ssl-mode"),
         ("postgres://db.example.com/shop", "mysql://host:3306"),
     ] {
-        let invalid = opened(wrong).err().unwrap();
-        assert!(invalid[0].why.contains(said), "{invalid:?}");
+        let invalid = open_client(invalid).err().unwrap();
+        assert!(invalid[0].reason.contains(expected), "{invalid:?}");
     }
 }
 
 #[test]
-fn existing_rows_are_counted_also_if_a_trigger_changes_them() {
+fn counts_existing_rows_despite_triggers() {
     for (rows, affected, info, expected) in [
         (1, 1, "", 0),
         (1, 0, "", 1),
@@ -56,6 +59,10 @@ fn existing_rows_are_counted_also_if_a_trigger_changes_them() {
         (5, 3, "Records: 5  Duplicates: 0  Warnings: 0", 2),
         (5, 7, "Records: 5  Duplicates: 2  Warnings: 0", 2),
     ] {
-        assert_eq!(existed(rows, affected, info), expected, "{affected} of {rows}");
+        assert_eq!(
+            count_existing_rows(rows, affected, info),
+            expected,
+            "{affected} of {rows}"
+        );
     }
 }

@@ -4,31 +4,38 @@
 use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Error, Row, Value};
 
-use crate::cells::number::Numeric;
-use crate::cells::time::{Form, Moment};
-use crate::cells::{Cell, ColumnType, Kind, Types, labels, split_type};
-use crate::databases::mysql::server::text;
-use crate::quote::mysql as quoted;
-use crate::settings::columns::{self, Columns};
+use crate::cells::number::NumericType;
+use crate::cells::time::{TimeFormat, TimeType};
+use crate::cells::{CellValue, ColumnKind, ColumnType, ColumnTypes, parse_enum_labels, split_type};
+use crate::databases::mysql::server::column_text;
+use crate::quote::mysql_identifier as quoted;
+use crate::settings::columns::{self, ColumnMapping};
 
 /// Queries the types. They are never cached, because the server would round without an error after a column changes.
-pub(super) async fn read(client: &mut Conn, table: &str, columns: &Columns) -> Result<Types, Error> {
-    let mut types = Types::new();
-    if !columns::has_fields(columns) {
+pub(super) async fn query_column_types(
+    client: &mut Conn,
+    table: &str,
+    columns: &ColumnMapping,
+) -> Result<ColumnTypes, Error> {
+    let mut types = ColumnTypes::new();
+    if !columns::has_payload_fields(columns) {
         return Ok(types);
     }
     let rows: Vec<Row> = client.query(format!("SHOW FULL COLUMNS FROM {table}")).await?;
     let mut definition: Option<String> = None;
     for (column, _) in columns.iter().filter(|(_, part)| part.path().is_some()) {
         let name = column.to_lowercase();
-        let Some(row) = rows.iter().find(|row| text(row, "Field").to_lowercase() == name) else {
+        let Some(row) = rows
+            .iter()
+            .find(|row| column_text(row, "Field").to_lowercase() == name)
+        else {
             continue;
         };
-        let mut declared = text(row, "Type");
+        let mut declared = column_text(row, "Type");
         // MariaDB's `JSON` is a `LONGTEXT` with this collation and a check, which only the table's definition shows.
-        if declared == "longtext" && text(row, "Collation") == "utf8mb4_bin" {
+        if declared == "longtext" && column_text(row, "Collation") == "utf8mb4_bin" {
             if definition.is_none() {
-                definition = Some(definition_of(client, table).await?);
+                definition = Some(query_table_definition(client, table).await?);
             }
             let check = format!("json_valid({})", quoted(&name));
             if definition
@@ -39,9 +46,9 @@ pub(super) async fn read(client: &mut Conn, table: &str, columns: &Columns) -> R
             }
         }
         let column_type = ColumnType {
-            kind: kind(&declared),
+            kind: parse_column_kind(&declared),
             declared,
-            is_required: text(row, "Null") == "NO",
+            is_required: column_text(row, "Null") == "NO",
         };
         types.insert(column.clone(), column_type);
     }
@@ -49,7 +56,7 @@ pub(super) async fn read(client: &mut Conn, table: &str, columns: &Columns) -> R
 }
 
 /// Returns a field as a statement's parameter.
-pub(super) fn parameter(cell: Cell, column_type: Option<&ColumnType>) -> Value {
+pub(super) fn to_parameter(cell: CellValue, column_type: Option<&ColumnType>) -> Value {
     let Some(text) = cell.into_text() else {
         return Value::NULL;
     };
@@ -62,47 +69,47 @@ pub(super) fn parameter(cell: Cell, column_type: Option<&ColumnType>) -> Value {
 }
 
 /// Returns the table's definition in lower case. It is empty if the user may not read it.
-async fn definition_of(client: &mut Conn, table: &str) -> Result<String, Error> {
+async fn query_table_definition(client: &mut Conn, table: &str) -> Result<String, Error> {
     match client
         .query_first::<Row, _>(format!("SHOW CREATE TABLE {table}"))
         .await
     {
         Ok(row) => Ok(row
-            .map(|row| text(&row, "Create Table").to_lowercase())
+            .map(|row| column_text(&row, "Create Table").to_lowercase())
             .unwrap_or_default()),
         Err(error) if error.is_fatal() => Err(error),
         Err(_) => Ok(String::new()),
     }
 }
 
-fn kind(declared: &str) -> Kind {
-    let (words, arguments) = split_type(declared);
+fn parse_column_kind(declared: &str) -> ColumnKind {
+    let (type_name, arguments) = split_type(declared);
     let first = arguments.first().copied();
-    let integer = |bits| match words.contains("unsigned") {
-        true => Kind::Number(Numeric::unsigned(bits)),
-        false => Kind::Number(Numeric::signed(bits)),
+    let integer = |bits| match type_name.contains("unsigned") {
+        true => ColumnKind::Number(NumericType::unsigned_integer(bits)),
+        false => ColumnKind::Number(NumericType::signed_integer(bits)),
     };
-    match words.split(' ').next().unwrap_or_default() {
+    match type_name.split(' ').next().unwrap_or_default() {
         "char" | "varchar" | "tinytext" | "text" | "mediumtext" | "longtext" => {
-            Kind::Text(first.and_then(|max| usize::try_from(max).ok()))
+            ColumnKind::Text(first.and_then(|max| usize::try_from(max).ok()))
         }
         "tinyint" => integer(8),
         "smallint" => integer(16),
         "mediumint" => integer(24),
         "int" => integer(32),
         "bigint" => integer(64),
-        "bit" => Kind::Number(Numeric::unsigned(
+        "bit" => ColumnKind::Number(NumericType::unsigned_integer(
             first.and_then(|bits| u16::try_from(bits).ok()).unwrap_or(1),
         )),
-        "decimal" => Kind::Number(Numeric::decimal(&arguments)),
-        "float" | "double" if arguments.len() == 2 => Kind::Number(Numeric::decimal(&arguments)),
-        "float" => Kind::Number(Numeric::Float),
-        "double" => Kind::Number(Numeric::Double),
-        "datetime" | "timestamp" => Kind::Time(Moment::new(Form::Plain, first.unwrap_or(0))),
-        "date" => Kind::Time(Moment::new(Form::Date, 0)),
-        "enum" => Kind::Choice(labels(declared)),
-        "uuid" => Kind::Uuid,
-        "json" => Kind::Json,
-        _ => Kind::Other,
+        "decimal" => ColumnKind::Number(NumericType::decimal(&arguments)),
+        "float" | "double" if arguments.len() == 2 => ColumnKind::Number(NumericType::decimal(&arguments)),
+        "float" => ColumnKind::Number(NumericType::Float),
+        "double" => ColumnKind::Number(NumericType::Double),
+        "datetime" | "timestamp" => ColumnKind::Time(TimeType::new(TimeFormat::Plain, first.unwrap_or(0))),
+        "date" => ColumnKind::Time(TimeType::new(TimeFormat::Date, 0)),
+        "enum" => ColumnKind::Choice(parse_enum_labels(declared)),
+        "uuid" => ColumnKind::Uuid,
+        "json" => ColumnKind::Json,
+        _ => ColumnKind::Other,
     }
 }

@@ -6,56 +6,60 @@ use std::collections::{BTreeMap, BTreeSet};
 use mysql_async::prelude::Queryable as _;
 use mysql_async::{Conn, Error, Row, Statement, Value};
 
-use super::{OVERFLOW, Table, Written, existed};
-use crate::adapter::Dispatch;
-use crate::databases::mysql::server::text;
-use crate::databases::upsert::{EVENT_ID_PREFIX, accepted};
-use crate::quote::mysql as quoted;
-use crate::settings::columns::Columns;
+use super::{MySqlTable, OVERFLOW, WriteResult, count_existing_rows};
+use crate::adapter::OutgoingEvent;
+use crate::databases::mysql::server::column_text;
+use crate::databases::upsert::{EVENT_ID_PREFIX, accepted_result};
+use crate::quote::mysql_identifier as quoted;
+use crate::settings::columns::ColumnMapping;
 use crate::settings::upsert_key::UpsertKey;
 
-impl Table {
+impl MySqlTable {
     /// Executes and closes a prepared upsert, and finds out which of its events were superseded.
     pub(super) async fn upsert(
         &self,
         client: &mut Conn,
         key: &UpsertKey,
-        batch: &[Dispatch<'_>],
+        batch: &[OutgoingEvent<'_>],
         statement: Statement,
         parameters: Vec<Value>,
-    ) -> Result<Written, Error> {
+    ) -> Result<WriteResult, Error> {
         // Preparing the statement has checked the columns and the privileges, and a test must not write.
-        if batch.iter().any(Dispatch::is_test) {
-            return client.close(statement).await.map(|()| Written::default());
+        if batch.iter().any(OutgoingEvent::is_test) {
+            return client.close(statement).await.map(|()| WriteResult::default());
         }
         let keys = key_values(&self.columns, key, &parameters);
         let result = client.exec_drop(&statement, parameters).await;
         let (rows, affected) = (batch.len() as u64, client.affected_rows());
         // The server counts 1 for a new row, 2 for a changed row and 0 for an unchanged row.
-        let changed_all = affected == rows.saturating_add(existed(rows, affected, &client.info()));
+        let changed_all =
+            affected == rows.saturating_add(count_existing_rows(rows, affected, &client.info()));
         if !result.as_ref().is_err_and(Error::is_fatal) {
             client.close(statement).await.ok();
         }
         result?;
         if changed_all {
-            return Ok(Written::default());
+            return Ok(WriteResult::default());
         }
-        let events = match stored_ids(client, &self.quoted_name(batch), key, keys).await {
+        let events = match query_stored_event_ids(client, &self.quoted_name(batch), key, keys).await {
             Ok(ids) => batch
                 .iter()
-                .map(|event| accepted(ids.contains(&event.event_id)))
+                .map(|event| accepted_result(ids.contains(&event.event_id)))
                 .collect(),
             Err(error) if error.is_fatal() => return Err(error),
             // The lookup only adds a detail to the attempts.
             Err(_) => Vec::new(),
         };
-        Ok(Written { existed: 0, events })
+        Ok(WriteResult {
+            existing_rows: 0,
+            events,
+        })
     }
 }
 
 /// Returns the clause that makes an `INSERT` an upsert. If a row conflicts on another unique index with the row of a
 /// different key, the clause fails on purpose with an integer overflow.
-pub(super) fn clause(columns: &Columns, key: &UpsertKey) -> String {
+pub(super) fn on_duplicate_key_clause(columns: &ColumnMapping, key: &UpsertKey) -> String {
     let id = quoted(&key.id_column);
     // Compare bytes, because some collations order `aa` after `z`.
     let [old, new] = [id.clone(), format!("VALUES({id})")]
@@ -68,7 +72,7 @@ pub(super) fn clause(columns: &Columns, key: &UpsertKey) -> String {
     };
     let others = columns
         .keys()
-        .filter(|column| !key.has(column) && **column != key.id_column);
+        .filter(|column| !key.has_column(column) && **column != key.id_column);
     let mut assignments: Vec<String> = others
         .map(|column| format!("{} = {}", quoted(column), latest(&quoted(column))))
         .collect();
@@ -87,28 +91,28 @@ pub(super) fn clause(columns: &Columns, key: &UpsertKey) -> String {
 
 /// Returns whether the table has a unique index on exactly the key's columns. The result is never cached, because the
 /// server would insert duplicates without an error after the index is dropped.
-pub(super) async fn has_index(client: &mut Conn, table: &str, key: &UpsertKey) -> Result<bool, Error> {
+pub(super) async fn has_unique_index(client: &mut Conn, table: &str, key: &UpsertKey) -> Result<bool, Error> {
     let rows: Vec<Row> = client.query(format!("SHOW INDEX FROM {table}")).await?;
     let mut unique: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for row in &rows {
         if row.get_opt("Non_unique").and_then(Result::ok) == Some(0_u8) {
-            let index = unique.entry(text(row, "Key_name")).or_default();
-            index.insert(text(row, "Column_name").to_lowercase());
+            let index = unique.entry(column_text(row, "Key_name")).or_default();
+            index.insert(column_text(row, "Column_name").to_lowercase());
         }
     }
-    let wanted: BTreeSet<String> = key.columns.iter().map(|name| name.to_lowercase()).collect();
-    Ok(unique.values().any(|index| *index == wanted))
+    let key_columns: BTreeSet<String> = key.columns.iter().map(|name| name.to_lowercase()).collect();
+    Ok(unique.values().any(|index| *index == key_columns))
 }
 
 /// Returns the values of the key's columns from an insert's parameters, row by row.
-fn key_values(columns: &Columns, key: &UpsertKey, parameters: &[Value]) -> Vec<Value> {
+fn key_values(columns: &ColumnMapping, key: &UpsertKey, parameters: &[Value]) -> Vec<Value> {
     let cells = parameters.iter().zip(columns.keys().cycle());
-    let cells = cells.filter(|(_, column)| key.has(column));
+    let cells = cells.filter(|(_, column)| key.has_column(column));
     cells.map(|(value, _)| value.clone()).collect()
 }
 
 /// Returns the event ids in the rows that have these keys. `values` is the result of [`key_values`].
-async fn stored_ids(
+async fn query_stored_event_ids(
     client: &mut Conn,
     table: &str,
     key: &UpsertKey,
@@ -130,6 +134,6 @@ async fn stored_ids(
         client.close(statement).await.ok();
     }
     // A `BINARY` column pads its values with zero bytes.
-    let id = |row: &Row| text(row, "id").trim_end_matches(['\0', ' ']).to_owned();
+    let id = |row: &Row| column_text(row, "id").trim_end_matches(['\0', ' ']).to_owned();
     Ok(rows?.iter().map(id).collect())
 }

@@ -11,13 +11,13 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio_postgres::tls::{ChannelBinding, TlsConnect, TlsStream};
 
 /// A stream whose shutdown waits for the other end to close.
-pub(super) struct AwaitClose<S>(pub(super) S);
+pub(super) struct AwaitCloseStream<S>(pub(super) S);
 
-/// A TLS connector that wraps its streams in `AwaitClose`, so that they wait for the server to close and send no
+/// A TLS connector that wraps its streams in `AwaitCloseStream`, so that they wait for the server to close and send no
 /// `close_notify`.
-pub(super) struct AwaitCloseTls<T>(pub(super) T);
+pub(super) struct AwaitCloseTlsConnector<T>(pub(super) T);
 
-impl<S: AsyncRead + Unpin> AsyncRead for AwaitClose<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for AwaitCloseStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -27,7 +27,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for AwaitClose<S> {
     }
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for AwaitClose<S> {
+impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for AwaitCloseStream<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buf: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.0).poll_write(cx, buf)
     }
@@ -42,18 +42,18 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for AwaitClose<S> {
     }
 }
 
-impl<S: TlsStream + Unpin> TlsStream for AwaitClose<S> {
+impl<S: TlsStream + Unpin> TlsStream for AwaitCloseStream<S> {
     fn channel_binding(&self) -> ChannelBinding {
         self.0.channel_binding()
     }
 }
 
-impl<S, T: TlsConnect<S>> TlsConnect<S> for AwaitCloseTls<T> {
-    type Stream = AwaitClose<T::Stream>;
+impl<S, T: TlsConnect<S>> TlsConnect<S> for AwaitCloseTlsConnector<T> {
+    type Stream = AwaitCloseStream<T::Stream>;
     type Error = T::Error;
     type Future = MapOk<T::Future, fn(T::Stream) -> Self::Stream>;
 
     fn connect(self, stream: S) -> Self::Future {
-        self.0.connect(stream).map_ok(AwaitClose)
+        self.0.connect(stream).map_ok(AwaitCloseStream)
     }
 }

@@ -15,16 +15,16 @@ use tokio_postgres_rustls::MakeRustlsConnect;
 use tokio_util::sync::{CancellationToken, DropGuard};
 use url::Url;
 
-use super::cancel::{AwaitClose, AwaitCloseTls};
-use super::table::Shapes;
+use super::cancel::{AwaitCloseStream, AwaitCloseTlsConnector};
+use super::table::SchemaCache;
 use super::{PORT, SPEC, rules};
-use crate::adapter::{Fault, Reply};
+use crate::adapter::{SendFault, SendResult};
 use crate::databases;
-use crate::net::relay::calls::{RelayClient, loopback_failed};
-use crate::net::stream::Tls;
-use crate::net::{Failed, Net, client_certificate, innermost, trust};
-use crate::settings::Invalid;
-use crate::settings::values::Values;
+use crate::net::relay::calls::{RelayClient, loopback_error};
+use crate::net::stream::TlsMode;
+use crate::net::{OutboundNetwork, SendError, client_certificate, root_cause_message, trust};
+use crate::settings::InvalidField;
+use crate::settings::values::FieldValues;
 
 /// How long to wait for a host before the next one is tried as well.
 const HEAD_START: Duration = Duration::from_millis(500);
@@ -32,7 +32,7 @@ const HEAD_START: Duration = Duration::from_millis(500);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A destination's hosts, and how to log in to them.
-pub(super) struct Hosts {
+pub(super) struct PostgresHosts {
     addresses: Vec<(String, u16)>,
     /// The index of the host to try first.
     preferred: AtomicUsize,
@@ -44,7 +44,7 @@ pub(super) struct Hosts {
 /// An open connection. Dropping it closes the socket, even during a statement.
 pub(super) struct Connection {
     pub(super) client: Client,
-    pub(super) shapes: Shapes,
+    pub(super) schemas: SchemaCache,
     /// Host and port, as in the URL.
     pub(super) server: String,
     pub(super) remote: String,
@@ -52,27 +52,32 @@ pub(super) struct Connection {
     _close_on_drop: DropGuard,
 }
 
-impl Hosts {
+impl PostgresHosts {
     /// Creates the host list from `all`, which has one URL per host. All hosts use the database and options of `url`.
-    pub(super) fn new(url: &Url, all: &[Url], credential: &Values, net: &Net) -> Result<Self, Invalid> {
-        let invalid = |why: &str| Invalid::new("settings.url", why);
+    pub(super) fn new(
+        url: &Url,
+        all: &[Url],
+        credential: &FieldValues,
+        net: &OutboundNetwork,
+    ) -> Result<Self, InvalidField> {
+        let invalid = |reason: &str| InvalidField::new("settings.url", reason);
         let option = |name: &str| {
             let found = url.query_pairs().find(|(key, _)| key == name);
             found.map(|(_, value)| value.into_owned())
         };
-        let streams = net.streams();
+        let streams = net.stream_connector();
         let (mode, tls) = match option("sslmode").as_deref() {
             None | Some("verify-full") => (SslMode::Require, streams.tls),
             Some("verify-ca") => {
-                let tls =
-                    trust::any_name(streams.extra_roots).map_err(|error| invalid(&error.to_string()))?;
+                let tls = trust::tls_config_for_any_name(streams.extra_roots)
+                    .map_err(|error| invalid(&error.to_string()))?;
                 match streams.client_certificate {
-                    Some(certificate) => (SslMode::Require, certificate.presented_by(tls)),
+                    Some(certificate) => (SslMode::Require, certificate.add_to_tls_config(tls)),
                     None => (SslMode::Require, tls),
                 }
             }
-            Some("require") => (SslMode::Require, trust::unchecked(streams.tls)),
-            Some("prefer" | "allow") => (SslMode::Prefer, trust::unchecked(streams.tls)),
+            Some("require") => (SslMode::Require, trust::disable_verification(streams.tls)),
+            Some("prefer" | "allow") => (SslMode::Prefer, trust::disable_verification(streams.tls)),
             Some("disable") => (SslMode::Disable, streams.tls),
             Some(_) => {
                 return Err(invalid(
@@ -124,21 +129,21 @@ impl Hosts {
 
     /// Tries the hosts in order, and returns the first usable connection. If a host is slow to respond, the next host
     /// is tried concurrently.
-    pub(super) async fn connect(&self, until: Instant) -> Result<Connection, Failed> {
+    pub(super) async fn connect(&self, until: Instant) -> Result<Connection, SendError> {
         let (count, first) = (self.addresses.len(), self.preferred.load(Ordering::Relaxed));
         let share = (until - Instant::now()) / u32::try_from(count + 1).unwrap_or(u32::MAX);
         let mut untried = (first..first + count).map(|index| index % count);
         let mut connecting = FuturesUnordered::new();
         let mut failures = Vec::new();
         loop {
-            connecting.extend(untried.next().map(|host| self.connect_to(host, until)));
+            connecting.extend(untried.next().map(|host| self.connect_to_host(host, until)));
             match timeout(HEAD_START.min(share), connecting.next()).await {
                 Ok(Some(Ok(connection))) => {
                     self.preferred.store(connection.host, Ordering::Relaxed);
                     return Ok(connection);
                 }
                 Ok(Some(Err(failed))) => failures.push(failed),
-                Ok(None) => return Err(combined(failures)),
+                Ok(None) => return Err(combine_errors(failures)),
                 Err(_) => {}
             }
         }
@@ -146,27 +151,27 @@ impl Hosts {
 
     /// Cancels a connection's statement on the server, and closes the connection. The next `connect` starts with the
     /// following host.
-    pub(super) async fn cancel(&self, connection: Connection, until: Instant) {
+    pub(super) async fn cancel_statement(&self, connection: Connection, until: Instant) {
         self.preferred.store(connection.host + 1, Ordering::Relaxed);
-        let Ok((stream, _)) = self.open(connection.host, until).await else {
+        let Ok((stream, _)) = self.open_stream(connection.host, until).await else {
             return;
         };
         let token = connection.client.cancel_token();
-        let tls = AwaitCloseTls(self.tls(connection.host));
-        token.cancel_query_raw(AwaitClose(stream), tls).await.ok();
+        let tls = AwaitCloseTlsConnector(self.tls_connector(connection.host));
+        token.cancel_query_raw(AwaitCloseStream(stream), tls).await.ok();
     }
 
-    async fn connect_to(&self, host: usize, until: Instant) -> Result<Connection, Failed> {
+    async fn connect_to_host(&self, host: usize, until: Instant) -> Result<Connection, SendError> {
         let (name, port) = &self.addresses[host];
         let server = format!("{name}:{port}");
-        let (stream, remote) = self.open(host, until).await?;
+        let (stream, remote) = self.open_stream(host, until).await?;
         let login = async {
-            let connected = self.config.connect_raw(stream, self.tls(host)).await;
-            let (client, socket) = connected.map_err(|error| failed(&server, &error))?;
+            let connected = self.config.connect_raw(stream, self.tls_connector(host)).await;
+            let (client, socket) = connected.map_err(|error| convert_driver_error(&server, &error))?;
             let closed = CancellationToken::new();
             let connection = Connection {
                 client,
-                shapes: Shapes::default(),
+                schemas: SchemaCache::default(),
                 server: server.clone(),
                 remote,
                 host,
@@ -185,50 +190,50 @@ impl Hosts {
             }
             Ok(connection)
         };
-        let late = |_| Err(databases::login_timed_out(&server));
+        let late = |_| Err(databases::login_timeout_error(&server));
         timeout_at(until, login).await.unwrap_or_else(late)
     }
 
-    async fn open(&self, host: usize, until: Instant) -> Result<(TcpStream, String), Failed> {
+    async fn open_stream(&self, host: usize, until: Instant) -> Result<(TcpStream, String), SendError> {
         let (name, port) = &self.addresses[host];
-        let endpoint = self.relay.connect(Tls::Off, name, *port, until).await?;
+        let endpoint = self.relay.connect(TlsMode::Off, name, *port, until).await?;
         let stream = TcpStream::connect(endpoint.address()).await;
-        let stream = stream.map_err(loopback_failed)?;
+        let stream = stream.map_err(loopback_error)?;
         stream.set_nodelay(true).ok();
         Ok((stream, endpoint.remote))
     }
 
-    fn tls(&self, host: usize) -> <MakeRustlsConnect as MakeTlsConnect<TcpStream>>::TlsConnect {
-        let name = databases::tls_name(&self.addresses[host].0);
+    fn tls_connector(&self, host: usize) -> <MakeRustlsConnect as MakeTlsConnect<TcpStream>>::TlsConnect {
+        let name = databases::tls_server_name(&self.addresses[host].0);
         let Ok(tls) = MakeTlsConnect::<TcpStream>::make_tls_connect(&mut self.tls.clone(), name);
         tls
     }
 }
 
 impl Connection {
-    async fn check_writable(&self) -> Result<(), Failed> {
+    async fn check_writable(&self) -> Result<(), SendError> {
         let row = self
             .client
             .query_typed_one("SHOW transaction_read_only", &[])
             .await;
         match row.and_then(|row| row.try_get::<_, String>(0)) {
-            Ok(value) if value == "on" => Err(Failed {
-                fault: Fault::Code(rules::READ_ONLY.to_owned()),
+            Ok(value) if value == "on" => Err(SendError {
+                fault: SendFault::Code(rules::READ_ONLY.to_owned()),
                 detail: format!("{} is read-only", self.server),
             }),
             Ok(_) => Ok(()),
-            Err(error) => Err(failed(&self.server, &error)),
+            Err(error) => Err(convert_driver_error(&self.server, &error)),
         }
     }
 }
 
 /// Describes an error of the driver.
-pub(super) fn failed(server: &str, error: &Error) -> Failed {
-    let message = innermost(error);
+pub(super) fn convert_driver_error(server: &str, error: &Error) -> SendError {
+    let message = root_cause_message(error);
     let fault = match error.as_db_error() {
-        Some(error) => Fault::Code(rules::code_of(error)),
-        None if message.contains("certificate") || error.to_string().contains("TLS") => Fault::Tls,
-        None => Fault::Broken,
+        Some(error) => SendFault::Code(rules::error_code(error)),
+        None if message.contains("certificate") || error.to_string().contains("TLS") => SendFault::Tls,
+        None => SendFault::Broken,
     };
     let hint = match message.contains("does not support TLS") {
         true => {
@@ -237,7 +242,7 @@ pub(super) fn failed(server: &str, error: &Error) -> Failed {
         }
         false => "",
     };
-    Failed {
+    SendError {
         fault,
         detail: format!("{server}: {message}{hint}"),
     }
@@ -246,20 +251,20 @@ pub(super) fn failed(server: &str, error: &Error) -> Failed {
 /// Combines the failures of all hosts into one, and reports the fault that ranks highest. A wrong password comes first,
 /// because all servers of a cluster have the same passwords. A transient failure comes next, because that host may be
 /// the primary and a retry may succeed.
-fn combined(mut failures: Vec<Failed>) -> Failed {
-    failures.sort_by_cached_key(|Failed { fault, .. }| {
-        let outcome = crate::rules::classify(&SPEC, &Reply::failed(fault.clone(), ""));
+fn combine_errors(mut failures: Vec<SendError>) -> SendError {
+    failures.sort_by_cached_key(|SendError { fault, .. }| {
+        let outcome = crate::rules::classify(&SPEC, &SendResult::from_fault(fault.clone(), ""));
         match (fault, outcome) {
-            (Fault::Code(code), _) if rules::WRONG_PASSWORD.contains(&code.as_str()) => 0,
+            (SendFault::Code(code), _) if rules::WRONG_PASSWORD.contains(&code.as_str()) => 0,
             (_, Outcome::Failed(failure)) if failure.class == FailureClass::Transient => 1,
             _ => 2,
         }
     });
     let details: Vec<&str> = failures.iter().map(|failed| failed.detail.as_str()).collect();
-    Failed {
+    SendError {
         fault: failures
             .first()
-            .map_or(Fault::Connect, |first| first.fault.clone()),
+            .map_or(SendFault::Connect, |first| first.fault.clone()),
         detail: details.join("; "),
     }
 }

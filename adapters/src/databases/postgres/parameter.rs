@@ -10,7 +10,7 @@ use tokio_postgres::types::{Format, IsNull, ToSql, Type};
 /// Invariant: if a column's type changes between text, JSON and `bytea`, an insert with the old encoding either stores
 /// the same value or fails. A connection can therefore cache the encodings until a statement fails.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Encoding {
+pub(super) enum ParameterEncoding {
     /// Text without a type, which the server parses like a literal.
     #[default]
     Literal,
@@ -20,10 +20,10 @@ pub(super) enum Encoding {
     Bytes,
 }
 
-impl Encoding {
+impl ParameterEncoding {
     /// Chooses the encoding from the output function of the column's type (`pg_type.typoutput`). This also works for a
     /// type made with `CREATE DOMAIN`, which has the same output function as its base type.
-    pub(super) fn of(output_function: &str) -> Self {
+    pub(super) fn from_output_function(output_function: &str) -> Self {
         match output_function {
             "textout" | "varcharout" => Self::Text,
             "json_out" | "jsonb_out" => Self::Json,
@@ -35,25 +35,27 @@ impl Encoding {
 
 /// A statement's parameter with its encoding. A `value` of `None` is SQL's `NULL`.
 #[derive(Debug)]
-pub(super) struct Parameter<'a> {
+pub(super) struct SqlParameter<'a> {
     pub(super) value: Option<&'a [u8]>,
-    pub(super) encoding: Encoding,
+    pub(super) encoding: ParameterEncoding,
 }
 
 /// Pairs each parameter with the type that the statement declares for it.
-pub(super) fn typed<'a>(parameters: &'a [Parameter<'_>]) -> Vec<(&'a (dyn ToSql + Sync), Type)> {
-    let declared = |parameter: &Parameter<'_>| match parameter.encoding {
-        Encoding::Literal | Encoding::Bytes => Type::UNKNOWN,
-        Encoding::Text => Type::TEXT,
-        Encoding::Json => Type::JSON,
+pub(super) fn with_declared_types<'a>(
+    parameters: &'a [SqlParameter<'_>],
+) -> Vec<(&'a (dyn ToSql + Sync), Type)> {
+    let declared = |parameter: &SqlParameter<'_>| match parameter.encoding {
+        ParameterEncoding::Literal | ParameterEncoding::Bytes => Type::UNKNOWN,
+        ParameterEncoding::Text => Type::TEXT,
+        ParameterEncoding::Json => Type::JSON,
     };
     let parameters = parameters.iter();
     parameters
-        .map(|one| (one as &(dyn ToSql + Sync), declared(one)))
+        .map(|parameter| (parameter as &(dyn ToSql + Sync), declared(parameter)))
         .collect()
 }
 
-impl ToSql for Parameter<'_> {
+impl ToSql for SqlParameter<'_> {
     fn to_sql(&self, _: &Type, out: &mut BytesMut) -> Result<IsNull, Box<dyn Error + Sync + Send>> {
         out.extend_from_slice(self.value.unwrap_or_default());
         Ok(self.value.map_or(IsNull::Yes, |_| IsNull::No))
@@ -69,8 +71,8 @@ impl ToSql for Parameter<'_> {
 
     fn encode_format(&self, _: &Type) -> Format {
         match self.encoding {
-            Encoding::Bytes => Format::Binary,
-            Encoding::Literal | Encoding::Text | Encoding::Json => Format::Text,
+            ParameterEncoding::Bytes => Format::Binary,
+            ParameterEncoding::Literal | ParameterEncoding::Text | ParameterEncoding::Json => Format::Text,
         }
     }
 }

@@ -4,7 +4,7 @@
 use pushrail_model::outcome::Cause;
 use tokio_postgres::error::DbError;
 
-use crate::rules::{Class, Effects, On, Rule, rule};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
 
 pub(super) const READ_ONLY: &str = "25006";
 pub(super) const WRONG_PASSWORD: [&str; 2] = ["28P01", POOLER_LOGIN];
@@ -16,7 +16,7 @@ const POOLER_FULL: &str = "08P01 (too many clients)";
 /// Returns the code that the rules use to classify an error. The code of an error from a trigger or a row security
 /// policy gets a prefix. Such an error may concern only one row, even if its SQLSTATE normally indicates a problem with
 /// the whole table or server.
-pub(super) fn code_of(error: &DbError) -> String {
+pub(super) fn error_code(error: &DbError) -> String {
     let state = error.code().code();
     let is_about_row = error.where_().is_some() || error.routine() == Some("ExecWithCheckOptions");
     match state.get(..2) {
@@ -24,13 +24,13 @@ pub(super) fn code_of(error: &DbError) -> String {
         // No rule matches a code with the prefix `trigger`, so the node retries it like any unknown error. If the error
         // repeats, the node splits the batch.
         Some("55" | "58") if is_about_row && state != "55P03" => format!("trigger {state}"),
-        _ => code(state, error.message()).to_owned(),
+        _ => code_for_sqlstate(state, error.message()).to_owned(),
     }
 }
 
 /// Returns the code by which the rules classify a SQLSTATE. PgBouncer uses 08P01 for all of its own errors, so those
 /// are told apart by their message.
-pub(super) fn code<'a>(state: &'a str, message: &str) -> &'a str {
+pub(super) fn code_for_sqlstate<'a>(state: &'a str, message: &str) -> &'a str {
     const MESSAGES: [(&str, &str); 7] = [
         ("authentication failed", POOLER_LOGIN),
         ("no such user", POOLER_LOGIN),
@@ -46,136 +46,155 @@ pub(super) fn code<'a>(state: &'a str, message: &str) -> &'a str {
     known.map_or(state, |(_, code)| code)
 }
 
-const fn transient(on: On, why: &'static str) -> Rule {
-    rule(on, Class::Transient(Cause::Server), why)
+const fn transient_rule(on: Condition, reason: &'static str) -> OutcomeRule {
+    rule(on, OutcomeClass::Transient(Cause::Server), reason)
 }
 
-const fn permanent(on: On, cause: Cause, why: &'static str) -> Rule {
-    rule(on, Class::Permanent(cause), why)
+const fn permanent_rule(on: Condition, cause: Cause, reason: &'static str) -> OutcomeRule {
+    rule(on, OutcomeClass::Permanent(cause), reason)
 }
 
-const fn exhausted(on: On, why: &'static str) -> Rule {
-    Rule {
-        on,
-        class: Class::Transient(Cause::Throttle),
-        why,
-        effects: Effects::Floors,
+const fn throttle_rule(on: Condition, reason: &'static str) -> OutcomeRule {
+    OutcomeRule {
+        condition: on,
+        class: OutcomeClass::Transient(Cause::Throttle),
+        explanation: reason,
+        effects: RuleEffect::MinimumDelay,
     }
 }
 
-pub(super) const RULES: &[Rule] = &[
-    transient(
-        On::Code(READ_ONLY),
+pub(super) const RULES: &[OutcomeRule] = &[
+    transient_rule(
+        Condition::Code(READ_ONLY),
         "the server is read-only, probably during a failover",
     ),
-    transient(On::Code("55P03"), "the table is locked"),
+    transient_rule(Condition::Code("55P03"), "the table is locked"),
     rule(
-        On::Code("57014"),
-        Class::Transient(Cause::Timeout),
+        Condition::Code("57014"),
+        OutcomeClass::Transient(Cause::Timeout),
         "the statement was cancelled or exceeded the server's time limit",
     ),
-    permanent(
-        On::Code("22001"),
+    permanent_rule(
+        Condition::Code("22001"),
         Cause::TooLarge,
         "a value is too long for its column",
     ),
-    permanent(On::Code("42P01"), Cause::Missing, "the table does not exist"),
-    permanent(
-        On::Code("42703"),
+    permanent_rule(
+        Condition::Code("42P01"),
+        Cause::Missing,
+        "the table does not exist",
+    ),
+    permanent_rule(
+        Condition::Code("42703"),
         Cause::Missing,
         "the table lacks a column that is listed in the `columns` setting",
     ),
-    permanent(
-        On::Code("42P10"),
+    permanent_rule(
+        Condition::Code("42P10"),
         Cause::Missing,
         "the table has no primary key or unique index on the column that stores the event's id or, for an upsert, \
          on exactly the columns in `upsert_key`",
     ),
-    permanent(
-        On::Code("42501"),
+    permanent_rule(
+        Condition::Code("42501"),
         Cause::Auth,
         "the user does not have permission to insert into the table, or to read the column that stores the \
          event's id; an upsert needs `SELECT`, `INSERT` and `UPDATE` on the table",
     ),
-    permanent(On::Code("3D000"), Cause::Missing, "the database does not exist"),
-    permanent(On::Code("3F000"), Cause::Missing, "the schema does not exist"),
-    permanent(
-        On::Code(POOLER_LOGIN),
+    permanent_rule(
+        Condition::Code("3D000"),
+        Cause::Missing,
+        "the database does not exist",
+    ),
+    permanent_rule(
+        Condition::Code("3F000"),
+        Cause::Missing,
+        "the schema does not exist",
+    ),
+    permanent_rule(
+        Condition::Code(POOLER_LOGIN),
         Cause::Auth,
         "the connection pooler rejected the login",
     ),
-    permanent(
-        On::Code(POOLER_DATABASE),
+    permanent_rule(
+        Condition::Code(POOLER_DATABASE),
         Cause::Missing,
         "the connection pooler does not recognize the database name",
     ),
-    exhausted(
-        On::Code(POOLER_FULL),
+    throttle_rule(
+        Condition::Code(POOLER_FULL),
         "the connection pooler has reached its connection limit",
     ),
     rule(
-        On::Codes("08"),
-        Class::Transient(Cause::Network),
+        Condition::CodePrefix("08"),
+        OutcomeClass::Transient(Cause::Network),
         "the database server or its connection pooler lost the connection",
     ),
-    transient(On::Codes("40"), "the insert conflicted with another transaction"),
-    exhausted(
-        On::Codes("53"),
+    transient_rule(
+        Condition::CodePrefix("40"),
+        "the insert conflicted with another transaction",
+    ),
+    throttle_rule(
+        Condition::CodePrefix("53"),
         "the server has run out of connections, memory or disk space",
     ),
-    transient(
-        On::Codes("55"),
+    transient_rule(
+        Condition::CodePrefix("55"),
         "the database or table is not available at the moment",
     ),
-    transient(
-        On::Codes("57"),
+    transient_rule(
+        Condition::CodePrefix("57"),
         "the server is starting or stopping, or a database administrator ended the session",
     ),
-    transient(
-        On::Codes("58"),
+    transient_rule(
+        Condition::CodePrefix("58"),
         "the server had a system error, such as a failed write",
     ),
-    permanent(
-        On::Codes("0A"),
+    permanent_rule(
+        Condition::CodePrefix("0A"),
         Cause::Rejected,
         "the server does not support Pushrail's `INSERT` statement for this table",
     ),
-    permanent(
-        On::Codes("22"),
+    permanent_rule(
+        Condition::CodePrefix("22"),
         Cause::Rejected,
         "a value is not valid for its column",
     ),
-    permanent(
-        On::Codes("23"),
+    permanent_rule(
+        Condition::CodePrefix("23"),
         Cause::Rejected,
         "a row violates a constraint of the table, or the table has no partition for the row",
     ),
-    permanent(
-        On::Codes("28"),
+    permanent_rule(
+        Condition::CodePrefix("28"),
         Cause::Auth,
         "the server rejected the user, the password, the client certificate or the client's address",
     ),
-    permanent(
-        On::Codes("42"),
+    permanent_rule(
+        Condition::CodePrefix("42"),
         Cause::Missing,
         "the server rejected the `INSERT` statement; check that the `table` and `columns` settings match the \
          table",
     ),
-    permanent(
-        On::Codes("44"),
+    permanent_rule(
+        Condition::CodePrefix("44"),
         Cause::Rejected,
         "a row violates the view's `WITH CHECK OPTION` clause",
     ),
-    permanent(
-        On::Codes("54"),
+    permanent_rule(
+        Condition::CodePrefix("54"),
         Cause::TooLarge,
         "a row exceeds one of the server's limits",
     ),
-    permanent(
-        On::Codes(ROW),
+    permanent_rule(
+        Condition::CodePrefix(ROW),
         Cause::Rejected,
         "a row security policy rejected a row, or a trigger failed on the row",
     ),
-    permanent(On::Codes("P0"), Cause::Rejected, "a trigger rejected a row"),
-    rule(On::Done, Class::Delivered, "the rows are stored"),
+    permanent_rule(
+        Condition::CodePrefix("P0"),
+        Cause::Rejected,
+        "a trigger rejected a row",
+    ),
+    rule(Condition::Done, OutcomeClass::Delivered, "the rows are stored"),
 ];

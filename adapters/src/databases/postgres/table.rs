@@ -10,20 +10,20 @@ use tokio_postgres::error::SqlState;
 use tokio_postgres::types::Type;
 use tokio_postgres::{Client, Error, Row};
 
-use super::parameter::{Encoding, Parameter, typed};
-use crate::adapter::Dispatch;
-use crate::cells::{self, Cell, Types};
-use crate::net::Failed;
-use crate::quote::postgres as quoted;
-use crate::settings::columns::{self, Columns, Part};
+use super::parameter::{ParameterEncoding, SqlParameter, with_declared_types};
+use crate::adapter::OutgoingEvent;
+use crate::cells::{self, CellValue, ColumnTypes};
+use crate::net::SendError;
+use crate::quote::postgres_identifier as quoted;
+use crate::settings::columns::{self, ColumnMapping, EventPart};
 use crate::settings::template;
 use crate::settings::upsert_key::UpsertKey;
 
 mod upsert;
 
-/// The maximum number of tables whose `Shape` a connection caches. A table name with `{type}` can expand to any number
+/// The maximum number of tables whose `TableSchema` a connection caches. A table name with `{type}` can expand to any number
 /// of tables.
-const SHAPES_MAX: usize = 64;
+const CACHED_SCHEMAS_MAX: usize = 64;
 const COLUMN_TYPES: &str = "SELECT attname::text, typoutput::text FROM pg_attribute JOIN pg_type t ON t.oid = atttypid \
                             WHERE attrelid = to_regclass($1) AND attnum > 0";
 /// A query that returns the columns of each unique key of a table, and whether this user can name the key in
@@ -36,19 +36,19 @@ const UNIQUE_KEYS: &str = "SELECT array_agg(attname::text ORDER BY attnum), \
                            AND indisunique AND indisvalid AND indpred IS NULL AND indexprs IS NULL \
                            GROUP BY indexrelid ORDER BY count(*), indexrelid";
 
-/// A connection's cache of `Shape`s, by table name. A table is cached only if the last insert into it succeeded.
-pub(super) type Shapes = HashMap<String, Shape>;
+/// A connection's cache of `TableSchema`s, by table name. A table is cached only if the last insert into it succeeded.
+pub(super) type SchemaCache = HashMap<String, TableSchema>;
 
 /// The properties of a table that an insert depends on: how to encode each column, and how to skip duplicate events.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Shape {
-    encodings: HashMap<String, Encoding>,
-    repeats: Repeats,
+pub(super) struct TableSchema {
+    encodings: HashMap<String, ParameterEncoding>,
+    dedup: DedupStrategy,
 }
 
 /// How an insert skips the events that the table already has.
 #[derive(Debug, PartialEq, Eq)]
-enum Repeats {
+enum DedupStrategy {
     /// The insert uses `ON CONFLICT` on the unique key with these columns.
     OnConflict(Vec<String>),
     /// The insert looks up the events' ids after a unique violation. This is used if `ON CONFLICT` cannot name the key,
@@ -62,7 +62,7 @@ enum Repeats {
 
 /// What an insert did with an event's row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Stored {
+pub(super) enum RowOutcome {
     Inserted,
     Existed,
     /// The server reported no error, but the row is not in the table, for example because a trigger discarded it.
@@ -72,33 +72,33 @@ pub(super) enum Stored {
 }
 
 /// A batch as rows of a table.
-pub(super) struct Insert<'a> {
+pub(super) struct BatchInsert<'a> {
     /// The table's quoted name.
     table: String,
-    columns: &'a Columns,
+    columns: &'a ColumnMapping,
     /// The types of the columns that store fields of the payload.
-    types: &'a Types,
+    types: &'a ColumnTypes,
     /// The key, if the rows are upserted.
     key: Option<&'a UpsertKey>,
-    batch: &'a [Dispatch<'a>],
+    batch: &'a [OutgoingEvent<'a>],
     /// Each event's values as text, in the order of `columns`.
     pub(super) rows: Vec<Vec<Option<String>>>,
 }
 
-impl<'a> Insert<'a> {
+impl<'a> BatchInsert<'a> {
     pub(super) fn new(
         table: &str,
-        columns: &'a Columns,
+        columns: &'a ColumnMapping,
         key: Option<&'a UpsertKey>,
-        batch: &'a [Dispatch<'a>],
-        types: &'a Types,
-    ) -> Result<Self, Failed> {
+        batch: &'a [OutgoingEvent<'a>],
+        types: &'a ColumnTypes,
+    ) -> Result<Self, SendError> {
         let row = |dispatch| {
-            let row = cells::row(columns, types, dispatch, |at| at.to_string());
-            row.map(|row| row.into_iter().map(Cell::into_text).collect())
+            let row = cells::build_row(columns, types, dispatch, |at| at.to_string());
+            row.map(|row| row.into_iter().map(CellValue::into_text).collect())
         };
         Ok(Self {
-            table: quoted_path(&template::table(table, batch)),
+            table: quoted_path(&template::expand_table_name(table, batch)),
             columns,
             types,
             key,
@@ -108,49 +108,59 @@ impl<'a> Insert<'a> {
     }
 
     /// Returns the `INSERT` statement for the common case, in which the table's unique key is the event's id.
-    pub(super) fn usual_statement(&self) -> String {
-        self.statement(self.rows.len(), &self.shape(HashMap::new(), Vec::new()))
+    pub(super) fn default_statement(&self) -> String {
+        self.build_statement(self.rows.len(), &self.build_schema(HashMap::new(), Vec::new()))
     }
 
     /// Inserts the rows, and returns what became of each.
-    pub(super) async fn run(&self, client: &Client, shapes: &mut Shapes) -> Result<Vec<Stored>, Error> {
-        let remembered = shapes.remove(&self.table);
-        let may_be_outdated = remembered.is_some();
-        let mut shape = match remembered {
-            Some(shape) => shape,
-            None => self.describe(client).await?,
+    pub(super) async fn run(
+        &self,
+        client: &Client,
+        schemas: &mut SchemaCache,
+    ) -> Result<Vec<RowOutcome>, Error> {
+        let cached = schemas.remove(&self.table);
+        let may_be_outdated = cached.is_some();
+        let mut schema = match cached {
+            Some(schema) => schema,
+            None => self.query_schema(client).await?,
         };
-        let stored = match self.run_as(client, &shape).await {
-            Err(error) if may_be_outdated && error.code().is_some() => match self.describe(client).await {
-                Ok(current) if current != shape => {
-                    shape = current;
-                    self.run_as(client, &shape).await?
+        let stored = match self.run_with_schema(client, &schema).await {
+            Err(error) if may_be_outdated && error.code().is_some() => {
+                match self.query_schema(client).await {
+                    Ok(current) if current != schema => {
+                        schema = current;
+                        self.run_with_schema(client, &schema).await?
+                    }
+                    Ok(_) | Err(_) => return Err(error),
                 }
-                Ok(_) | Err(_) => return Err(error),
-            },
+            }
             result => result?,
         };
-        if shapes.len() >= SHAPES_MAX {
-            shapes.clear();
+        if schemas.len() >= CACHED_SCHEMAS_MAX {
+            schemas.clear();
         }
-        shapes.insert(self.table.clone(), shape);
+        schemas.insert(self.table.clone(), schema);
         Ok(stored)
     }
 
-    async fn describe(&self, client: &Client) -> Result<Shape, Error> {
+    async fn query_schema(&self, client: &Client) -> Result<TableSchema, Error> {
         let mut encodings = HashMap::new();
-        for row in catalog(client, &self.table, COLUMN_TYPES).await? {
+        for row in query_catalog(client, &self.table, COLUMN_TYPES).await? {
             let column: String = row.try_get(0)?;
             if self.columns.contains_key(&column) {
-                encodings.insert(column, Encoding::of(row.try_get(1)?));
+                encodings.insert(column, ParameterEncoding::from_output_function(row.try_get(1)?));
             }
         }
-        let keys = catalog(client, &self.table, UNIQUE_KEYS).await?;
+        let keys = query_catalog(client, &self.table, UNIQUE_KEYS).await?;
         let keys = keys.iter().map(|row| Ok((row.try_get(0)?, row.try_get(1)?)));
-        Ok(self.shape(encodings, keys.collect::<Result<_, Error>>()?))
+        Ok(self.build_schema(encodings, keys.collect::<Result<_, Error>>()?))
     }
 
-    fn shape(&self, encodings: HashMap<String, Encoding>, mut keys: Vec<(Vec<String>, bool)>) -> Shape {
+    fn build_schema(
+        &self,
+        encodings: HashMap<String, ParameterEncoding>,
+        mut keys: Vec<(Vec<String>, bool)>,
+    ) -> TableSchema {
         let id = columns::id_column(self.columns);
         keys.retain(|(key, _)| key.iter().any(|column| Some(column.as_str()) == id));
         let has_keys = !keys.is_empty();
@@ -161,47 +171,57 @@ impl<'a> Insert<'a> {
             let part = self.columns.get(column);
             matches!(
                 part,
-                Some(Part::Id | Part::Type | Part::Time | Part::Accepted | Part::Tenant)
+                Some(
+                    EventPart::Id
+                        | EventPart::Type
+                        | EventPart::Time
+                        | EventPart::Accepted
+                        | EventPart::Tenant
+                )
             )
         };
         keys.retain(|(key, _)| key.iter().all(is_stable));
-        let repeats = match keys.iter().find(|(_, can_be_named)| *can_be_named) {
-            Some((key, _)) => Repeats::OnConflict(key.clone()),
-            None if !keys.is_empty() => Repeats::LookUpOnViolation,
-            None if has_keys => Repeats::LookUpFirst,
+        let dedup = match keys.iter().find(|(_, can_be_named)| *can_be_named) {
+            Some((key, _)) => DedupStrategy::OnConflict(key.clone()),
+            None if !keys.is_empty() => DedupStrategy::LookUpOnViolation,
+            None if has_keys => DedupStrategy::LookUpFirst,
             // No unique key includes the id, so assume a key on the id alone. This works for a view, which has no keys
             // of its own. If a table really lacks the key, the server's error names the problem.
-            None => Repeats::OnConflict(id.map(str::to_owned).into_iter().collect()),
+            None => DedupStrategy::OnConflict(id.map(str::to_owned).into_iter().collect()),
         };
-        Shape { encodings, repeats }
+        TableSchema { encodings, dedup }
     }
 
-    async fn run_as(&self, client: &Client, shape: &Shape) -> Result<Vec<Stored>, Error> {
+    async fn run_with_schema(&self, client: &Client, schema: &TableSchema) -> Result<Vec<RowOutcome>, Error> {
         if self.key.is_some() {
-            return self.upsert(client, shape).await;
+            return self.upsert(client, schema).await;
         }
-        let mut existed = match shape.repeats {
-            Repeats::LookUpFirst => self.look_up(client, shape).await?,
-            Repeats::OnConflict(_) | Repeats::LookUpOnViolation => vec![false; self.rows.len()],
+        let mut existed = match schema.dedup {
+            DedupStrategy::LookUpFirst => self.find_existing_events(client, schema).await?,
+            DedupStrategy::OnConflict(_) | DedupStrategy::LookUpOnViolation => vec![false; self.rows.len()],
         };
         let count = |existed: &[bool]| existed.iter().filter(|existed| !**existed).count();
         // This loop ends, because each iteration tries to insert fewer rows than the previous one.
         while count(&existed) > 0 {
-            let statement = self.statement(count(&existed), shape);
-            let parameters = self.parameters(shape, &existed);
-            let result = client.query_typed(&statement, &typed(&parameters)).await;
-            match (&shape.repeats, result) {
-                (Repeats::OnConflict(key), Ok(new)) if !key.is_empty() && new.len() < count(&existed) => {
+            let statement = self.build_statement(count(&existed), schema);
+            let parameters = self.parameters(schema, &existed);
+            let result = client
+                .query_typed(&statement, &with_declared_types(&parameters))
+                .await;
+            match (&schema.dedup, result) {
+                (DedupStrategy::OnConflict(key), Ok(new))
+                    if !key.is_empty() && new.len() < count(&existed) =>
+                {
                     // Look up the rows that `RETURNING` omitted. Such a row either existed already, or was discarded by
                     // a trigger that returned NULL.
                     let rows = self
-                        .among(&new)?
+                        .match_event_ids(&new)?
                         .into_iter()
-                        .zip(self.look_up(client, shape).await?);
+                        .zip(self.find_existing_events(client, schema).await?);
                     let stored = rows.map(|row| match row {
-                        (true, _) => Stored::Inserted,
-                        (false, true) => Stored::Existed,
-                        (false, false) => Stored::Skipped,
+                        (true, _) => RowOutcome::Inserted,
+                        (false, true) => RowOutcome::Existed,
+                        (false, false) => RowOutcome::Skipped,
                     });
                     return Ok(stored.collect());
                 }
@@ -213,7 +233,7 @@ impl<'a> Insert<'a> {
                     if error.code() == Some(&SqlState::UNIQUE_VIOLATION)
                         && columns::id_column(self.columns).is_some() =>
                 {
-                    let found = self.look_up(client, shape).await?;
+                    let found = self.find_existing_events(client, schema).await?;
                     if count(&found) >= count(&existed) {
                         return Err(error);
                     }
@@ -224,47 +244,51 @@ impl<'a> Insert<'a> {
         }
         let stored = |existed| {
             if existed {
-                Stored::Existed
+                RowOutcome::Existed
             } else {
-                Stored::Inserted
+                RowOutcome::Inserted
             }
         };
         Ok(existed.into_iter().map(stored).collect())
     }
 
     /// Returns for each event whether the table has a row with its id.
-    async fn look_up(&self, client: &Client, shape: &Shape) -> Result<Vec<bool>, Error> {
+    async fn find_existing_events(&self, client: &Client, schema: &TableSchema) -> Result<Vec<bool>, Error> {
         let id = columns::id_column(self.columns).unwrap_or_default();
-        let ids = self.batch.iter().map(|dispatch| Parameter {
+        let ids = self.batch.iter().map(|dispatch| SqlParameter {
             value: Some(dispatch.event_id.as_bytes()),
-            encoding: shape.encoding(id),
+            encoding: schema.encoding(id),
         });
         let ids: Vec<_> = ids.collect();
-        let (text, table, list) = (shape.as_text(id), &self.table, placeholders(0, ids.len()));
+        let (text, table, list) = (
+            schema.text_expression(id),
+            &self.table,
+            placeholders(0, ids.len()),
+        );
         let query = format!("SELECT {text} FROM {table} WHERE {} IN {list}", quoted(id));
-        self.among(&client.query_typed(&query, &typed(&ids)).await?)
+        self.match_event_ids(&client.query_typed(&query, &with_declared_types(&ids)).await?)
     }
 
     /// Returns for each event whether one of these rows has its id.
-    fn among(&self, rows: &[Row]) -> Result<Vec<bool>, Error> {
+    fn match_event_ids(&self, rows: &[Row]) -> Result<Vec<bool>, Error> {
         let ids = rows.iter().map(|row| row.try_get(0));
         let ids: HashSet<&str> = ids.collect::<Result<_, _>>()?;
         let batch = self.batch.iter();
         Ok(batch.map(|event| ids.contains(event.event_id.as_str())).collect())
     }
 
-    fn statement(&self, rows: usize, shape: &Shape) -> String {
+    fn build_statement(&self, rows: usize, schema: &TableSchema) -> String {
         let width = self.columns.len();
         let rows: Vec<String> = (0..rows).map(|row| placeholders(row * width, width)).collect();
         if let Some(key) = self.key {
-            return self.upsert_statement(&rows.join(", "), key, shape);
+            return self.upsert_statement(&rows.join(", "), key, schema);
         }
-        let conflict = match (&shape.repeats, columns::id_column(self.columns)) {
-            (Repeats::OnConflict(key), Some(id)) => {
+        let conflict = match (&schema.dedup, columns::id_column(self.columns)) {
+            (DedupStrategy::OnConflict(key), Some(id)) => {
                 format!(
                     " ON CONFLICT ({}) DO NOTHING RETURNING {}",
                     quoted_list(key),
-                    shape.as_text(id)
+                    schema.text_expression(id)
                 )
             }
             _ => String::new(),
@@ -276,13 +300,13 @@ impl<'a> Insert<'a> {
         )
     }
 
-    fn parameters(&self, shape: &Shape, skipped: &[bool]) -> Vec<Parameter<'_>> {
+    fn parameters(&self, schema: &TableSchema, skipped: &[bool]) -> Vec<SqlParameter<'_>> {
         let columns = self.columns.iter();
         let columns = columns.map(|(name, part)| match self.types.get(name) {
-            Some(column_type) if column_type.declared == "bytea" => (part, Encoding::Bytes),
+            Some(column_type) if column_type.declared == "bytea" => (part, ParameterEncoding::Bytes),
             // The server parses a literal while it binds the parameters, so its error has the parameter's number.
-            Some(_) => (part, Encoding::Literal),
-            None => (part, shape.encoding(name)),
+            Some(_) => (part, ParameterEncoding::Literal),
+            None => (part, schema.encoding(name)),
         });
         let columns: Vec<_> = columns.collect();
         let mut parameters = Vec::with_capacity(self.rows.len() * columns.len());
@@ -290,33 +314,35 @@ impl<'a> Insert<'a> {
         for ((dispatch, row), _) in rows.filter(|(_, skipped)| !**skipped) {
             for (&(part, encoding), text) in columns.iter().zip(row) {
                 let value = match (part, encoding) {
-                    (Part::Payload, Encoding::Bytes) => Some(dispatch.body.as_ref()),
+                    (EventPart::Payload, ParameterEncoding::Bytes) => Some(dispatch.body.as_ref()),
                     _ => text.as_deref().map(str::as_bytes),
                 };
-                parameters.push(Parameter { value, encoding });
+                parameters.push(SqlParameter { value, encoding });
             }
         }
         parameters
     }
 }
 
-impl Shape {
-    fn encoding(&self, column: &str) -> Encoding {
+impl TableSchema {
+    fn encoding(&self, column: &str) -> ParameterEncoding {
         self.encodings.get(column).copied().unwrap_or_default()
     }
 
     /// Returns the expression that reads a column of ids as text.
-    fn as_text(&self, column: &str) -> String {
+    fn text_expression(&self, column: &str) -> String {
         match self.encoding(column) {
-            Encoding::Bytes => format!("encode({}, 'escape')", quoted(column)),
-            Encoding::Literal | Encoding::Text | Encoding::Json => format!("{}::text", quoted(column)),
+            ParameterEncoding::Bytes => format!("encode({}, 'escape')", quoted(column)),
+            ParameterEncoding::Literal | ParameterEncoding::Text | ParameterEncoding::Json => {
+                format!("{}::text", quoted(column))
+            }
         }
     }
 }
 
 /// Queries the system catalog about a table. Returns no rows if the server does not support the query, which can happen
 /// with other databases that use PostgreSQL's protocol.
-pub(super) async fn catalog(client: &Client, table: &str, query: &str) -> Result<Vec<Row>, Error> {
+pub(super) async fn query_catalog(client: &Client, table: &str, query: &str) -> Result<Vec<Row>, Error> {
     let is_unsupported = |state: &SqlState| matches!(state.code().get(..2), Some("0A" | "42" | "XX"));
     match client.query_typed(query, &[(&table, Type::TEXT)]).await {
         Err(error) if error.code().is_some_and(is_unsupported) => Ok(Vec::new()),

@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::registry;
-use crate::samples::dispatch;
+use crate::samples::sample_event;
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/postgres/requests.txt");
 
-fn opened(url: &str, table: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
+fn open_client(url: &str, table: &str) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
     let spec = pushrail_model::destination::DestinationSpec {
         kind: "postgres".to_owned(),
         settings: serde_json::json!({ "url": url, "table": table })
@@ -17,47 +17,50 @@ fn opened(url: &str, table: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         concurrency: 1,
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    registry::open(&spec, &Net::new(crate::net::NetConfig::default()).unwrap())
+    registry::open(
+        &spec,
+        &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
+    )
 }
 
 #[test]
-fn a_batch_is_the_statement_of_the_golden_file() {
+fn insert_statement_matches_golden_file() {
     let batch = [
-        dispatch("evt_1", br#"{"number":12345678901234567890.10}"#),
-        dispatch("evt_2", "two lines,\nä 'quoted'".as_bytes()),
-        dispatch("evt_3", b"\xff\x00"),
+        sample_event("evt_1", br#"{"number":12345678901234567890.10}"#),
+        sample_event("evt_2", "two lines,\nä 'quoted'".as_bytes()),
+        sample_event("evt_3", b"\xff\x00"),
     ];
 
-    let shown = opened("postgres://db.example.com/shop", "audit.my\"events").unwrap();
-    let shown = shown.show(&batch).unwrap();
+    let preview = open_client("postgres://db.example.com/shop", "audit.my\"events").unwrap();
+    let preview = preview.preview_request(&batch).unwrap();
 
-    let made = format!(
+    let actual = format!(
         "{} {}\n\n{}",
-        shown.method,
-        shown.url,
-        String::from_utf8_lossy(&shown.body)
+        preview.method,
+        preview.url,
+        String::from_utf8_lossy(&preview.body)
     );
     if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(FILE, &made).unwrap();
+        std::fs::write(FILE, &actual).unwrap();
     }
     assert_eq!(
         std::fs::read_to_string(FILE).unwrap(),
-        made,
+        actual,
         "look at it, then UPDATE=1"
     );
 }
 
 #[test]
-fn urls_of_psql_are_accepted_and_invalid_options_are_rejected() {
+fn accepts_psql_urls_and_rejects_bad_options() {
     for good in [
         "postgres://db.example.com/shop?sslmode=require&channel_binding=require",
         "postgresql://[2001:db8::1]:6432/shop",
         "postgres://db.example.com",
         "postgres://a,b:5433,[::1]/shop?target_session_attrs=primary",
     ] {
-        assert!(opened(good, "events").is_ok(), "{good}");
+        assert!(open_client(good, "events").is_ok(), "{good}");
     }
-    for (wrong, said) in [
+    for (invalid, expected) in [
         ("https://db.example.com", "postgres://host:5432"),
         ("postgres:///shop", "postgres://host:5432"),
         ("postgres://me:secret@db.example.com/shop", "credential"),
@@ -65,17 +68,17 @@ fn urls_of_psql_are_accepted_and_invalid_options_are_rejected() {
         ("postgres://a,b/shop?target_session_attrs=standby", "read-write"),
         ("postgres://me:secret#/x@db.example.com/shop", "%2F"),
     ] {
-        let invalid = opened(wrong, "events").err().unwrap();
+        let invalid = open_client(invalid, "events").err().unwrap();
         assert_eq!(invalid[0].field, "settings.url");
         assert!(
-            invalid[0].why.contains(said) && !invalid[0].why.contains("secret"),
+            invalid[0].reason.contains(expected) && !invalid[0].reason.contains("secret"),
             "{invalid:?}"
         );
     }
 }
 
 #[test]
-fn user_and_password_of_a_copied_url_go_into_the_credential() {
+fn url_user_and_password_move_to_credential() {
     for (url, left) in [
         ("me:p%40ss@db.example.com/shop", "db.example.com/shop"),
         (
@@ -93,7 +96,7 @@ fn user_and_password_of_a_copied_url_go_into_the_credential() {
     ] {
         let settings = format!(r#"{{"url":"postgres://{url}","table":"events"}}"#);
 
-        let (settings, credential) = registry::separate("postgres", &settings, "").unwrap();
+        let (settings, credential) = registry::move_url_credentials("postgres", &settings, "").unwrap();
 
         let url = format!("postgres://{left}");
         assert_eq!(settings, format!(r#"{{"table":"events","url":"{url}"}}"#));
@@ -101,14 +104,14 @@ fn user_and_password_of_a_copied_url_go_into_the_credential() {
     }
     let bare = r#"{"url":"postgres://me:p/ss@db.example.com/shop","table":"events"}"#;
     assert_eq!(
-        registry::separate("postgres", bare, ""),
+        registry::move_url_credentials("postgres", bare, ""),
         None,
         "a part would stay"
     );
 }
 
 #[test]
-fn only_a_list_of_hosts_needs_format_3() {
+fn only_host_list_needs_format_3() {
     for (hosts, field) in [("a", None), ("a,b", Some("settings.url"))] {
         let url = format!("postgres://{hosts}/shop?sslmode=verify-ca&target_session_attrs=read-write");
         let spec = pushrail_model::destination::DestinationSpec {

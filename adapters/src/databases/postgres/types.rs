@@ -2,13 +2,13 @@
 
 use tokio_postgres::{Client, Error};
 
-use super::table::catalog;
-use crate::adapter::Fault;
-use crate::cells::number::Numeric;
-use crate::cells::time::{Form, Moment};
-use crate::cells::{ColumnType, Kind, Types, split_type};
-use crate::net::Failed;
-use crate::settings::columns::{self, Columns};
+use super::table::query_catalog;
+use crate::adapter::SendFault;
+use crate::cells::number::NumericType;
+use crate::cells::time::{TimeFormat, TimeType};
+use crate::cells::{ColumnKind, ColumnType, ColumnTypes, split_type};
+use crate::net::SendError;
+use crate::settings::columns::{self, ColumnMapping};
 
 /// A query that returns each column's name and type, whether it is `NOT NULL`, and its labels if it is an enum. A domain
 /// is replaced by its base type.
@@ -23,20 +23,24 @@ const QUERY: &str = "SELECT attname::text, \
 const PARAMETER: &str = "unnamed portal parameter $";
 
 /// Queries the types. They are never cached, because the server would round without an error after a column changes.
-pub(super) async fn read(client: &Client, table: &str, columns: &Columns) -> Result<Types, Error> {
-    let mut types = Types::new();
-    if !columns::has_fields(columns) {
+pub(super) async fn query_column_types(
+    client: &Client,
+    table: &str,
+    columns: &ColumnMapping,
+) -> Result<ColumnTypes, Error> {
+    let mut types = ColumnTypes::new();
+    if !columns::has_payload_fields(columns) {
         return Ok(types);
     }
-    for row in catalog(client, table, QUERY).await? {
+    for row in query_catalog(client, table, QUERY).await? {
         let column: String = row.try_get(0)?;
         if columns.get(&column).is_some_and(|part| part.path().is_some()) {
             let (declared, labels): (String, Vec<String>) = (row.try_get(1)?, row.try_get(3)?);
             let column_type = ColumnType {
                 kind: if labels.is_empty() {
-                    kind(&declared)
+                    parse_column_kind(&declared)
                 } else {
-                    Kind::Choice(labels)
+                    ColumnKind::Choice(labels)
                 },
                 declared,
                 is_required: row.try_get(2)?,
@@ -48,7 +52,7 @@ pub(super) async fn read(client: &Client, table: &str, columns: &Columns) -> Res
 }
 
 /// Describes which field the server could not parse. The server's own message names only a parameter's number.
-pub(super) fn rejected_field(columns: &Columns, error: &Error) -> Option<Failed> {
+pub(super) fn rejected_field_error(columns: &ColumnMapping, error: &Error) -> Option<SendError> {
     let error = error.as_db_error()?;
     let code = error.code().code();
     // The classes 22 and 23 are invalid data and violated constraints.
@@ -60,31 +64,33 @@ pub(super) fn rejected_field(columns: &Columns, error: &Error) -> Option<Failed>
     let index = number.parse::<usize>().ok()?.checked_sub(1)?;
     let (column, part) = columns.iter().nth(index.checked_rem(columns.len())?)?;
     let path = part.path()?;
-    Some(Failed {
-        fault: Fault::Unsendable,
+    Some(SendError {
+        fault: SendFault::Unsendable,
         detail: format!("{path} does not fit the column `{column}`: the server returned error {code}"),
     })
 }
 
-fn kind(declared: &str) -> Kind {
+fn parse_column_kind(declared: &str) -> ColumnKind {
     let (name, arguments) = split_type(declared);
     let first = arguments.first().copied();
     match name.as_str() {
         "text" | "character varying" | "character" => {
-            Kind::Text(first.and_then(|max| usize::try_from(max).ok()))
+            ColumnKind::Text(first.and_then(|max| usize::try_from(max).ok()))
         }
-        "smallint" => Kind::Number(Numeric::signed(16)),
-        "integer" => Kind::Number(Numeric::signed(32)),
-        "bigint" => Kind::Number(Numeric::signed(64)),
-        "numeric" => Kind::Number(Numeric::decimal(&arguments)),
-        "real" => Kind::Number(Numeric::Float),
-        "double precision" => Kind::Number(Numeric::Double),
-        "boolean" => Kind::Flag,
-        "timestamp with time zone" => Kind::Time(Moment::new(Form::Zoned, first.unwrap_or(6))),
-        "timestamp without time zone" => Kind::Time(Moment::new(Form::Plain, first.unwrap_or(6))),
-        "date" => Kind::Time(Moment::new(Form::Date, 0)),
-        "uuid" => Kind::Uuid,
-        "json" | "jsonb" => Kind::Json,
-        _ => Kind::Other,
+        "smallint" => ColumnKind::Number(NumericType::signed_integer(16)),
+        "integer" => ColumnKind::Number(NumericType::signed_integer(32)),
+        "bigint" => ColumnKind::Number(NumericType::signed_integer(64)),
+        "numeric" => ColumnKind::Number(NumericType::decimal(&arguments)),
+        "real" => ColumnKind::Number(NumericType::Float),
+        "double precision" => ColumnKind::Number(NumericType::Double),
+        "boolean" => ColumnKind::Boolean,
+        "timestamp with time zone" => ColumnKind::Time(TimeType::new(TimeFormat::Zoned, first.unwrap_or(6))),
+        "timestamp without time zone" => {
+            ColumnKind::Time(TimeType::new(TimeFormat::Plain, first.unwrap_or(6)))
+        }
+        "date" => ColumnKind::Time(TimeType::new(TimeFormat::Date, 0)),
+        "uuid" => ColumnKind::Uuid,
+        "json" | "jsonb" => ColumnKind::Json,
+        _ => ColumnKind::Other,
     }
 }

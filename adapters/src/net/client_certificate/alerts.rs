@@ -8,12 +8,12 @@ use std::time::Duration;
 use async_trait::async_trait;
 use pushrail_model::outcome::Cause;
 
-use super::{CERTIFICATE, is_in};
-use crate::adapter::{Dispatch, Fault, Link, Reply, detail_of};
-use crate::http::shown::ShownRequest;
-use crate::rules::{Class, On, Rule, rule};
-use crate::settings::values::Values;
-use crate::spec::{Batch, Spec};
+use super::{CERTIFICATE, is_configured};
+use crate::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult, format_detail};
+use crate::http::preview::RequestPreview;
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, rule};
+use crate::settings::values::FieldValues;
+use crate::spec::{AdapterSpec, BatchLimits};
 
 const CODE: &str = "client certificate";
 const ALERT: &str = "received fatal alert: ";
@@ -22,30 +22,34 @@ pub(crate) const CLOSED_AFTER_HANDSHAKE: &str = "closed the connection right aft
 
 /// The rule for all types that accept a client certificate. The failure is transient like other TLS failures, so that
 /// events wait while an expired certificate is replaced.
-pub(crate) const RULES: &[Rule] = &[rule(
-    On::Code(CODE),
-    Class::Transient(Cause::Auth),
+pub(crate) const RULES: &[OutcomeRule] = &[rule(
+    Condition::Code(CODE),
+    OutcomeClass::Transient(Cause::Auth),
     "the server requires a client certificate, and the destination has none or one that the server rejects",
 )];
 
 /// Returns a link that explains these alerts, or `link` itself if the type does not accept a client certificate.
-pub(crate) fn explained(link: Arc<dyn Link>, spec: &Spec, credential: &Values) -> Arc<dyn Link> {
+pub(crate) fn with_alert_explanations(
+    link: Arc<dyn DestinationClient>,
+    spec: &AdapterSpec,
+    credential: &FieldValues,
+) -> Arc<dyn DestinationClient> {
     if spec.credential.iter().all(|field| field.name != CERTIFICATE.name) {
         return link;
     }
-    Arc::new(Explained {
+    Arc::new(TlsAlertExplainer {
         link,
-        has_certificate: is_in(credential),
+        has_certificate: is_configured(credential),
     })
 }
 
-struct Explained {
-    link: Arc<dyn Link>,
+struct TlsAlertExplainer {
+    link: Arc<dyn DestinationClient>,
     has_certificate: bool,
 }
 
-impl Explained {
-    fn explain(&self, mut reply: Reply) -> Reply {
+impl TlsAlertExplainer {
+    fn explain_result(&self, mut reply: SendResult) -> SendResult {
         self.explain_failure(&mut reply.fault, &mut reply.observed.detail);
         for event in &mut reply.events {
             self.explain_failure(&mut event.fault, &mut event.detail);
@@ -53,8 +57,11 @@ impl Explained {
         reply
     }
 
-    fn explain_failure(&self, fault: &mut Option<Fault>, detail: &mut String) {
-        if !matches!(fault, Some(Fault::Tls | Fault::Broken | Fault::Connect)) {
+    fn explain_failure(&self, fault: &mut Option<SendFault>, detail: &mut String) {
+        if !matches!(
+            fault,
+            Some(SendFault::Tls | SendFault::Broken | SendFault::Connect)
+        ) {
             return;
         }
         let alert = match detail.split_once(ALERT) {
@@ -69,7 +76,7 @@ impl Explained {
                 const HINT: &str = "; the server may require a client certificate";
                 // A driver process has already added the hint.
                 if !detail.contains(HINT) {
-                    *detail = detail_of(&format!("{detail}{HINT}"));
+                    *detail = format_detail(&format!("{detail}{HINT}"));
                 }
                 return;
             }
@@ -97,30 +104,30 @@ impl Explained {
             ) => "the server rejected the client certificate",
             _ => return,
         };
-        *fault = Some(Fault::Code(CODE.to_owned()));
-        *detail = detail_of(&format!("{explanation} ({detail})"));
+        *fault = Some(SendFault::Code(CODE.to_owned()));
+        *detail = format_detail(&format!("{explanation} ({detail})"));
     }
 }
 
 #[async_trait]
-impl Link for Explained {
-    fn batch(&self) -> Batch {
-        self.link.batch()
+impl DestinationClient for TlsAlertExplainer {
+    fn batch_limits(&self) -> BatchLimits {
+        self.link.batch_limits()
     }
 
-    fn extra_time(&self) -> Duration {
-        self.link.extra_time()
+    fn extra_timeout(&self) -> Duration {
+        self.link.extra_timeout()
     }
 
-    async fn send(&self, batch: &[Dispatch<'_>]) -> Reply {
-        self.explain(self.link.send(batch).await)
+    async fn send(&self, batch: &[OutgoingEvent<'_>]) -> SendResult {
+        self.explain_result(self.link.send(batch).await)
     }
 
-    fn show(&self, batch: &[Dispatch<'_>]) -> Option<ShownRequest> {
-        self.link.show(batch)
+    fn preview_request(&self, batch: &[OutgoingEvent<'_>]) -> Option<RequestPreview> {
+        self.link.preview_request(batch)
     }
 
-    async fn probe(&self) -> Reply {
-        self.explain(self.link.probe().await)
+    async fn probe(&self) -> SendResult {
+        self.explain_result(self.link.probe().await)
     }
 }

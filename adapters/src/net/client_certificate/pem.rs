@@ -10,19 +10,19 @@ const BEGIN: &str = "-----BEGIN ";
 const DASHES: &str = "-----";
 
 /// The text between a BEGIN line and its END line.
-pub(super) struct Section<'a> {
+pub(super) struct PemSection<'a> {
     pub(super) label: &'a str,
     body: &'a str,
 }
 
-impl Section<'_> {
+impl PemSection<'_> {
     /// Returns whether this is a key that was encrypted as PKCS#8 or in OpenSSL's traditional format.
     pub(super) fn is_encrypted(&self) -> bool {
         self.label.starts_with("ENCRYPTED") || self.body.contains(",ENCRYPTED")
     }
 
     /// Decodes the section, or returns `None` if it is not base64.
-    pub(super) fn der(&self) -> Option<Vec<u8>> {
+    pub(super) fn to_der(&self) -> Option<Vec<u8>> {
         let mut encoded = self.body.replace("\\n", "").replace("\\r", "");
         encoded.retain(|character| !character.is_whitespace());
         STANDARD.decode(encoded).ok()
@@ -30,14 +30,14 @@ impl Section<'_> {
 }
 
 /// Returns the sections of a PEM file. Text outside of sections is ignored.
-pub(super) fn sections(text: &str) -> Result<Vec<Section<'_>>, String> {
+pub(super) fn parse_sections(text: &str) -> Result<Vec<PemSection<'_>>, String> {
     if text.len() > BYTES_MAX {
         return Err(format!("must have at most {BYTES_MAX} bytes, got {}", text.len()));
     }
     let sections = text.split(BEGIN).skip(1).map(|part| {
         let (label, rest) = part.split_once(DASHES)?;
         let (body, end) = rest.split_once("-----END ")?;
-        end.starts_with(label).then_some(Section { label, body })
+        end.starts_with(label).then_some(PemSection { label, body })
     });
     let sections: Option<Vec<_>> = sections.collect();
     sections
@@ -45,7 +45,7 @@ pub(super) fn sections(text: &str) -> Result<Vec<Section<'_>>, String> {
 }
 
 /// Encodes one section.
-pub(super) fn write(label: &str, der: &[u8]) -> String {
+pub(super) fn encode_section(label: &str, der: &[u8]) -> String {
     let lines: String = der.chunks(48).map(|line| STANDARD.encode(line) + "\n").collect();
     format!("{BEGIN}{label}{DASHES}\n{lines}-----END {label}{DASHES}\n")
 }

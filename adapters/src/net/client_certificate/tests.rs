@@ -6,27 +6,27 @@ use rcgen::{CertificateParams, KeyPair, date_time_ymd};
 use serde_json::json;
 
 use super::*;
-use crate::net::{Net, NetConfig};
-use crate::redirect::Redirect;
+use crate::net::{NetConfig, OutboundNetwork};
 use crate::registry;
+use crate::secret_exposure::SecretExposure;
 
 /// An X.509 version 1 certificate, the curve's parameters and a SEC1 key, as OpenSSL writes them.
 const COMBINED: &str = include_str!("../../../tests/keys/client.pem");
 const RSA_KEY: &str = include_str!("../../../tests/keys/rsa.pem");
 
 /// Returns a self-signed certificate that expires at the start of `year`.
-fn certificate_for(key: &KeyPair, year: i32) -> String {
+fn self_signed_certificate(key: &KeyPair, year: i32) -> String {
     let mut params = CertificateParams::default();
     params.not_after = date_time_ymd(year, 1, 1);
     params.self_signed(key).unwrap().pem()
 }
 
-fn pair() -> (String, String) {
+fn certificate_and_key() -> (String, String) {
     let key = KeyPair::generate().unwrap();
-    (certificate_for(&key, 2100), key.serialize_pem())
+    (self_signed_certificate(&key, 2100), key.serialize_pem())
 }
 
-fn spec(kind: &str, settings: &Value, certificate: &str, key: &str) -> DestinationSpec {
+fn destination_spec(kind: &str, settings: &Value, certificate: &str, key: &str) -> DestinationSpec {
     let mut credential = json!({ "client_certificate": certificate, "client_key": key });
     match kind {
         "postgres" | "mysql" => credential["user"] = "me".into(),
@@ -45,13 +45,18 @@ fn spec(kind: &str, settings: &Value, certificate: &str, key: &str) -> Destinati
 }
 
 /// Returns the validation errors of a destination, or an empty string if it is valid.
-fn errors(spec: &DestinationSpec) -> String {
-    let opened = registry::open(spec, &Net::new(NetConfig::default()).unwrap());
-    opened.err().iter().flatten().map(Invalid::to_string).collect()
+fn validation_errors(spec: &DestinationSpec) -> String {
+    let opened = registry::open(spec, &OutboundNetwork::new(NetConfig::default()).unwrap());
+    opened
+        .err()
+        .iter()
+        .flatten()
+        .map(InvalidField::to_string)
+        .collect()
 }
 
-fn webhook(certificate: &str, key: &str) -> DestinationSpec {
-    spec(
+fn webhook_spec(certificate: &str, key: &str) -> DestinationSpec {
+    destination_spec(
         "webhook",
         &json!({ "url": "https://a.example" }),
         certificate,
@@ -60,25 +65,25 @@ fn webhook(certificate: &str, key: &str) -> DestinationSpec {
 }
 
 #[test]
-fn keys_are_accepted_as_pkcs8_pkcs1_and_sec1() {
+fn accepts_pkcs8_pkcs1_and_sec1_keys() {
     let rsa = KeyPair::from_pem(RSA_KEY).unwrap();
     // A PKCS#8 file for RSA is a header of 26 bytes, followed by the key in the PKCS#1 format.
-    let pkcs1 = pem::write("RSA PRIVATE KEY", &rsa.serialize_der()[26..]);
+    let pkcs1 = pem::encode_section("RSA PRIVATE KEY", &rsa.serialize_der()[26..]);
     let ed25519 = KeyPair::generate_for(&rcgen::PKCS_ED25519).unwrap();
 
     for (certificate, key) in [
-        pair(),
-        (certificate_for(&rsa, 2100), RSA_KEY.to_owned()),
-        (certificate_for(&rsa, 2100), pkcs1),
-        (certificate_for(&ed25519, 2100), ed25519.serialize_pem()),
+        certificate_and_key(),
+        (self_signed_certificate(&rsa, 2100), RSA_KEY.to_owned()),
+        (self_signed_certificate(&rsa, 2100), pkcs1),
+        (self_signed_certificate(&ed25519, 2100), ed25519.serialize_pem()),
         (COMBINED.to_owned(), COMBINED.to_owned()),
     ] {
-        assert_eq!(errors(&webhook(&certificate, &key)), "");
+        assert_eq!(validation_errors(&webhook_spec(&certificate, &key)), "");
     }
 }
 
 #[test]
-fn files_are_accepted_as_people_paste_them() {
+fn accepts_pem_mangled_by_pasting() {
     for pasted in [
         COMBINED.replace('\n', "\r\n"),
         COMBINED.replace('\n', " "),
@@ -87,60 +92,60 @@ fn files_are_accepted_as_people_paste_them() {
         COMBINED.replace('\n', "\n    "),
         format!("\u{feff}Bag Attributes\n    localKeyID: 01\n{COMBINED}"),
     ] {
-        assert_eq!(errors(&webhook(&pasted, &pasted)), "", "{pasted}");
+        assert_eq!(validation_errors(&webhook_spec(&pasted, &pasted)), "", "{pasted}");
     }
 }
 
 #[test]
-fn the_keys_own_certificate_is_sent_first_and_the_chain_expires_with_its_earliest_certificate() {
-    let (own, key) = pair();
-    let issuer = certificate_for(&KeyPair::generate().unwrap(), 2030);
+fn chain_has_leaf_first_and_earliest_expiry() {
+    let (leaf, key) = certificate_and_key();
+    let issuer = self_signed_certificate(&KeyPair::generate().unwrap(), 2030);
 
-    for file in [format!("{own}{issuer}"), format!("{issuer}{own}")] {
+    for file in [format!("{leaf}{issuer}"), format!("{issuer}{leaf}")] {
         let (sent, _) = ClientCertificate::new(&file, &key).unwrap().to_pem().unwrap();
 
-        assert_eq!(sent, format!("{own}{issuer}"));
+        assert_eq!(sent, format!("{leaf}{issuer}"));
         assert_eq!(
-            expiry(&webhook(&file, &key).credential),
+            expiry_time(&webhook_spec(&file, &key).credential),
             Some(Timestamp(1_893_456_000_000_000))
         );
     }
-    assert_eq!(expiry(&webhook("", "").credential), None);
+    assert_eq!(expiry_time(&webhook_spec("", "").credential), None);
 }
 
 #[test]
-fn an_error_names_the_field_and_the_cause_and_never_quotes_the_key() {
-    let ((own, key), (_, other_key)) = (pair(), pair());
+fn errors_name_field_without_leaking_key() {
+    let ((leaf, key), (_, other_key)) = (certificate_and_key(), certificate_and_key());
     let line = key.lines().nth(1).unwrap();
     let traditional = key.replacen("KEY-----\n", "KEY-----\nProc-Type: 4,ENCRYPTED\n", 1);
-    let request = own.replace("CERTIFICATE", "CERTIFICATE REQUEST");
+    let request = leaf.replace("CERTIFICATE", "CERTIFICATE REQUEST");
 
     for (certificate, key, expected) in [
-        (own.as_str(), "", "client_key: required with"),
+        (leaf.as_str(), "", "client_key: required with"),
         ("", key.as_str(), "client_certificate: required with"),
-        (&own, &other_key, "client_key: is not the private key of"),
-        (&key, &own, "this is a private key"),
+        (&leaf, &other_key, "client_key: is not the private key of"),
+        (&key, &leaf, "this is a private key"),
         ("client.crt", &key, "provide the contents of the file"),
-        (&own, "client.key", "provide the contents of the key file"),
+        (&leaf, "client.key", "provide the contents of the key file"),
         (&request, &key, "certificate signing request"),
-        (&own.replace("-----END", ""), &key, "without a matching END line"),
+        (&leaf.replace("-----END", ""), &key, "without a matching END line"),
         (
-            &own.replacen("MII", "MIJ", 1),
+            &leaf.replacen("MII", "MIJ", 1),
             &key,
             "certificate 1 of 1 is not a valid",
         ),
-        (&own.repeat(9), &key, "at most 8 certificates, got 9"),
+        (&leaf.repeat(9), &key, "at most 8 certificates, got 9"),
         (&" ".repeat(12_289), &key, "at most 12288 bytes, got 12289"),
-        (&own, &key.repeat(2), "one private key, got 2"),
-        (&own, &key.replace(line, "!"), "not a valid private key"),
+        (&leaf, &key.repeat(2), "one private key, got 2"),
+        (&leaf, &key.replace(line, "!"), "not a valid private key"),
         (
-            &own,
+            &leaf,
             &key.replace("PRIVATE KEY", "ENCRYPTED PRIVATE KEY"),
             "openssl pkey",
         ),
-        (&own, &traditional, "encrypted with a passphrase"),
+        (&leaf, &traditional, "encrypted with a passphrase"),
     ] {
-        let errors = errors(&webhook(certificate, key));
+        let errors = validation_errors(&webhook_spec(certificate, key));
 
         assert!(
             errors.contains(expected) && !errors.contains(line),
@@ -150,12 +155,12 @@ fn an_error_names_the_field_and_the_cause_and_never_quotes_the_key() {
 }
 
 #[test]
-fn every_type_with_a_private_authority_accepts_a_certificate_but_only_with_tls_and_format_3() {
-    let (certificate, key) = pair();
+fn client_certificate_needs_tls_and_format_3() {
+    let (certificate, key) = certificate_and_key();
     let table = |url: &str| json!({ "url": url, "table": "t" });
     let url = |url: &str| json!({ "url": url });
 
-    for adapter in registry::all() {
+    for adapter in registry::all_adapters() {
         let kind = adapter.spec().kind;
         if adapter
             .spec()
@@ -178,43 +183,48 @@ fn every_type_with_a_private_authority_accepts_a_certificate_but_only_with_tls_a
             "s3" => ["https://a", "http://a"].map(|url| json!({ "endpoint": url, "bucket": "events" })),
             other => panic!("add settings for {other}"),
         };
-        let [encrypted, plain] = [encrypted, plain].map(|settings| spec(kind, &settings, &certificate, &key));
+        let [encrypted, plain] =
+            [encrypted, plain].map(|settings| destination_spec(kind, &settings, &certificate, &key));
 
-        assert_eq!(errors(&encrypted), "", "{kind}");
-        assert!(errors(&plain).contains("always uses TLS"), "{kind}");
+        assert_eq!(validation_errors(&encrypted), "", "{kind}");
+        assert!(validation_errors(&plain).contains("always uses TLS"), "{kind}");
         assert_eq!(registry::format_3_field(&encrypted), Some(CERTIFICATE_PATH));
     }
 }
 
 #[test]
 #[cfg(feature = "databases")]
-fn a_certificate_that_the_mysql_driver_cannot_use_is_rejected_at_once() {
+fn rejects_certificate_unusable_by_mysql() {
     let settings = json!({ "url": "mysql://a/x", "table": "t" });
 
-    let errors = errors(&spec("mysql", &settings, COMBINED, COMBINED));
+    let errors = validation_errors(&destination_spec("mysql", &settings, COMBINED, COMBINED));
 
     assert!(errors.contains("X.509 version 3"), "{errors}");
 }
 
 #[test]
-fn the_key_is_a_secret_for_redirects_and_is_removed_before_a_credential_is_shown() {
-    let before = webhook(COMBINED, COMBINED);
+fn private_key_is_treated_as_secret() {
+    let before = webhook_spec(COMBINED, COMBINED);
     let credential = Credential::parse(&before.credential).unwrap();
 
     for settings in [
         json!({ "url": "https://b.example" }),
         json!({ "url": "https://a.example", "token_url": "https://b.example" }),
     ] {
-        let redirect = Redirect::between(&before, &spec("webhook", &settings, "", "")).unwrap();
+        let redirect =
+            SecretExposure::from_change(&before, &destination_spec("webhook", &settings, "", "")).unwrap();
 
-        assert_eq!(redirect.secrets(&credential), [CERTIFICATE.name, KEY.name]);
+        assert_eq!(
+            redirect.exposed_secrets(&credential),
+            [CERTIFICATE.name, KEY.name]
+        );
     }
-    let shown = Credential::parse(&removed_from(before.credential)).unwrap();
-    assert_eq!(shown.object().keys().collect::<Vec<_>>(), ["secret"]);
+    let shown = Credential::parse(&remove_from_credential(before.credential)).unwrap();
+    assert_eq!(shown.as_object().keys().collect::<Vec<_>>(), ["secret"]);
 }
 
 #[test]
-fn fuzz_any_text_is_parsed_within_limits() {
+fn fuzz_parses_any_pem_within_limits() {
     let tokens = [
         "-----BEGIN ",
         "-----END ",
@@ -236,16 +246,19 @@ fn fuzz_any_text_is_parsed_within_limits() {
 }
 
 #[test]
-fn fuzz_any_certificate_is_parsed_within_limits() {
-    let sample = chain(include_str!("../../../tests/keys/certificate.pem"))
+fn fuzz_parses_any_certificate_within_limits() {
+    let sample = parse_chain(include_str!("../../../tests/keys/certificate.pem"))
         .unwrap()
         .remove(0)
         .to_vec();
 
     let fuzzer = Fuzzer::new([sample]).bytes_max(8 * 1024);
     fuzzer.memory(128 * 1024, 256).run(|der| {
-        let text = pem::write("CERTIFICATE", der);
+        let text = pem::encode_section("CERTIFICATE", der);
         let credential = json!({ "client_certificate": text }).to_string();
-        assert_eq!(expiry(credential.as_bytes()).is_some(), chain(&text).is_ok());
+        assert_eq!(
+            expiry_time(credential.as_bytes()).is_some(),
+            parse_chain(&text).is_ok()
+        );
     });
 }

@@ -12,172 +12,175 @@ use super::*;
 
 /// Mock name servers that do not respond for some names until the test releases them.
 #[derive(Clone, Default)]
-struct Servers(Arc<(Mutex<Silence>, Condvar)>);
+struct MockNameServers(Arc<(Mutex<MockServerState>, Condvar)>);
 
 #[derive(Default)]
-struct Silence {
+struct MockServerState {
     silent: bool,
-    asked: Vec<String>,
+    queried_names: Vec<String>,
 }
 
 /// Releases the name servers when dropped, even if the test fails, because the runtime waits for its blocked threads.
-struct Silent(Servers);
+struct HangGuard(MockNameServers);
 
-impl Drop for Silent {
+impl Drop for HangGuard {
     fn drop(&mut self) {
         self.0.0.0.lock().unwrap().silent = false;
         self.0.0.1.notify_all();
     }
 }
 
-impl Servers {
-    fn fall_silent(&self) -> Silent {
+impl MockNameServers {
+    fn start_hanging(&self) -> HangGuard {
         self.0.0.lock().unwrap().silent = true;
-        Silent(self.clone())
+        HangGuard(self.clone())
     }
 
-    fn asked(&self) -> Vec<String> {
-        self.0.0.lock().unwrap().asked.clone()
+    fn queried_names(&self) -> Vec<String> {
+        self.0.0.lock().unwrap().queried_names.clone()
     }
 
-    async fn until_asked(&self, number: usize) {
-        while self.asked().len() < number {
+    async fn wait_for_queries(&self, number: usize) {
+        while self.queried_names().len() < number {
             tokio::task::yield_now().await;
         }
     }
 
-    fn lookups(&self, slow_after: Duration) -> Lookups {
+    fn new_lookups(&self, slow_after: Duration) -> DnsLookups {
         let servers = self.clone();
-        let how = move |name: &str| {
-            let (silence, changed) = &*servers.0;
-            let mut silence = silence.lock().unwrap();
-            silence.asked.push(name.to_owned());
-            while silence.silent && !name.starts_with("good") {
-                silence = changed.wait(silence).unwrap();
+        let resolve = move |name: &str| {
+            let (state, changed) = &*servers.0;
+            let mut state = state.lock().unwrap();
+            state.queried_names.push(name.to_owned());
+            while state.silent && !name.starts_with("good") {
+                state = changed.wait(state).unwrap();
             }
             Ok([Ipv4Addr::LOCALHOST.into()].into())
         };
-        Lookups::of(how, slow_after)
+        DnsLookups::new(resolve, slow_after)
     }
 }
 
-fn looking_up(lookups: &Lookups, names: impl IntoIterator<Item = String>) -> Vec<JoinHandle<LookupResult>> {
+fn spawn_lookups(
+    lookups: &DnsLookups,
+    names: impl IntoIterator<Item = String>,
+) -> Vec<JoinHandle<LookupResult>> {
     let look_up = |name: String| {
         let lookups = lookups.clone();
-        tokio::spawn(async move { lookups.find(&name).await })
+        tokio::spawn(async move { lookups.resolve(&name).await })
     };
     names.into_iter().map(look_up).collect()
 }
 
-async fn is_found(lookups: &Lookups, name: &str) -> bool {
-    let found = timeout(Duration::from_secs(5), lookups.find(name)).await;
+async fn can_resolve(lookups: &DnsLookups, name: &str) -> bool {
+    let found = timeout(Duration::from_secs(5), lookups.resolve(name)).await;
     found.is_ok_and(|found| found.is_ok())
 }
 
 const NEVER: Duration = Duration::MAX;
 
 #[tokio::test]
-async fn lookups_of_one_name_are_shared_and_leave_nothing_behind() {
-    let lookups = Lookups::of_the_system();
+async fn concurrent_lookups_share_and_clean_up() {
+    let lookups = DnsLookups::with_system_resolver();
 
-    let both = futures::join!(lookups.find("localhost"), lookups.find("localhost"));
+    let both = futures::join!(lookups.resolve("localhost"), lookups.resolve("localhost"));
 
     assert!(both.0.is_ok_and(|found| found.iter().all(IpAddr::is_loopback)));
     assert!(both.1.is_ok());
-    assert_eq!(lookups.0.state().under_way.len(), 0);
-    assert_eq!(lookups.0.prompt.available_permits(), PROMPT_LOOKUPS_MAX);
+    assert_eq!(lookups.0.lock_state().in_flight.len(), 0);
+    assert_eq!(lookups.0.fast.available_permits(), FAST_LOOKUPS_MAX);
 }
 
 #[tokio::test]
-async fn a_lookup_that_works_is_one_also_for_those_who_come_after_all_have_given_up() {
-    let servers = Servers::default();
-    let lookups = servers.lookups(NEVER);
-    let silent = servers.fall_silent();
-    let first = looking_up(&lookups, ["a.example".to_owned()]);
-    servers.until_asked(1).await;
+async fn late_callers_join_running_lookup() {
+    let servers = MockNameServers::default();
+    let lookups = servers.new_lookups(NEVER);
+    let silent = servers.start_hanging();
+    let first = spawn_lookups(&lookups, ["a.example".to_owned()]);
+    servers.wait_for_queries(1).await;
     first[0].abort();
 
-    let second = looking_up(&lookups, ["a.example".to_owned()]);
+    let second = spawn_lookups(&lookups, ["a.example".to_owned()]);
     tokio::task::yield_now().await;
     drop(silent);
 
     assert!(second.into_iter().next().unwrap().await.unwrap().is_ok());
-    assert_eq!(servers.asked(), ["a.example"]);
+    assert_eq!(servers.queried_names(), ["a.example"]);
 }
 
 #[tokio::test]
-async fn a_queued_lookup_that_nobody_waits_for_any_more_is_dropped() {
-    let servers = Servers::default();
-    let lookups = servers.lookups(NEVER);
-    let silent = servers.fall_silent();
-    let all_places = looking_up(
+async fn drops_queued_lookup_without_waiters() {
+    let servers = MockNameServers::default();
+    let lookups = servers.new_lookups(NEVER);
+    let silent = servers.start_hanging();
+    let saturating = spawn_lookups(
         &lookups,
-        (0..PROMPT_LOOKUPS_MAX).map(|n| format!("zone-{n}.example")),
+        (0..FAST_LOOKUPS_MAX).map(|n| format!("zone-{n}.example")),
     );
-    servers.until_asked(PROMPT_LOOKUPS_MAX).await;
+    servers.wait_for_queries(FAST_LOOKUPS_MAX).await;
 
-    let mut waits = Box::pin(lookups.find("forsaken.example"));
+    let mut waits = Box::pin(lookups.resolve("forsaken.example"));
     assert!((&mut waits).now_or_never().is_none());
     tokio::task::yield_now().await;
     drop(waits);
-    while lookups.0.state().under_way.contains_key("forsaken.example") {
+    while lookups.0.lock_state().in_flight.contains_key("forsaken.example") {
         tokio::task::yield_now().await;
     }
     drop(silent);
-    futures::future::join_all(all_places).await;
+    futures::future::join_all(saturating).await;
 
-    assert!(is_found(&lookups, "later.example").await);
-    assert!(!servers.asked().contains(&"forsaken.example".to_owned()));
+    assert!(can_resolve(&lookups, "later.example").await);
+    assert!(!servers.queried_names().contains(&"forsaken.example".to_owned()));
 }
 
 #[tokio::test]
-async fn one_zones_names_leave_places_to_others() {
-    let servers = Servers::default();
-    let lookups = servers.lookups(NEVER);
-    let silent = servers.fall_silent();
-    let dead = looking_up(&lookups, (0..200).map(|n| format!("hooks-{n}.dead.example")));
-    servers.until_asked(ZONE_LOOKUPS_MAX).await;
+async fn one_zone_cannot_take_all_permits() {
+    let servers = MockNameServers::default();
+    let lookups = servers.new_lookups(NEVER);
+    let silent = servers.start_hanging();
+    let dead = spawn_lookups(&lookups, (0..200).map(|n| format!("hooks-{n}.dead.example")));
+    servers.wait_for_queries(ZONE_LOOKUPS_MAX).await;
 
-    assert!(is_found(&lookups, "good.living.example").await);
+    assert!(can_resolve(&lookups, "good.living.example").await);
 
-    assert_eq!(servers.asked().len(), ZONE_LOOKUPS_MAX + 1);
+    assert_eq!(servers.queried_names().len(), ZONE_LOOKUPS_MAX + 1);
     drop(silent);
     futures::future::join_all(dead).await;
-    assert!(is_found(&lookups, "good.living.example").await);
-    assert_eq!(lookups.0.state().zones.len(), 1, "only the last one's");
+    assert!(can_resolve(&lookups, "good.living.example").await);
+    assert_eq!(lookups.0.lock_state().zones.len(), 1, "only the last one's");
 }
 
 #[tokio::test]
-async fn names_that_were_slow_leave_places_to_others() {
-    let servers = Servers::default();
+async fn slow_names_cannot_take_all_permits() {
+    let servers = MockNameServers::default();
     // With a threshold of zero, every name counts as slow after its first lookup.
-    let lookups = servers.lookups(Duration::ZERO);
+    let lookups = servers.new_lookups(Duration::ZERO);
     let names = || (0..200).map(|n| format!("hooks.dead-{n}.example"));
-    futures::future::join_all(looking_up(&lookups, names())).await;
-    let silent = servers.fall_silent();
-    let dead = looking_up(&lookups, names());
-    servers.until_asked(200 + SLOW_LOOKUPS_MAX).await;
+    futures::future::join_all(spawn_lookups(&lookups, names())).await;
+    let silent = servers.start_hanging();
+    let dead = spawn_lookups(&lookups, names());
+    servers.wait_for_queries(200 + SLOW_LOOKUPS_MAX).await;
 
-    assert!(is_found(&lookups, "good.example").await);
+    assert!(can_resolve(&lookups, "good.example").await);
 
-    let again: BTreeSet<String> = servers.asked().split_off(200).into_iter().collect();
+    let again: BTreeSet<String> = servers.queried_names().split_off(200).into_iter().collect();
     assert_eq!(again.len(), SLOW_LOOKUPS_MAX + 1);
     drop(silent);
     futures::future::join_all(dead).await;
 }
 
 #[test]
-fn slow_names_are_remembered_for_a_while_and_not_without_end() {
-    let mut state = State::default();
+fn slow_name_list_expires_and_is_bounded() {
+    let mut state = LookupState::default();
     let now = Instant::now();
 
-    state.note("slow.example", true, now);
+    state.record_lookup_speed("slow.example", true, now);
     assert!(state.is_slow("slow.example", now));
-    assert!(!state.is_slow("slow.example", now + SLOW_FOR));
-    state.note("slow.example", false, now);
+    assert!(!state.is_slow("slow.example", now + SLOW_NAME_TTL));
+    state.record_lookup_speed("slow.example", false, now);
     assert!(!state.is_slow("slow.example", now));
     for n in 0..SLOW_NAMES_MAX + 10 {
-        state.note(
+        state.record_lookup_speed(
             &format!("{n}.example"),
             true,
             now + Duration::from_micros(n as u64),
@@ -190,7 +193,7 @@ fn slow_names_are_remembered_for_a_while_and_not_without_end() {
 }
 
 #[test]
-fn a_zone_is_the_last_two_labels() {
+fn zone_is_last_two_labels() {
     for (host, zone) in [
         ("a.b.example.com", "example.com"),
         ("a.b.example.com.", "example.com"),
@@ -198,6 +201,6 @@ fn a_zone_is_the_last_two_labels() {
         ("localhost", "localhost"),
         ("", ""),
     ] {
-        assert_eq!(zone_of(host), zone);
+        assert_eq!(dns_zone(host), zone);
     }
 }

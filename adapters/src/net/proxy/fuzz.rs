@@ -7,7 +7,7 @@ use pushrail_fuzzer::Fuzzer;
 use super::*;
 
 #[test]
-fn a_response_is_read_up_to_its_first_empty_line_and_no_further() {
+fn reads_response_only_to_first_empty_line() {
     let sample = "HTTP/1.1 200 Connection established\r\nvia: proxy\r\n\r\nINFO {}\r\n\r\n";
 
     Fuzzer::new([sample])
@@ -15,7 +15,7 @@ fn a_response_is_read_up_to_its_first_empty_line_and_no_further() {
         .memory(4 * HEAD_BYTES_MAX, 0)
         .run(|input| {
             let mut rest = input;
-            let head = head(&mut rest).now_or_never().unwrap().ok();
+            let head = read_response_head(&mut rest).now_or_never().unwrap().ok();
 
             let end = memmem::find(input, b"\r\n\r\n").map(|at| at + 4);
             assert_eq!(
@@ -24,7 +24,7 @@ fn a_response_is_read_up_to_its_first_empty_line_and_no_further() {
             );
             if let Some(head) = head {
                 assert_eq!(head.len() + rest.len(), input.len());
-                assert!(status(&head).is_none() || input.starts_with(b"HTTP/1."));
+                assert!(parse_status(&head).is_none() || input.starts_with(b"HTTP/1."));
             }
         });
 }

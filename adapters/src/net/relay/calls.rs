@@ -7,59 +7,59 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use tokio::time::Instant;
 
-use crate::adapter::{Fault, Reply};
-use crate::net::Failed;
-use crate::net::records::{Records, Service};
-use crate::net::stream::Tls;
+use crate::adapter::{SendFault, SendResult};
+use crate::net::SendError;
+use crate::net::records::{DnsService, ServiceRecords};
+use crate::net::stream::TlsMode;
 
 /// Handles a driver's requests for connections. In the node, the relay itself implements this trait. In a driver
 /// process, the implementation forwards the requests to the node's relay through a pipe.
 #[async_trait]
-pub(crate) trait Gateway: Send + Sync {
-    async fn call(&self, call: Call) -> Result<Response, Failed>;
+pub(crate) trait RelayService: Send + Sync {
+    async fn call(&self, call: RelayRequest) -> Result<RelayResponse, SendError>;
 
     /// Adds the server's address and the reason why a connection ended to `_reply`. Only the relay knows these. In a
     /// driver process this does nothing, because the node adds them when it receives the reply.
-    fn explain(&self, _reply: &mut Reply) {}
+    fn add_connection_details(&self, _reply: &mut SendResult) {}
 }
 
 /// A request to the relay.
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub(crate) enum Call {
+pub(crate) enum RelayRequest {
     #[prost(message, tag = "10")]
-    Connect(Connect),
-    #[prost(enumeration = "Tls", tag = "11")]
+    Connect(ConnectRequest),
+    #[prost(enumeration = "TlsMode", tag = "11")]
     Socks(i32),
     #[prost(message, tag = "12")]
-    Discover(Service),
+    Discover(DnsService),
 }
 
 /// The relay's response.
 #[derive(Clone, PartialEq, prost::Oneof)]
-pub(crate) enum Response {
+pub(crate) enum RelayResponse {
     #[prost(message, tag = "10")]
-    Endpoint(Endpoint),
+    Endpoint(RelayEndpoint),
     #[prost(message, tag = "11")]
-    Records(Records),
+    Records(ServiceRecords),
 }
 
 /// Requests one connection to a server.
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Connect {
+pub(crate) struct ConnectRequest {
     #[prost(string, tag = "1")]
     pub(crate) host: String,
     #[prost(uint32, tag = "2")]
     pub(crate) port: u32,
     /// The encryption that the relay adds.
-    #[prost(enumeration = "Tls", tag = "3")]
+    #[prost(enumeration = "TlsMode", tag = "3")]
     pub(crate) tls: i32,
     #[prost(uint64, tag = "4")]
-    pub(crate) within_micros: u64,
+    pub(crate) timeout_micros: u64,
 }
 
 /// A loopback port of the relay.
 #[derive(Clone, PartialEq, prost::Message)]
-pub(crate) struct Endpoint {
+pub(crate) struct RelayEndpoint {
     #[prost(uint32, tag = "1")]
     pub(crate) port: u32,
     /// The server's address, if the loopback port forwards to a single server.
@@ -72,7 +72,7 @@ pub(crate) struct Endpoint {
     pub(crate) password: String,
 }
 
-impl Endpoint {
+impl RelayEndpoint {
     pub(crate) fn address(&self) -> SocketAddr {
         (Ipv4Addr::LOCALHOST, u16::try_from(self.port).unwrap_or_default()).into()
     }
@@ -80,52 +80,52 @@ impl Endpoint {
 
 /// A driver's only access to the network.
 #[derive(Clone)]
-pub(crate) struct RelayClient(pub(crate) Arc<dyn Gateway>);
+pub(crate) struct RelayClient(pub(crate) Arc<dyn RelayService>);
 
 impl RelayClient {
     /// Opens a connection to a server. The returned port accepts one connection and forwards it there.
     pub(crate) async fn connect(
         &self,
-        tls: Tls,
+        tls: TlsMode,
         host: &str,
         port: u16,
         until: Instant,
-    ) -> Result<Endpoint, Failed> {
-        let within = until.saturating_duration_since(Instant::now());
-        self.endpoint(Call::Connect(Connect {
+    ) -> Result<RelayEndpoint, SendError> {
+        let timeout = until.saturating_duration_since(Instant::now());
+        self.request_endpoint(RelayRequest::Connect(ConnectRequest {
             host: host.to_owned(),
             port: port.into(),
             tls: tls.into(),
-            within_micros: u64::try_from(within.as_micros()).unwrap_or(u64::MAX),
+            timeout_micros: u64::try_from(timeout.as_micros()).unwrap_or(u64::MAX),
         }))
         .await
     }
 
     /// Returns a SOCKS proxy, for drivers that connect to several servers.
-    pub(crate) async fn socks(&self, tls: Tls) -> Result<Endpoint, Failed> {
-        self.endpoint(Call::Socks(tls.into())).await
+    pub(crate) async fn open_socks_proxy(&self, tls: TlsMode) -> Result<RelayEndpoint, SendError> {
+        self.request_endpoint(RelayRequest::Socks(tls.into())).await
     }
 
     /// Looks up the SRV and TXT records of a service.
-    pub(crate) async fn discover(&self, service: Service) -> Result<Records, Failed> {
-        match self.0.call(Call::Discover(service)).await? {
-            Response::Records(records) => Ok(records),
-            Response::Endpoint(_) => Err(loopback_failed("unexpected response")),
+    pub(crate) async fn discover_service(&self, service: DnsService) -> Result<ServiceRecords, SendError> {
+        match self.0.call(RelayRequest::Discover(service)).await? {
+            RelayResponse::Records(records) => Ok(records),
+            RelayResponse::Endpoint(_) => Err(loopback_error("unexpected response")),
         }
     }
 
-    async fn endpoint(&self, call: Call) -> Result<Endpoint, Failed> {
+    async fn request_endpoint(&self, call: RelayRequest) -> Result<RelayEndpoint, SendError> {
         match self.0.call(call).await? {
-            Response::Endpoint(endpoint) => Ok(endpoint),
-            Response::Records(_) => Err(loopback_failed("unexpected response")),
+            RelayResponse::Endpoint(endpoint) => Ok(endpoint),
+            RelayResponse::Records(_) => Err(loopback_error("unexpected response")),
         }
     }
 }
 
 /// Describes a failure between a driver and the relay.
-pub(crate) fn loopback_failed(error: impl std::fmt::Display) -> Failed {
-    Failed {
-        fault: Fault::Connect,
+pub(crate) fn loopback_error(error: impl std::fmt::Display) -> SendError {
+    SendError {
+        fault: SendFault::Connect,
         detail: format!("the driver could not reach this node's relay: {error}"),
     }
 }

@@ -9,8 +9,8 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use crate::http::exchange::find;
-use crate::net::stream::Io;
+use crate::http::exchange::find_source;
+use crate::net::stream::AsyncStream;
 
 /// The maximum number of bytes that a server may send between two writes by the driver. Drivers buffer whole messages,
 /// so without this limit a server could exhaust their memory. The largest legitimate response is a batch of messages
@@ -23,7 +23,7 @@ const REQUEST_BUFFER_BYTES: usize = 64 * 1024;
 const RESPONSE_BUFFER_BYTES: usize = 8 * 1024;
 
 /// What the relay observes on a connection, but the driver cannot.
-pub(super) enum Observation<'a> {
+pub(super) enum ConnectionEvent<'a> {
     /// The server sent its first bytes.
     Responded,
     /// A response exceeded `RESPONSE_BYTES_MAX`, and is cut off.
@@ -36,10 +36,10 @@ pub(super) enum Observation<'a> {
 
 /// Copies bytes in both directions until either side closes. Order: `observe` learns why the server's side ended before
 /// the driver notices that it did.
-pub(super) async fn both_ways(
+pub(super) async fn copy_bidirectional(
     mut driver: TcpStream,
-    server: &mut Box<dyn Io>,
-    observe: impl Fn(Observation<'_>),
+    server: &mut Box<dyn AsyncStream>,
+    observe: impl Fn(ConnectionEvent<'_>),
 ) {
     driver.set_nodelay(true).ok();
     let (mut from_driver, mut to_driver) = driver.split();
@@ -58,11 +58,11 @@ pub(super) async fn both_ways(
         let mut has_responded = false;
         let admit = |bytes: usize| {
             if !std::mem::replace(&mut has_responded, true) {
-                observe(Observation::Responded);
+                observe(ConnectionEvent::Responded);
             }
             let fits = received.fetch_add(bytes, Ordering::Relaxed) + bytes <= RESPONSE_BYTES_MAX;
             if !fits {
-                observe(Observation::TooLarge);
+                observe(ConnectionEvent::TooLarge);
             }
             fits
         };
@@ -71,11 +71,11 @@ pub(super) async fn both_ways(
         if let Some(error) = copied
             .as_ref()
             .err()
-            .and_then(|error| find::<rustls::Error>(error))
+            .and_then(|error| find_source::<rustls::Error>(error))
         {
-            observe(Observation::TlsFailed(error));
+            observe(ConnectionEvent::TlsFailed(error));
         } else if !has_responded && !is_abandoned.load(Ordering::Relaxed) {
-            observe(Observation::ClosedSilently);
+            observe(ConnectionEvent::ClosedSilently);
         }
         to_driver.shutdown().await.ok();
     });

@@ -7,15 +7,15 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
-use crate::net::stream::Io;
+use crate::net::stream::AsyncStream;
 
 /// The only login that a proxy accepts.
-pub(super) struct Login {
+pub(super) struct SocksCredentials {
     pub(super) user: String,
     pub(super) password: String,
 }
 
-impl Login {
+impl SocksCredentials {
     pub(super) fn random() -> Self {
         let [user, password] = [(); 2].map(|()| URL_SAFE_NO_PAD.encode(rand::random::<[u8; 16]>()));
         Self { user, password }
@@ -23,12 +23,18 @@ impl Login {
 }
 
 /// Returns the host and port that the client requests, or `None` if its login or its request is invalid.
-pub(super) async fn accept(client: &mut impl Io, login: &Login) -> io::Result<Option<(String, u16)>> {
+pub(super) async fn accept(
+    client: &mut impl AsyncStream,
+    login: &SocksCredentials,
+) -> io::Result<Option<(String, u16)>> {
     let _version = client.read_u8().await?;
-    let _methods = field(client).await?;
+    let _methods = read_length_prefixed(client).await?;
     client.write_all(&[5, 2]).await?;
     let _version = client.read_u8().await?;
-    let (user, password) = (field(client).await?, field(client).await?);
+    let (user, password) = (
+        read_length_prefixed(client).await?,
+        read_length_prefixed(client).await?,
+    );
     let is_valid = user == login.user.as_bytes() && password == login.password.as_bytes();
     client.write_all(&[1, u8::from(!is_valid)]).await?;
     if !is_valid {
@@ -39,21 +45,21 @@ pub(super) async fn accept(client: &mut impl Io, login: &Login) -> io::Result<Op
     let host = match head {
         [5, 1, _, 1] => Ipv4Addr::from(client.read_u32().await?).to_string(),
         [5, 1, _, 4] => Ipv6Addr::from(client.read_u128().await?).to_string(),
-        [5, 1, _, 3] => String::from_utf8_lossy(&field(client).await?).into_owned(),
+        [5, 1, _, 3] => String::from_utf8_lossy(&read_length_prefixed(client).await?).into_owned(),
         _ => return Ok(None),
     };
     Ok(Some((host, client.read_u16().await?)))
 }
 
 /// Tells the SOCKS client whether the connection to the server that it requested was established.
-pub(super) async fn confirm(client: &mut impl Io, is_connected: bool) -> io::Result<()> {
+pub(super) async fn send_connect_reply(client: &mut impl AsyncStream, is_connected: bool) -> io::Result<()> {
     // The reply's bound address is all zeros, because drivers ignore it.
     let status = u8::from(!is_connected);
     client.write_all(&[5, status, 0, 1, 0, 0, 0, 0, 0, 0]).await
 }
 
 /// Reads a length byte and that many bytes.
-async fn field(client: &mut impl Io) -> io::Result<Vec<u8>> {
+async fn read_length_prefixed(client: &mut impl AsyncStream) -> io::Result<Vec<u8>> {
     let mut field = vec![0; client.read_u8().await?.into()];
     client.read_exact(&mut field).await?;
     Ok(field)
@@ -67,8 +73,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fuzz_only_the_login_gets_a_connection() {
-        let login = Login {
+    fn fuzz_connect_requires_valid_credentials() {
+        let login = SocksCredentials {
             user: "user".to_owned(),
             password: "secret".to_owned(),
         };

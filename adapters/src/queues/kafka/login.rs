@@ -8,17 +8,17 @@ use http::{HeaderMap, HeaderValue};
 use serde_json::{Map, Value};
 use tokio::time::{Instant, timeout_at};
 
-use crate::adapter::Fault;
-use crate::auth::oauth::{Client, TOKEN_URL};
-use crate::http::echo::Echo;
-use crate::net::{Failed, Net};
-use crate::queues::kafka::connection::Connection;
+use crate::adapter::SendFault;
+use crate::auth::oauth::{OAuthClient, TOKEN_URL};
+use crate::http::redact::SecretRedactor;
+use crate::net::{OutboundNetwork, SendError};
+use crate::queues::kafka::connection::BrokerConnection;
 use crate::queues::kafka::rules;
-use crate::queues::kafka::scram::Scram;
-use crate::settings::Invalid;
-use crate::settings::form::{Form, Members};
-use crate::settings::values::Given;
-use crate::spec::{Field, Presence};
+use crate::queues::kafka::scram::ScramClient;
+use crate::settings::InvalidField;
+use crate::settings::value_type::{MapFormat, ValueType};
+use crate::settings::values::ValidatedConfig;
+use crate::spec::{FieldPresence, FieldSpec};
 
 /// The value of the setting `sasl` that selects OAuth.
 pub(super) const OAUTHBEARER: &str = "oauthbearer";
@@ -31,50 +31,53 @@ const VALUE_BYTES_MAX: usize = 1024;
 /// Ends each part of an OAUTHBEARER message. On its own, it acknowledges an error.
 const SEPARATOR: &[u8] = b"\x01";
 
-pub(super) const EXTENSIONS: Field = Field {
+pub(super) const EXTENSIONS: FieldSpec = FieldSpec {
     name: "sasl_extensions",
-    form: Form::Map(Members {
-        words: "an object of up to 16 extension names and values, each value of 1 to 1,024 ASCII characters",
+    form: ValueType::Map(MapFormat {
+        description: "an object of up to 16 extension names and values, each value of 1 to 1,024 ASCII characters",
         check: check_extensions,
     }),
-    presence: Presence::Default("{}"),
+    presence: FieldPresence::Default("{}"),
     docs: "The SASL extensions to send with the access token if `sasl` is `oauthbearer`. Confluent Cloud needs \
          `logicalCluster` and `identityPoolId`.",
     example: r#"{"logicalCluster":"lkc-ab123","identityPoolId":"pool-1234abc"}"#,
 };
 
 /// How a destination signs in.
-pub(super) enum Login {
-    Password(Password),
+pub(super) enum SaslLogin {
+    Password(PasswordLogin),
     OAuth {
-        client: Box<Client>,
+        client: Box<OAuthClient>,
         /// The extensions as they are sent, each followed by the separator.
         extensions: String,
     },
 }
 
 /// A user's credential, with the name of its SASL mechanism.
-pub(super) struct Password {
+pub(super) struct PasswordLogin {
     pub(super) mechanism: String,
     pub(super) user: String,
     pub(super) password: String,
 }
 
 /// The credential for one connection.
-pub(super) enum Proof<'a> {
-    Password(&'a Password),
+pub(super) enum SaslCredential<'a> {
+    Password(&'a PasswordLogin),
     Token {
-        /// `Bearer`, followed by the access token.
+        /// `BearerAuth`, followed by the access token.
         bearer: HeaderValue,
         extensions: &'a str,
     },
 }
 
-impl Login {
+impl SaslLogin {
     /// Returns the destination's login, or `None` if it connects without one.
-    pub(super) fn of(given: &Given, net: &Net) -> Result<Option<Self>, Vec<Invalid>> {
-        let (settings, credential) = (&given.settings, &given.credential);
-        let wrong = |name: &str, why: &str| vec![Invalid::new(format!("settings.{name}"), why)];
+    pub(super) fn from_config(
+        config: &ValidatedConfig,
+        net: &OutboundNetwork,
+    ) -> Result<Option<Self>, Vec<InvalidField>> {
+        let (settings, credential) = (&config.settings, &config.credential);
+        let invalid = |name: &str, reason: &str| vec![InvalidField::new(format!("settings.{name}"), reason)];
         let extensions = settings.map(EXTENSIONS.name);
         let is_oauth = settings.text("sasl") == OAUTHBEARER;
         for (name, is_set) in [
@@ -82,10 +85,10 @@ impl Login {
             (EXTENSIONS.name, !extensions.is_empty()),
         ] {
             if is_set && !is_oauth {
-                return Err(wrong(name, "applies only if `settings.sasl` is `oauthbearer`"));
+                return Err(invalid(name, "applies only if `settings.sasl` is `oauthbearer`"));
             }
         }
-        if let Some(client) = Client::of(given, net)? {
+        if let Some(client) = OAuthClient::from_config(config, net)? {
             let extensions = extensions
                 .iter()
                 .map(|(name, value)| format!("{name}={}\x01", value.as_str().unwrap_or_default()));
@@ -95,14 +98,14 @@ impl Login {
             }));
         }
         if is_oauth {
-            return Err(wrong(
+            return Err(invalid(
                 TOKEN_URL.name,
                 "required if `settings.sasl` is `oauthbearer`",
             ));
         }
         let user = Some(credential.text("user")).filter(|user| !user.is_empty());
         Ok(user.map(|user| {
-            Self::Password(Password {
+            Self::Password(PasswordLogin {
                 mechanism: settings.text("sasl").to_ascii_uppercase(),
                 user: user.to_owned(),
                 password: credential.text("password").to_owned(),
@@ -111,23 +114,23 @@ impl Login {
     }
 
     /// Returns the credential for a new connection, and requests an access token if one is needed.
-    pub(super) async fn proof(&self, until: Instant) -> Result<Proof<'_>, Failed> {
+    pub(super) async fn fetch_credential(&self, until: Instant) -> Result<SaslCredential<'_>, SendError> {
         match self {
-            Self::Password(password) => Ok(Proof::Password(password)),
+            Self::Password(password) => Ok(SaslCredential::Password(password)),
             Self::OAuth { client, extensions } => {
-                let bearer = timeout_at(until, Box::pin(client.bearer())).await;
-                let bearer = bearer.map_err(|_| Failed {
-                    fault: Fault::Timeout,
+                let bearer = timeout_at(until, Box::pin(client.bearer_token())).await;
+                let bearer = bearer.map_err(|_| SendError {
+                    fault: SendFault::Timeout,
                     detail: "the token request timed out".to_owned(),
                 })??;
-                Ok(Proof::Token { bearer, extensions })
+                Ok(SaslCredential::Token { bearer, extensions })
             }
         }
     }
 
     /// Returns whether a connection signed in with an access token that is due for renewal or has been replaced. Some
     /// brokers keep a connection open after its token has expired, but deny all of its requests.
-    pub(super) fn is_outdated(&self, connection: &Connection) -> bool {
+    pub(super) fn has_outdated_token(&self, connection: &BrokerConnection) -> bool {
         let (Self::OAuth { client, .. }, Some(bearer)) = (self, &connection.bearer) else {
             return false;
         };
@@ -135,26 +138,29 @@ impl Login {
     }
 
     /// Discards an access token that a broker rejected, and returns whether to sign in again with a new one.
-    pub(super) fn replaces(&self, proof: &Proof<'_>, failed: &Failed) -> bool {
-        let (Self::OAuth { client, .. }, Proof::Token { bearer, .. }) = (self, proof) else {
+    pub(super) fn invalidate_token(&self, proof: &SaslCredential<'_>, failed: &SendError) -> bool {
+        let (Self::OAuth { client, .. }, SaslCredential::Token { bearer, .. }) = (self, proof) else {
             return false;
         };
-        failed.fault == rejected() && client.replaces_bearer(Some(bearer))
+        failed.fault == authentication_fault() && client.invalidate_bearer(Some(bearer))
     }
 }
 
-impl Proof<'_> {
+impl SaslCredential<'_> {
     /// Signs in on a new connection.
-    pub(super) async fn sign_in(&self, connection: &mut Connection) -> Result<(), Failed> {
+    pub(super) async fn sign_in(&self, connection: &mut BrokerConnection) -> Result<(), SendError> {
         match self {
-            Self::Password(password) => with_password(connection, password).await,
+            Self::Password(password) => sign_in_with_password(connection, password).await,
             Self::Token { bearer, extensions } => {
                 connection.bearer = Some(bearer.clone());
-                let result = with_token(connection, bearer, extensions).await;
+                let result = sign_in_with_token(connection, bearer, extensions).await;
                 result.map_err(|failed| {
-                    let echo = Echo::of(&HeaderMap::from_iter([(AUTHORIZATION, bearer.clone())]));
-                    let detail = echo.without(&Bytes::from(failed.detail), true);
-                    Failed {
+                    let redactor = SecretRedactor::from_headers(&HeaderMap::from_iter([(
+                        AUTHORIZATION,
+                        bearer.clone(),
+                    )]));
+                    let detail = redactor.redact_body(&Bytes::from(failed.detail), true);
+                    SendError {
                         fault: failed.fault,
                         detail: String::from_utf8_lossy(&detail).into_owned(),
                     }
@@ -164,29 +170,34 @@ impl Proof<'_> {
     }
 }
 
-async fn with_password(connection: &mut Connection, login: &Password) -> Result<(), Failed> {
-    connection.handshake(&login.mechanism).await?;
+async fn sign_in_with_password(
+    connection: &mut BrokerConnection,
+    login: &PasswordLogin,
+) -> Result<(), SendError> {
+    connection.sasl_handshake(&login.mechanism).await?;
     if login.mechanism == "PLAIN" {
         let proof = format!("\0{}\0{}", login.user, login.password);
-        return connection.prove(proof.as_bytes()).await.map(drop);
+        return connection.sasl_authenticate(proof.as_bytes()).await.map(drop);
     }
-    let refused = |why: String| Failed {
-        fault: rejected(),
-        detail: why,
+    let rejected = |reason: String| SendError {
+        fault: authentication_fault(),
+        detail: reason,
     };
-    let mut scram = Scram::new(&login.mechanism, &login.user, &login.password);
-    let first = connection.prove(scram.first().as_bytes()).await?;
-    let last = scram.last(&first).map_err(refused)?;
-    let signed = connection.prove(last.as_bytes()).await?;
-    scram.check(&signed).map_err(refused)
+    let mut scram = ScramClient::new(&login.mechanism, &login.user, &login.password);
+    let first = connection
+        .sasl_authenticate(scram.client_first_message().as_bytes())
+        .await?;
+    let last = scram.client_final_message(&first).map_err(rejected)?;
+    let signed = connection.sasl_authenticate(last.as_bytes()).await?;
+    scram.verify_server_signature(&signed).map_err(rejected)
 }
 
-async fn with_token(
-    connection: &mut Connection,
+async fn sign_in_with_token(
+    connection: &mut BrokerConnection,
     bearer: &HeaderValue,
     extensions: &str,
-) -> Result<(), Failed> {
-    connection.handshake("OAUTHBEARER").await?;
+) -> Result<(), SendError> {
+    connection.sasl_handshake("OAUTHBEARER").await?;
     // Neither a header value nor a valid extension can contain the separator.
     let message: [&[u8]; 5] = [
         b"n,,\x01auth=",
@@ -195,15 +206,15 @@ async fn with_token(
         extensions.as_bytes(),
         SEPARATOR,
     ];
-    let error = connection.prove(&message.concat()).await?;
+    let error = connection.sasl_authenticate(&message.concat()).await?;
     if error.is_empty() {
         return Ok(());
     }
     // A broker rejects a token with a challenge that describes the error. The client must acknowledge it, and the
     // broker then fails the login. The token counts as rejected whatever the broker does next.
-    drop(connection.prove(SEPARATOR).await);
-    Err(Failed {
-        fault: rejected(),
+    drop(connection.sasl_authenticate(SEPARATOR).await);
+    Err(SendError {
+        fault: authentication_fault(),
         detail: format!(
             "{} rejected the access token: {}",
             connection.broker,
@@ -212,23 +223,23 @@ async fn with_token(
     })
 }
 
-fn rejected() -> Fault {
-    Fault::Code(rules::name(rules::NOT_AUTHENTICATED))
+fn authentication_fault() -> SendFault {
+    SendFault::Code(rules::error_name(rules::NOT_AUTHENTICATED))
 }
 
-fn check_extensions(extensions: &Map<String, Value>) -> Result<(), Vec<Invalid>> {
+fn check_extensions(extensions: &Map<String, Value>) -> Result<(), Vec<InvalidField>> {
     if extensions.len() > EXTENSIONS_MAX {
         let count = extensions.len();
-        let why = format!("has {count} extensions, and the limit is {EXTENSIONS_MAX}");
-        return Err(vec![Invalid::new("", why)]);
+        let reason = format!("has {count} extensions, and the limit is {EXTENSIONS_MAX}");
+        return Err(vec![InvalidField::new("", reason)]);
     }
-    let wrong = extensions.iter().filter_map(|(name, value)| {
-        let why = check_extension(name, value.as_str().unwrap_or_default()).err()?;
+    let errors = extensions.iter().filter_map(|(name, value)| {
+        let reason = check_extension(name, value.as_str().unwrap_or_default()).err()?;
         let name: String = name.chars().take(NAME_BYTES_MAX).collect();
-        Some(Invalid::new(format!(".{}", name.escape_debug()), why))
+        Some(InvalidField::new(format!(".{}", name.escape_debug()), reason))
     });
-    let wrong: Vec<Invalid> = wrong.collect();
-    if wrong.is_empty() { Ok(()) } else { Err(wrong) }
+    let errors: Vec<InvalidField> = errors.collect();
+    if errors.is_empty() { Ok(()) } else { Err(errors) }
 }
 
 fn check_extension(name: &str, value: &str) -> Result<(), String> {

@@ -13,11 +13,11 @@ use futures::stream::FuturesUnordered;
 use tokio::sync::Mutex as AsyncMutex;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::adapter::Fault;
+use crate::adapter::SendFault;
 use crate::auth::tokens;
-use crate::net::Failed;
-use crate::queues::kafka::connection::{Broker, Connection, Topic};
-use crate::queues::kafka::pool::Pool;
+use crate::net::SendError;
+use crate::queues::kafka::connection::{BrokerAddress, BrokerConnection, TopicMetadata};
+use crate::queues::kafka::pool::BrokerPool;
 use crate::queues::kafka::rules;
 
 /// How long metadata is cached.
@@ -32,42 +32,42 @@ const GRACE_IF_SEEN: Duration = Duration::from_secs(30);
 const GRACE_IF_UNSEEN: Duration = Duration::from_secs(6);
 /// The pause between metadata requests while an attempt waits for an unknown topic to appear.
 const POLL_PAUSE: Duration = Duration::from_millis(500);
-/// The maximum number of topics whose `History` is kept. It exceeds the number of events in the largest batch, so that
+/// The maximum number of topics whose `TopicHistory` is kept. It exceeds the number of events in the largest batch, so that
 /// all topics of a batch fit.
 const TOPICS_MAX: usize = 4096;
 
 /// One metadata response.
-pub(super) struct Snapshot {
-    pub(super) brokers: BTreeMap<i32, Broker>,
-    pub(super) topics: BTreeMap<String, Topic>,
+pub(super) struct MetadataSnapshot {
+    pub(super) brokers: BTreeMap<i32, BrokerAddress>,
+    pub(super) topics: BTreeMap<String, TopicMetadata>,
     received: Instant,
 }
 
 /// The metadata of one destination.
-pub(super) struct Metadata {
-    pub(super) bootstrap: Vec<Broker>,
-    state: Mutex<State>,
+pub(super) struct MetadataCache {
+    pub(super) bootstrap: Vec<BrokerAddress>,
+    state: Mutex<CacheState>,
     /// The lock that is held while metadata is fetched, so that concurrent attempts share one fetch.
     fetching: AsyncMutex<()>,
 }
 
 #[derive(Default)]
-struct State {
-    cached: Option<Arc<Snapshot>>,
+struct CacheState {
+    cached: Option<Arc<MetadataSnapshot>>,
     /// The index of the bootstrap broker to try first.
     first: usize,
     /// The history of each topic, keyed by the hash of its name, because names can be long.
-    topics: BTreeMap<u64, History>,
+    topics: BTreeMap<u64, TopicHistory>,
 }
 
 #[derive(Clone, Copy, Default)]
-struct History {
+struct TopicHistory {
     was_seen: bool,
     unknown_since: Option<Instant>,
 }
 
-impl Metadata {
-    pub(super) fn new(bootstrap: Vec<Broker>) -> Self {
+impl MetadataCache {
+    pub(super) fn new(bootstrap: Vec<BrokerAddress>) -> Self {
         Self {
             bootstrap,
             state: Mutex::default(),
@@ -79,18 +79,18 @@ impl Metadata {
     /// waits briefly for the topic to appear.
     pub(super) async fn get(
         &self,
-        pool: &Pool,
+        pool: &BrokerPool,
         topics: &[&str],
         until: Instant,
-    ) -> Result<Arc<Snapshot>, Failed> {
+    ) -> Result<Arc<MetadataSnapshot>, SendError> {
         // Leave the rest of the attempt's time for sending the records.
         let wait_until = until - pool.timeout() / 4;
         let is_awaited = |topic: &&str| {
-            let history = self.history(topic);
+            let history = self.topic_history(topic);
             !history.was_seen && history.unknown_since.is_some() && !history.is_missing()
         };
         loop {
-            let snapshot = self.current(pool, topics, until).await?;
+            let snapshot = self.get_or_fetch(pool, topics, until).await?;
             if !topics.iter().any(is_awaited) || Instant::now() + POLL_PAUSE > wait_until {
                 return Ok(snapshot);
             }
@@ -100,38 +100,43 @@ impl Metadata {
 
     /// Returns whether a topic has been unknown for longer than its grace period.
     pub(super) fn is_missing(&self, topic: &str) -> bool {
-        self.history(topic).is_missing()
+        self.topic_history(topic).is_missing()
     }
 
     /// Discards the cached metadata.
     pub(super) fn invalidate(&self) {
-        self.state().cached = None;
+        self.lock_state().cached = None;
     }
 
-    async fn current(&self, pool: &Pool, topics: &[&str], until: Instant) -> Result<Arc<Snapshot>, Failed> {
-        let began = Instant::now();
+    async fn get_or_fetch(
+        &self,
+        pool: &BrokerPool,
+        topics: &[&str],
+        until: Instant,
+    ) -> Result<Arc<MetadataSnapshot>, SendError> {
+        let started_at = Instant::now();
         // Use a cached error for a topic only if the metadata response arrived during this call. If the error is older,
         // fetch the metadata again.
-        let is_usable = |snapshot: &Arc<Snapshot>| {
-            let is_current = |topic: &Topic| topic.error == 0 || snapshot.received > began;
+        let is_usable = |snapshot: &Arc<MetadataSnapshot>| {
+            let is_current = |topic: &TopicMetadata| topic.error == 0 || snapshot.received > started_at;
             let has = |topic: &&str| snapshot.topics.get(*topic).is_some_and(is_current);
             snapshot.received.elapsed() < CACHE_TIME && topics.iter().all(has)
         };
-        let cached = || self.state().cached.clone().filter(is_usable);
+        let cached = || self.lock_state().cached.clone().filter(is_usable);
         if let Some(snapshot) = cached() {
             return Ok(snapshot);
         }
         let fetching = timeout_at(until, self.fetching.lock()).await;
-        let _fetching = fetching.map_err(|_| pool.timed_out(None))?;
+        let _fetching = fetching.map_err(|_| pool.timeout_error(None))?;
         if let Some(snapshot) = cached() {
             return Ok(snapshot);
         }
         match self.fetch(pool, topics, until).await {
-            Ok((broker, snapshot)) => Ok(self.state().record(broker, snapshot, topics)),
+            Ok((broker, snapshot)) => Ok(self.lock_state().record_snapshot(broker, snapshot, topics)),
             Err(failed) => {
                 // Restart the grace period of every unknown topic. An outage must not count towards it, because brokers
                 // that start after the outage report every topic as unknown at first.
-                let mut state = self.state();
+                let mut state = self.lock_state();
                 state
                     .topics
                     .values_mut()
@@ -143,12 +148,18 @@ impl Metadata {
 
     /// Requests metadata from the bootstrap brokers. Returns the first response that arrives, with the index of the
     /// broker that sent it.
-    async fn fetch(&self, pool: &Pool, topics: &[&str], until: Instant) -> Result<(usize, Snapshot), Failed> {
+    async fn fetch(
+        &self,
+        pool: &BrokerPool,
+        topics: &[&str],
+        until: Instant,
+    ) -> Result<(usize, MetadataSnapshot), SendError> {
         let count = self.bootstrap.len();
         let head_start = HEAD_START.min(pool.timeout() / 2 / u32::try_from(count).unwrap_or(u32::MAX));
-        let request =
-            |mut connection: Connection| async move { Ok((connection.metadata(topics).await?, connection)) };
-        let first = self.state().first;
+        let request = |mut connection: BrokerConnection| async move {
+            Ok((connection.fetch_metadata(topics).await?, connection))
+        };
+        let first = self.lock_state().first;
         let mut waiting = (first..first + count).map(|index| index % count);
         let mut requests = FuturesUnordered::new();
         let mut failures = Vec::new();
@@ -161,10 +172,10 @@ impl Metadata {
                 done = requests.next() => match done {
                     Some((index, Ok((brokers, topics)))) => {
                         let received = Instant::now();
-                        return Ok((index, Snapshot { brokers, topics, received }));
+                        return Ok((index, MetadataSnapshot { brokers, topics, received }));
                     }
                     // The other brokers would only repeat the same token request.
-                    Some((_, Err(failed))) if tokens::is_refusal(&failed) => return Err(failed),
+                    Some((_, Err(failed))) if tokens::is_rejection(&failed) => return Err(failed),
                     Some((_, Err(failed))) => failures.push(failed),
                     None => break,
                 },
@@ -173,30 +184,39 @@ impl Metadata {
         }
         // Choose which failure to report. An error code from a broker is the most informative. A blocked address ranks
         // last, because that failure is permanent and must not hide another broker's transient outage.
-        let rank = |failed: &Failed| {
+        let rank = |failed: &SendError| {
             (
-                !matches!(failed.fault, Fault::Code(_)),
-                failed.fault == Fault::AddressRefused,
+                !matches!(failed.fault, SendFault::Code(_)),
+                failed.fault == SendFault::AddressRefused,
             )
         };
         Err(failures
             .into_iter()
             .min_by_key(rank)
-            .unwrap_or_else(|| pool.timed_out(None)))
+            .unwrap_or_else(|| pool.timeout_error(None)))
     }
 
-    fn history(&self, topic: &str) -> History {
-        self.state().topics.get(&hash(topic)).copied().unwrap_or_default()
+    fn topic_history(&self, topic: &str) -> TopicHistory {
+        self.lock_state()
+            .topics
+            .get(&hash_topic(topic))
+            .copied()
+            .unwrap_or_default()
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn lock_state(&self) -> MutexGuard<'_, CacheState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl CacheState {
     /// Caches the response of a bootstrap broker, and updates the history of the requested topics.
-    fn record(&mut self, broker: usize, snapshot: Snapshot, topics: &[&str]) -> Arc<Snapshot> {
+    fn record_snapshot(
+        &mut self,
+        broker: usize,
+        snapshot: MetadataSnapshot,
+        topics: &[&str],
+    ) -> Arc<MetadataSnapshot> {
         if self.topics.len() > TOPICS_MAX {
             self.topics.clear();
         }
@@ -206,7 +226,7 @@ impl State {
                 .topics
                 .get(*topic)
                 .map_or(rules::NO_TOPIC, |topic| topic.error);
-            let history = self.topics.entry(hash(topic)).or_default();
+            let history = self.topics.entry(hash_topic(topic)).or_default();
             history.was_seen |= error == 0;
             history.unknown_since =
                 (error == rules::NO_TOPIC).then(|| history.unknown_since.unwrap_or(snapshot.received));
@@ -219,7 +239,7 @@ impl State {
     }
 }
 
-impl History {
+impl TopicHistory {
     fn is_missing(self) -> bool {
         let grace = if self.was_seen {
             GRACE_IF_SEEN
@@ -230,7 +250,7 @@ impl History {
     }
 }
 
-fn hash(topic: &str) -> u64 {
+fn hash_topic(topic: &str) -> u64 {
     let mut hasher = DefaultHasher::new();
     hasher.write(topic.as_bytes());
     hasher.finish()
@@ -243,21 +263,21 @@ mod tests {
     /// Records these metadata responses for one topic, and returns whether the topic then counts as missing. Each
     /// response is given as its age in seconds and its error code.
     fn is_missing_after(responses: &[(u64, i16)]) -> bool {
-        let metadata = Metadata::new(Vec::new());
+        let metadata = MetadataCache::new(Vec::new());
         for &(age, error) in responses {
             let leaders = Vec::new();
-            let snapshot = Snapshot {
+            let snapshot = MetadataSnapshot {
                 brokers: BTreeMap::new(),
-                topics: [("orders".to_owned(), Topic { error, leaders })].into(),
+                topics: [("orders".to_owned(), TopicMetadata { error, leaders })].into(),
                 received: Instant::now() - Duration::from_secs(age),
             };
-            metadata.state().record(0, snapshot, &["orders"]);
+            metadata.lock_state().record_snapshot(0, snapshot, &["orders"]);
         }
         metadata.is_missing("orders")
     }
 
     #[test]
-    fn a_topic_is_missing_once_it_has_been_unknown_for_its_whole_grace_period() {
+    fn unknown_topic_is_missing_after_grace_period() {
         assert!(!is_missing_after(&[(0, 3)]));
         assert!(is_missing_after(&[(7, 3), (0, 3)]));
         assert!(!is_missing_after(&[(40, 0), (7, 3), (0, 3)]));

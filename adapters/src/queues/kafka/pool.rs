@@ -5,34 +5,34 @@ use std::time::Duration;
 
 use tokio::time::{Instant, timeout_at};
 
-use crate::adapter::Fault;
-use crate::net::Failed;
-use crate::net::idle::Idle;
-use crate::net::stream::{Streams, Tls};
+use crate::adapter::SendFault;
+use crate::net::SendError;
+use crate::net::idle::IdlePool;
+use crate::net::stream::{StreamConnector, TlsMode};
 use crate::queues::kafka::compression::Compression;
-use crate::queues::kafka::connection::{Broker, Connection};
-use crate::queues::kafka::login::{Login, Proof};
+use crate::queues::kafka::connection::{BrokerAddress, BrokerConnection};
+use crate::queues::kafka::login::{SaslCredential, SaslLogin};
 
 /// Opens connections, and keeps the idle ones.
-pub(super) struct Pool {
-    pub(super) tls: Tls,
-    pub(super) login: Option<Login>,
+pub(super) struct BrokerPool {
+    pub(super) tls: TlsMode,
+    pub(super) login: Option<SaslLogin>,
     pub(super) compression: Compression,
-    pub(super) streams: Streams,
-    pub(super) idle: Arc<Idle<Connection>>,
+    pub(super) streams: StreamConnector,
+    pub(super) idle: Arc<IdlePool<BrokerConnection>>,
 }
 
-impl Pool {
+impl BrokerPool {
     /// Returns the time limit of an attempt.
     pub(super) fn timeout(&self) -> Duration {
         self.streams.total_timeout
     }
 
     /// Returns the error for an attempt that reached its time limit.
-    pub(super) fn timed_out(&self, broker: Option<&Broker>) -> Failed {
-        let from = broker.map_or_else(|| "any broker".to_owned(), Broker::to_string);
-        Failed {
-            fault: Fault::Timeout,
+    pub(super) fn timeout_error(&self, broker: Option<&BrokerAddress>) -> SendError {
+        let from = broker.map_or_else(|| "any broker".to_owned(), BrokerAddress::to_string);
+        SendError {
+            fault: SendFault::Timeout,
             detail: format!("no response from {from} within {:?}", self.timeout()),
         }
     }
@@ -41,68 +41,70 @@ impl Pool {
     /// request is sent again on a new connection.
     pub(super) async fn call<T, F>(
         &self,
-        broker: &Broker,
+        broker: &BrokerAddress,
         until: Instant,
-        request: impl Fn(Connection) -> F,
-    ) -> Result<T, Failed>
+        request: impl Fn(BrokerConnection) -> F,
+    ) -> Result<T, SendError>
     where
-        F: Future<Output = Result<(T, Connection), Failed>>,
+        F: Future<Output = Result<(T, BrokerConnection), SendError>>,
     {
         let called = async {
             if let Some(idle) = self.take_idle(broker) {
                 match request(idle).await {
-                    Err(failed) if failed.fault == Fault::Broken => {}
+                    Err(failed) if failed.fault == SendFault::Broken => {}
                     result => return result,
                 }
             }
             request(Box::pin(self.open(broker, until)).await?).await
         };
         let called = timeout_at(until, called).await;
-        let (response, connection) = called.map_err(|_| self.timed_out(Some(broker)))??;
+        let (response, connection) = called.map_err(|_| self.timeout_error(Some(broker)))??;
         self.idle.put(connection);
         Ok(response)
     }
 
     /// Takes an idle connection to a broker, and closes those whose sessions or access tokens are about to expire.
-    fn take_idle(&self, broker: &Broker) -> Option<Connection> {
+    fn take_idle(&self, broker: &BrokerAddress) -> Option<BrokerConnection> {
         let take = || self.idle.take(|connection| connection.broker == *broker);
-        let is_outdated = |connection: &Connection| {
+        let is_outdated = |connection: &BrokerConnection| {
             self.login
                 .as_ref()
-                .is_some_and(|login| login.is_outdated(connection))
+                .is_some_and(|login| login.has_outdated_token(connection))
         };
         std::iter::from_fn(take).find(|connection| !connection.is_expiring() && !is_outdated(connection))
     }
 
     /// Opens a connection. If the broker rejects the access token, tries once more with a new token.
-    async fn open(&self, broker: &Broker, until: Instant) -> Result<Connection, Failed> {
+    async fn open(&self, broker: &BrokerAddress, until: Instant) -> Result<BrokerConnection, SendError> {
         let Some(login) = &self.login else {
             return self.connect(broker, None, until).await;
         };
-        let proof = login.proof(until).await?;
+        let proof = login.fetch_credential(until).await?;
         match self.connect(broker, Some(&proof), until).await {
-            Err(failed) if login.replaces(&proof, &failed) => {}
+            Err(failed) if login.invalidate_token(&proof, &failed) => {}
             result => return result,
         }
-        let proof = login.proof(until).await?;
+        let proof = login.fetch_credential(until).await?;
         self.connect(broker, Some(&proof), until).await
     }
 
     /// Connects, agrees on the protocol's versions, and signs in.
     async fn connect(
         &self,
-        broker: &Broker,
-        proof: Option<&Proof<'_>>,
+        broker: &BrokerAddress,
+        proof: Option<&SaslCredential<'_>>,
         until: Instant,
-    ) -> Result<Connection, Failed> {
-        let opening = self.streams.open_as(self.tls, &broker.host, broker.port, until);
+    ) -> Result<BrokerConnection, SendError> {
+        let opening = self
+            .streams
+            .open_with_tls_mode(self.tls, &broker.host, broker.port, until);
         let (io, _) = Box::pin(opening).await?;
-        let mut connection = Connection::new(broker.clone(), io);
-        let late = |step: &str| Failed {
-            fault: Fault::ConnectTimeout,
+        let mut connection = BrokerConnection::new(broker.clone(), io);
+        let late = |step: &str| SendError {
+            fault: SendFault::ConnectTimeout,
             detail: format!("{broker} did not {step} in time"),
         };
-        let negotiated = timeout_at(until, connection.negotiate(self.compression)).await;
+        let negotiated = timeout_at(until, connection.negotiate_versions(self.compression)).await;
         negotiated.map_err(|_| late("report its API versions"))??;
         if let Some(proof) = proof {
             let signed_in = timeout_at(until, proof.sign_in(&mut connection)).await;

@@ -9,94 +9,96 @@ use futures::future::join_all;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::adapter::{EventReply, Fault, Reply, detail_of};
-use crate::net::Failed;
-use crate::queues::kafka::connection::{Broker, Connection};
-use crate::queues::kafka::metadata::{Metadata, Snapshot};
-use crate::queues::kafka::pool::Pool;
-use crate::queues::kafka::records::{self, Record, partition};
+use crate::adapter::{EventSendResult, SendFault, SendResult, format_detail};
+use crate::net::SendError;
+use crate::queues::kafka::connection::{BrokerAddress, BrokerConnection};
+use crate::queues::kafka::metadata::{MetadataCache, MetadataSnapshot};
+use crate::queues::kafka::pool::BrokerPool;
+use crate::queues::kafka::records::{self, KafkaRecord, partition_for_key};
 use crate::queues::kafka::rules;
 
 /// The maximum number of partition leaders that one batch is sent to concurrently. Each leader needs a connection, and
 /// a cluster can name a different leader for each event.
-pub(super) const LEADERS_AT_ONCE_MAX: usize = 8;
+pub(super) const CONCURRENT_LEADERS_MAX: usize = 8;
 
 /// The client of one cluster.
 pub(super) struct Producer {
-    pub(super) pool: Pool,
-    pub(super) metadata: Metadata,
+    pub(super) pool: BrokerPool,
+    pub(super) metadata: MetadataCache,
 }
 
 /// An event's record, with its index in the batch and its topic.
-pub(super) struct Message {
+pub(super) struct ProducerMessage {
     pub(super) index: usize,
     pub(super) topic: String,
-    pub(super) record: Record,
+    pub(super) record: KafkaRecord,
 }
 
 /// One leader's messages, by topic and partition.
-type Partitions<'a> = BTreeMap<(&'a str, i32), Vec<&'a Message>>;
+type MessagesByPartition<'a> = BTreeMap<(&'a str, i32), Vec<&'a ProducerMessage>>;
 
 impl Producer {
     /// Sends these messages within the time limit of an attempt. If `messages` is empty, this only fetches metadata.
-    pub(super) async fn send(&self, messages: &[Message]) -> Reply {
+    pub(super) async fn send(&self, messages: &[ProducerMessage]) -> SendResult {
         let until = Instant::now() + self.pool.timeout();
         let mut topics: Vec<&str> = messages.iter().map(|message| message.topic.as_str()).collect();
         topics.sort_unstable();
         topics.dedup();
         let snapshot = match self.metadata.get(&self.pool, &topics, until).await {
             Ok(snapshot) => snapshot,
-            Err(Failed { fault, detail }) => return Reply::failed(fault, &detail),
+            Err(SendError { fault, detail }) => return SendResult::from_fault(fault, &detail),
         };
-        let mut replies: BTreeMap<usize, EventReply> = BTreeMap::new();
-        let mut leaders: BTreeMap<i32, (&Broker, Partitions<'_>)> = BTreeMap::new();
+        let mut replies: BTreeMap<usize, EventSendResult> = BTreeMap::new();
+        let mut leaders: BTreeMap<i32, (&BrokerAddress, MessagesByPartition<'_>)> = BTreeMap::new();
         for message in messages {
-            match target(&snapshot, message) {
+            match select_leader_and_partition(&snapshot, message) {
                 Ok((leader, broker, partition)) => {
-                    let (_, partitions) = leaders.entry(leader).or_insert((broker, Partitions::new()));
+                    let (_, partitions) = leaders
+                        .entry(leader)
+                        .or_insert((broker, MessagesByPartition::new()));
                     partitions
                         .entry((&message.topic, partition))
                         .or_default()
                         .push(message);
                 }
                 Err(code) => {
-                    replies.insert(message.index, self.reply(code, &message.topic, 1));
+                    replies.insert(message.index, self.record_result(code, &message.topic, 1));
                 }
             }
         }
-        let slots = &Semaphore::new(LEADERS_AT_ONCE_MAX);
+        let slots = &Semaphore::new(CONCURRENT_LEADERS_MAX);
         let sent = leaders.values().map(|(broker, partitions)| async move {
             let _slot = slots.acquire().await;
             self.produce(broker, partitions, until).await
         });
         replies.extend(join_all(sent).await.into_iter().flatten());
-        let events: Vec<EventReply> = replies.into_values().collect();
+        let events: Vec<EventSendResult> = replies.into_values().collect();
         if events.iter().all(|event| event.fault.is_none()) {
-            return Reply::default();
+            return SendResult::default();
         }
         // Discard the cached metadata, because the failure may mean that a partition's leader has changed.
         self.metadata.invalidate();
-        failed(events)
+        failed_batch_result(events)
     }
 
     /// Sends messages to the leader of their partitions, and returns each message's result with its index in the batch.
     async fn produce(
         &self,
-        broker: &Broker,
-        partitions: &Partitions<'_>,
+        broker: &BrokerAddress,
+        partitions: &MessagesByPartition<'_>,
         until: Instant,
-    ) -> Vec<(usize, EventReply)> {
-        let produced = self.append(broker, partitions, until).await;
+    ) -> Vec<(usize, EventSendResult)> {
+        let produced = self.append_batches(broker, partitions, until).await;
         let mut replies = Vec::new();
         for (partition, messages) in partitions {
             let reply = match &produced {
                 Ok(codes) => {
                     let code = codes.get(partition).copied().unwrap_or(rules::UNKNOWN);
-                    self.reply(code, partition.0, messages.len())
+                    self.record_result(code, partition.0, messages.len())
                 }
-                Err(failed) => EventReply {
+                Err(failed) => EventSendResult {
                     fault: Some(failed.fault.clone()),
-                    detail: detail_of(&failed.detail),
+                    detail: format_detail(&failed.detail),
                 },
             };
             replies.extend(messages.iter().map(|message| (message.index, reply.clone())));
@@ -105,40 +107,41 @@ impl Producer {
     }
 
     /// Sends one record batch for each partition, and returns each partition's error code.
-    async fn append<'a>(
+    async fn append_batches<'a>(
         &self,
-        broker: &Broker,
-        partitions: &Partitions<'a>,
+        broker: &BrokerAddress,
+        partitions: &MessagesByPartition<'a>,
         until: Instant,
-    ) -> Result<BTreeMap<(&'a str, i32), i16>, Failed> {
+    ) -> Result<BTreeMap<(&'a str, i32), i16>, SendError> {
         let mut batches = BTreeMap::new();
         for (partition, messages) in partitions {
-            let records: Vec<&Record> = messages.iter().map(|message| &message.record).collect();
-            let batch = records::batch(&records, self.pool.compression).await;
-            let batch = batch.map_err(|error| Failed {
-                fault: Fault::Unsendable,
+            let records: Vec<&KafkaRecord> = messages.iter().map(|message| &message.record).collect();
+            let batch = records::encode_batch(&records, self.pool.compression).await;
+            let batch = batch.map_err(|error| SendError {
+                fault: SendFault::Unsendable,
                 detail: format!("the records could not be compressed: {error}"),
             })?;
             batches.insert(*partition, batch);
         }
         let batches = &batches;
-        let request =
-            |mut connection: Connection| async move { Ok((connection.produce(batches).await?, connection)) };
+        let request = |mut connection: BrokerConnection| async move {
+            Ok((connection.produce(batches).await?, connection))
+        };
         self.pool.call(broker, until, request).await
     }
 
     /// Returns the result for one record, given the error code that the broker returned for its partition. `records` is
     /// the number of records that were sent to that partition together.
-    fn reply(&self, code: i16, topic: &str, records: usize) -> EventReply {
-        let name = rules::name(code);
+    fn record_result(&self, code: i16, topic: &str, records: usize) -> EventSendResult {
+        let name = rules::error_name(code);
         let fault = match code {
-            0 => return EventReply::default(),
+            0 => return EventSendResult::default(),
             rules::NO_TOPIC if !self.metadata.is_missing(topic) => rules::NO_TOPIC_YET,
-            _ if records > 1 && rules::can_be_caused_by_one_record(code) => rules::WITH_OTHERS,
+            _ if records > 1 && rules::can_be_caused_by_one_record(code) => rules::REJECTED_WITH_BATCH,
             _ => &name,
         };
-        EventReply {
-            fault: Some(Fault::EventCode(fault.to_owned())),
+        EventSendResult {
+            fault: Some(SendFault::EventCode(fault.to_owned())),
             detail: format!("the broker returned {name} for the topic {topic}"),
         }
     }
@@ -146,12 +149,15 @@ impl Producer {
 
 /// Returns where to send a message: the leader's id, the leader's address and the partition. Fails with a Kafka error
 /// code.
-fn target<'a>(snapshot: &'a Snapshot, message: &Message) -> Result<(i32, &'a Broker, i32), i16> {
+fn select_leader_and_partition<'a>(
+    snapshot: &'a MetadataSnapshot,
+    message: &ProducerMessage,
+) -> Result<(i32, &'a BrokerAddress, i32), i16> {
     let topic = snapshot.topics.get(&message.topic).ok_or(rules::NO_TOPIC)?;
     if topic.error != 0 {
         return Err(topic.error);
     }
-    let partition = partition(&message.record.key, topic.leaders.len()).ok_or(rules::NO_LEADER)?;
+    let partition = partition_for_key(&message.record.key, topic.leaders.len()).ok_or(rules::NO_LEADER)?;
     let (partition, leader) = topic.leaders.get(partition).ok_or(rules::NO_LEADER)?;
     let broker = snapshot.brokers.get(leader).ok_or(rules::NO_LEADER)?;
     Ok((*leader, broker, *partition))
@@ -159,16 +165,16 @@ fn target<'a>(snapshot: &'a Snapshot, message: &Message) -> Result<(i32, &'a Bro
 
 /// Returns the reply for a batch with failures. If all events failed with the same unknown code, that code is reported
 /// for the batch as a whole, because any single record may have caused it.
-fn failed(events: Vec<EventReply>) -> Reply {
+fn failed_batch_result(events: Vec<EventSendResult>) -> SendResult {
     if let Some(first) = events.first()
-        && let Some(Fault::EventCode(code)) = &first.fault
-        && rules::is_unknown(code)
+        && let Some(SendFault::EventCode(code)) = &first.fault
+        && rules::is_unknown_error(code)
         && events.iter().all(|event| event.fault == first.fault)
     {
-        return Reply::failed(Fault::Code(code.clone()), &first.detail);
+        return SendResult::from_fault(SendFault::Code(code.clone()), &first.detail);
     }
-    Reply {
+    SendResult {
         events,
-        ..Reply::default()
+        ..SendResult::default()
     }
 }

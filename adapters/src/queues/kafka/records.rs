@@ -5,10 +5,10 @@ use std::io;
 use bytes::Bytes;
 
 use crate::queues::kafka::compression::Compression;
-use crate::queues::kafka::wire::Writer;
+use crate::queues::kafka::wire::RequestWriter;
 
 /// An event as a record.
-pub(super) struct Record {
+pub(super) struct KafkaRecord {
     /// Milliseconds since 1970.
     pub(super) time: i64,
     pub(super) key: String,
@@ -17,54 +17,57 @@ pub(super) struct Record {
 }
 
 /// Encodes a record batch in message format 2.
-pub(super) async fn batch(records: &[&Record], compression: Compression) -> io::Result<Vec<u8>> {
+pub(super) async fn encode_batch(records: &[&KafkaRecord], compression: Compression) -> io::Result<Vec<u8>> {
     let first = records.iter().map(|record| record.time).min().unwrap_or(0);
     let last = records.iter().map(|record| record.time).max().unwrap_or(0);
-    let encoded = compression.apply(encode(records, first)).await?;
-    let mut body = Writer::default();
-    body.i16(compression as i16)
-        .i32(i32::try_from(records.len()).unwrap_or(i32::MAX) - 1)
-        .i64(first)
-        .i64(last)
+    let encoded = compression.compress(encode_records(records, first)).await?;
+    let mut body = RequestWriter::default();
+    body.put_i16(compression as i16)
+        .put_i32(i32::try_from(records.len()).unwrap_or(i32::MAX) - 1)
+        .put_i64(first)
+        .put_i64(last)
         // No producer id, epoch or sequence: the producer is not idempotent.
-        .i64(-1)
-        .i16(-1)
-        .i32(-1)
-        .count(records.len())
-        .raw(&encoded);
+        .put_i64(-1)
+        .put_i16(-1)
+        .put_i32(-1)
+        .put_count(records.len())
+        .put_raw(&encoded);
     // The batch's length includes 9 bytes before the body: the leader's epoch, the format version and the checksum.
-    let mut whole = Writer::default();
+    let mut whole = RequestWriter::default();
     whole
-        .i64(0)
-        .count(body.0.len() + 9)
-        .i32(-1)
-        .i8(2)
-        .raw(&crc32c::crc32c(&body.0).to_be_bytes())
-        .raw(&body.0);
+        .put_i64(0)
+        .put_count(body.0.len() + 9)
+        .put_i32(-1)
+        .put_i8(2)
+        .put_raw(&crc32c::crc32c(&body.0).to_be_bytes())
+        .put_raw(&body.0);
     Ok(whole.0)
 }
 
 /// Encodes the records of a batch whose earliest time is `first`.
-fn encode(records: &[&Record], first: i64) -> Vec<u8> {
-    let mut all = Writer::default();
+fn encode_records(records: &[&KafkaRecord], first: i64) -> Vec<u8> {
+    let mut all = RequestWriter::default();
     for (offset, record) in (0_i64..).zip(records) {
-        let mut one = Writer::default();
-        one.i8(0)
-            .varint(record.time - first)
-            .varint(offset)
-            .varbytes(record.key.as_bytes())
-            .varbytes(&record.value)
-            .varint(i64::try_from(record.headers.len()).unwrap_or(0));
+        let mut encoded_record = RequestWriter::default();
+        encoded_record
+            .put_i8(0)
+            .put_varint(record.time - first)
+            .put_varint(offset)
+            .put_varbytes(record.key.as_bytes())
+            .put_varbytes(&record.value)
+            .put_varint(i64::try_from(record.headers.len()).unwrap_or(0));
         for (name, value) in &record.headers {
-            one.varbytes(name.as_bytes()).varbytes(value.as_bytes());
+            encoded_record
+                .put_varbytes(name.as_bytes())
+                .put_varbytes(value.as_bytes());
         }
-        all.varbytes(&one.0);
+        all.put_varbytes(&encoded_record.0);
     }
     all.0
 }
 
 /// Returns the partition that Kafka's Java producer selects for a key, or `None` if there are no partitions.
-pub(super) fn partition(key: &str, partitions: usize) -> Option<usize> {
+pub(super) fn partition_for_key(key: &str, partitions: usize) -> Option<usize> {
     let hash = usize::try_from(murmur2(key.as_bytes()) & 0x7fff_ffff).ok()?;
     hash.checked_rem(partitions)
 }
@@ -100,7 +103,7 @@ mod tests {
 
     /// The expected values come from the tests of Kafka's own clients.
     #[test]
-    fn keys_are_hashed_as_kafkas_producers_hash_them() {
+    fn key_hash_matches_kafka_clients() {
         for (key, hash) in [
             ("21", -973_932_308_i32),
             ("foobar", -790_332_482),
@@ -111,6 +114,6 @@ mod tests {
         ] {
             assert_eq!(murmur2(key.as_bytes()).cast_signed(), hash, "{key}");
         }
-        assert_eq!(partition("abc", 0), None);
+        assert_eq!(partition_for_key("abc", 0), None);
     }
 }

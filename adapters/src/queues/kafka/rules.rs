@@ -4,11 +4,11 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Class, On, Rule, permanent, rule, throttled};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, permanent_rule, rule, throttle_rule};
 
 /// The code for a record whose record batch the broker rejected. A different record in that batch may have been the
 /// cause.
-pub(super) const WITH_OTHERS: &str = "rejected with other records";
+pub(super) const REJECTED_WITH_BATCH: &str = "rejected with other records";
 /// The code for a topic that the brokers report as unknown, but not yet for long enough to count as missing.
 pub(super) const NO_TOPIC_YET: &str = "topic not found yet";
 pub(super) const UNKNOWN: i16 = -1;
@@ -17,7 +17,7 @@ pub(super) const NO_LEADER: i16 = 5;
 pub(super) const UNSUPPORTED_VERSION: i16 = 35;
 pub(super) const NOT_AUTHENTICATED: i16 = 58;
 
-/// The prefixes from which `name` builds a name for an error code that is not in `NAMES`.
+/// The prefixes from which `error_name` builds a name for an error code that is not in `NAMES`.
 const RETRIABLE: &str = "retriable error ";
 const NOT_RETRIABLE: &str = "non-retriable error ";
 const OTHER: &str = "error ";
@@ -57,7 +57,7 @@ const NAMES: &[(i16, &str)] = &[
 
 /// Returns the name of an error code. A code that is not in `NAMES` is named by its number and whether it is retriable.
 /// Codes above 100 are not classified, so they are retried.
-pub(super) fn name(code: i16) -> String {
+pub(super) fn error_name(code: i16) -> String {
     if let Some((_, name)) = NAMES.iter().find(|(known, _)| *known == code) {
         return (*name).to_owned();
     }
@@ -70,8 +70,8 @@ pub(super) fn name(code: i16) -> String {
 }
 
 /// Returns whether an error code, given by its name, says nothing about the cause of the failure.
-pub(super) fn is_unknown(code: &str) -> bool {
-    code.starts_with(OTHER) || code == name(UNKNOWN)
+pub(super) fn is_unknown_error(code: &str) -> bool {
+    code.starts_with(OTHER) || code == error_name(UNKNOWN)
 }
 
 /// Returns whether a single record can make the broker reject its whole record batch with this code.
@@ -79,139 +79,147 @@ pub(super) fn can_be_caused_by_one_record(code: i16) -> bool {
     matches!(code, 10 | 18 | 32 | 87)
 }
 
-const fn transient(code: &'static str, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Transient(Cause::Server), why)
+const fn transient_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
+    rule(
+        Condition::Code(code),
+        OutcomeClass::Transient(Cause::Server),
+        reason,
+    )
 }
 
-pub(super) const RULES: &[Rule] = &[
+pub(super) const RULES: &[OutcomeRule] = &[
     rule(
-        On::Code(WITH_OTHERS),
-        Class::Transient(Cause::FailedWithBatch),
+        Condition::Code(REJECTED_WITH_BATCH),
+        OutcomeClass::Transient(Cause::FailedWithBatch),
         "the broker rejected the whole batch that contained this event, possibly because of another event in \
          the batch",
     ),
     rule(
-        On::Code(NO_TOPIC_YET),
-        Class::Transient(Cause::Missing),
+        Condition::Code(NO_TOPIC_YET),
+        OutcomeClass::Transient(Cause::Missing),
         "the broker does not know the topic, possibly because the broker is still starting",
     ),
-    transient("LEADER_NOT_AVAILABLE", "the partition currently has no leader"),
-    transient("NOT_LEADER_OR_FOLLOWER", "the partition's leader has changed"),
-    transient("FENCED_LEADER_EPOCH", "the partition's leader has changed"),
-    transient("UNKNOWN_LEADER_EPOCH", "the partition's leader is changing"),
-    transient("REPLICA_NOT_AVAILABLE", "the partition's replica is unavailable"),
-    transient(
+    transient_rule("LEADER_NOT_AVAILABLE", "the partition currently has no leader"),
+    transient_rule("NOT_LEADER_OR_FOLLOWER", "the partition's leader has changed"),
+    transient_rule("FENCED_LEADER_EPOCH", "the partition's leader has changed"),
+    transient_rule("UNKNOWN_LEADER_EPOCH", "the partition's leader is changing"),
+    transient_rule("REPLICA_NOT_AVAILABLE", "the partition's replica is unavailable"),
+    transient_rule(
         "CORRUPT_MESSAGE",
         "the record failed the broker's integrity check",
     ),
-    transient("NOT_ENOUGH_REPLICAS", "too few replicas are in sync"),
-    transient(
+    transient_rule("NOT_ENOUGH_REPLICAS", "too few replicas are in sync"),
+    transient_rule(
         "NOT_ENOUGH_REPLICAS_AFTER_APPEND",
         "too few replicas have confirmed the record",
     ),
-    transient("KAFKA_STORAGE_ERROR", "the broker's disk failed"),
+    transient_rule("KAFKA_STORAGE_ERROR", "the broker's disk failed"),
     // Exceptions: Kafka does not mark these two codes as retriable. They are retried anyway, because they describe the
     // broker's state and not the request.
-    transient("BROKER_NOT_AVAILABLE", "the broker is unavailable"),
-    transient("OPERATION_NOT_ATTEMPTED", "the broker did not attempt the write"),
+    transient_rule("BROKER_NOT_AVAILABLE", "the broker is unavailable"),
+    transient_rule("OPERATION_NOT_ATTEMPTED", "the broker did not attempt the write"),
     rule(
-        On::Code("NETWORK_EXCEPTION"),
-        Class::Transient(Cause::Network),
+        Condition::Code("NETWORK_EXCEPTION"),
+        OutcomeClass::Transient(Cause::Network),
         "the broker reported a network error inside the Kafka cluster",
     ),
     rule(
-        On::Code("REQUEST_TIMED_OUT"),
-        Class::Transient(Cause::Timeout),
+        Condition::Code("REQUEST_TIMED_OUT"),
+        OutcomeClass::Transient(Cause::Timeout),
         "the replicas did not confirm the record in time",
     ),
-    throttled(
+    throttle_rule(
         "THROTTLING_QUOTA_EXCEEDED",
         "the Kafka user has exceeded its quota",
     ),
     // Exception: Kafka does not mark this code as retriable, but Azure Event Hubs uses it for throttling. See "Server
     // Busy exception" in Microsoft's troubleshooting guide for Event Hubs with Kafka.
-    throttled(
+    throttle_rule(
         "POLICY_VIOLATION",
         "the broker reported a policy violation; Azure Event Hubs uses this error for throttling",
     ),
     // Exception: Kafka marks this code as retriable, but Pushrail retries it only for a grace period, as librdkafka
     // does. This rule applies after that period.
-    permanent(
+    permanent_rule(
         "UNKNOWN_TOPIC_OR_PARTITION",
         Cause::Missing,
         "the topic does not exist, or the user cannot see it",
     ),
-    permanent(
+    permanent_rule(
         "INVALID_TOPIC_EXCEPTION",
         Cause::Missing,
         "the topic's name is invalid",
     ),
-    permanent(
+    permanent_rule(
         "TOPIC_AUTHORIZATION_FAILED",
         Cause::Auth,
         "the user is not allowed to write to the topic",
     ),
-    permanent(
+    permanent_rule(
         "CLUSTER_AUTHORIZATION_FAILED",
         Cause::Auth,
         "the user is not allowed to use the Kafka cluster",
     ),
-    permanent(
+    permanent_rule(
         "SASL_AUTHENTICATION_FAILED",
         Cause::Auth,
         "the broker rejected the user, the password or the access token",
     ),
-    permanent(
+    permanent_rule(
         "UNSUPPORTED_SASL_MECHANISM",
         Cause::Auth,
         "the broker requires a different `sasl` mechanism",
     ),
-    permanent(
+    permanent_rule(
         "ILLEGAL_SASL_STATE",
         Cause::Auth,
         "the broker expects no login, or a different `sasl` mechanism",
     ),
-    permanent(
+    permanent_rule(
         "MESSAGE_TOO_LARGE",
         Cause::TooLarge,
         "the record is larger than the topic's `max.message.bytes`",
     ),
-    permanent(
+    permanent_rule(
         "RECORD_LIST_TOO_LARGE",
         Cause::TooLarge,
         "the record is larger than the topic's `segment.bytes`",
     ),
-    permanent(
+    permanent_rule(
         "INVALID_TIMESTAMP",
         Cause::Rejected,
         "the event's time differs from the broker's clock by more than the topic allows",
     ),
-    permanent(
+    permanent_rule(
         "INVALID_RECORD",
         Cause::Rejected,
         "the record failed the broker's validation",
     ),
-    permanent(
+    permanent_rule(
         "UNSUPPORTED_VERSION",
         Cause::Rejected,
         "the broker does not support the version of the Kafka protocol that this destination needs",
     ),
-    permanent(
+    permanent_rule(
         "UNSUPPORTED_COMPRESSION_TYPE",
         Cause::Rejected,
         "the broker or the topic does not accept this `compression`",
     ),
     rule(
-        On::Codes(RETRIABLE),
-        Class::Transient(Cause::Server),
+        Condition::CodePrefix(RETRIABLE),
+        OutcomeClass::Transient(Cause::Server),
         "Kafka's protocol marks this error code as retriable",
     ),
     rule(
-        On::Codes(NOT_RETRIABLE),
-        Class::Permanent(Cause::Rejected),
+        Condition::CodePrefix(NOT_RETRIABLE),
+        OutcomeClass::Permanent(Cause::Rejected),
         "Kafka's protocol marks this error code as not retriable",
     ),
     // Exception: Kafka does not mark `UNKNOWN_SERVER_ERROR` as retriable. It has no rule in this table, so it is
     // retried like any unknown code.
-    rule(On::Done, Class::Delivered, "all in-sync replicas have the record"),
+    rule(
+        Condition::Done,
+        OutcomeClass::Delivered,
+        "all in-sync replicas have the record",
+    ),
 ];

@@ -12,15 +12,15 @@ use sha2::{Digest as _, Sha256, Sha512};
 const ROUNDS: std::ops::RangeInclusive<u32> = 4096..=16_384;
 
 /// One login.
-pub(super) struct Scram {
-    is_long: bool,
+pub(super) struct ScramClient {
+    uses_sha512: bool,
     password: String,
     first: String,
     nonce: String,
     expected: Vec<u8>,
 }
 
-impl Scram {
+impl ScramClient {
     pub(super) fn new(mechanism: &str, user: &str, password: &str) -> Self {
         let nonce = STANDARD.encode(rand::rng().random::<[u8; 18]>());
         Self::with_nonce(mechanism, user, password, nonce)
@@ -29,7 +29,7 @@ impl Scram {
     fn with_nonce(mechanism: &str, user: &str, password: &str, nonce: String) -> Self {
         let user = user.replace('=', "=3D").replace(',', "=2C");
         Self {
-            is_long: mechanism == "SCRAM-SHA-512",
+            uses_sha512: mechanism == "SCRAM-SHA-512",
             password: password.to_owned(),
             first: format!("n={user},r={nonce}"),
             nonce,
@@ -38,31 +38,34 @@ impl Scram {
     }
 
     /// Returns the client's first message.
-    pub(super) fn first(&self) -> String {
+    pub(super) fn client_first_message(&self) -> String {
         format!("n,,{}", self.first)
     }
 
     /// Returns the client's final message, which answers the server's challenge with a proof that the client knows the
     /// password.
-    pub(super) fn last(&mut self, message: &[u8]) -> Result<String, String> {
+    pub(super) fn client_final_message(&mut self, message: &[u8]) -> Result<String, String> {
         let message = std::str::from_utf8(message)
             .map_err(|_| "the server's SCRAM login challenge is not UTF-8".to_owned())?;
-        let (nonce, salt, rounds) = self.challenge(message)?;
-        let salted = self.salted(&salt, rounds);
-        let without = format!("c=biws,r={nonce}");
-        let all = format!("{},{message},{without}", self.first);
-        let client = self.mac(&salted, b"Client Key");
-        let signature = self.mac(&self.hash(&client), all.as_bytes());
-        self.expected = self.mac(&self.mac(&salted, b"Server Key"), all.as_bytes());
-        let proof = client.iter().zip(&signature).map(|(one, other)| one ^ other);
+        let (nonce, salt, rounds) = self.parse_challenge(message)?;
+        let salted = self.salted_password(&salt, rounds);
+        let without_proof = format!("c=biws,r={nonce}");
+        let all = format!("{},{message},{without_proof}", self.first);
+        let client = self.hmac(&salted, b"Client Key");
+        let signature = self.hmac(&self.hash(&client), all.as_bytes());
+        self.expected = self.hmac(&self.hmac(&salted, b"Server Key"), all.as_bytes());
+        let proof = client
+            .iter()
+            .zip(&signature)
+            .map(|(key_byte, other)| key_byte ^ other);
         Ok(format!(
-            "{without},p={}",
+            "{without_proof},p={}",
             STANDARD.encode(proof.collect::<Vec<u8>>())
         ))
     }
 
     /// Returns the nonce, the salt and the iteration count of the server's challenge.
-    fn challenge<'a>(&self, message: &'a str) -> Result<(&'a str, Vec<u8>, u32), String> {
+    fn parse_challenge<'a>(&self, message: &'a str) -> Result<(&'a str, Vec<u8>, u32), String> {
         let part = |name: &str| message.split(',').find_map(|part| part.strip_prefix(name));
         let (nonce, salt, rounds) = (part("r="), part("s="), part("i="));
         let nonce = nonce.filter(|nonce| nonce.starts_with(&self.nonce) && nonce.len() > self.nonce.len());
@@ -82,7 +85,7 @@ impl Scram {
     }
 
     /// Verifies the server's signature.
-    pub(super) fn check(&self, message: &[u8]) -> Result<(), String> {
+    pub(super) fn verify_server_signature(&self, message: &[u8]) -> Result<(), String> {
         let signature = message
             .strip_prefix(b"v=")
             .and_then(|text| STANDARD.decode(text).ok());
@@ -94,8 +97,8 @@ impl Scram {
     }
 
     /// Derives the salted password with PBKDF2. Only one block of output is needed.
-    fn salted(&self, salt: &[u8], rounds: u32) -> Vec<u8> {
-        let (algorithm, length) = if self.is_long {
+    fn salted_password(&self, salt: &[u8], rounds: u32) -> Vec<u8> {
+        let (algorithm, length) = if self.uses_sha512 {
             (pbkdf2::PBKDF2_HMAC_SHA512, Sha512::output_size())
         } else {
             (pbkdf2::PBKDF2_HMAC_SHA256, Sha256::output_size())
@@ -107,21 +110,21 @@ impl Scram {
     }
 
     fn hash(&self, bytes: &[u8]) -> Vec<u8> {
-        match self.is_long {
+        match self.uses_sha512 {
             true => Sha512::digest(bytes).to_vec(),
             false => Sha256::digest(bytes).to_vec(),
         }
     }
 
-    fn mac(&self, key: &[u8], message: &[u8]) -> Vec<u8> {
-        fn of<M: Mac + KeyInit>(key: &[u8], message: &[u8]) -> Vec<u8> {
+    fn hmac(&self, key: &[u8], message: &[u8]) -> Vec<u8> {
+        fn compute_mac<M: Mac + KeyInit>(key: &[u8], message: &[u8]) -> Vec<u8> {
             let mut mac = <M as KeyInit>::new_from_slice(key).expect("HMAC takes keys of any length");
             mac.update(message);
             mac.finalize().into_bytes().to_vec()
         }
-        match self.is_long {
-            true => of::<Hmac<Sha512>>(key, message),
-            false => of::<Hmac<Sha256>>(key, message),
+        match self.uses_sha512 {
+            true => compute_mac::<Hmac<Sha512>>(key, message),
+            false => compute_mac::<Hmac<Sha256>>(key, message),
         }
     }
 }
@@ -135,8 +138,8 @@ mod tests {
 
     /// The example of RFC 7677.
     #[test]
-    fn the_proof_matches_the_example_of_the_standard() {
-        let mut scram = Scram::with_nonce(
+    fn proof_matches_rfc_7677_example() {
+        let mut scram = ScramClient::with_nonce(
             "SCRAM-SHA-256",
             "user",
             "pencil",
@@ -145,26 +148,26 @@ mod tests {
         let challenge =
             b"r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
 
-        let last = scram.last(challenge).unwrap();
+        let last = scram.client_final_message(challenge).unwrap();
 
-        assert_eq!(scram.first(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
+        assert_eq!(scram.client_first_message(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
         assert!(
             last.ends_with(",p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="),
             "{last}"
         );
         assert_eq!(
-            scram.check(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="),
+            scram.verify_server_signature(b"v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4="),
             Ok(())
         );
-        assert!(scram.check(b"v=AAAA").is_err());
+        assert!(scram.verify_server_signature(b"v=AAAA").is_err());
     }
 
     /// The expected value comes from Python's `hashlib.pbkdf2_hmac`.
     #[test]
     fn derives_salted_password_with_sha512() {
-        let scram = Scram::new("SCRAM-SHA-512", "user", "pencil");
+        let scram = ScramClient::new("SCRAM-SHA-512", "user", "pencil");
 
-        let salted = scram.salted(b"salt", 4096);
+        let salted = scram.salted_password(b"salt", 4096);
 
         assert_eq!(
             STANDARD.encode(salted),
@@ -173,13 +176,14 @@ mod tests {
     }
 
     #[test]
-    fn a_server_cannot_keep_a_node_busy() {
-        let mut scram = Scram::with_nonce("SCRAM-SHA-512", "user", "pencil", "abc".to_owned());
+    fn rejects_excessive_iteration_count() {
+        let mut scram = ScramClient::with_nonce("SCRAM-SHA-512", "user", "pencil", "abc".to_owned());
 
         for rounds in [0, 16_385, 4_000_000_000_u32] {
-            let refused = scram.last(format!("r=abcdef,s=W22ZaJ0SNY7soEsUEjb6gQ==,i={rounds}").as_bytes());
+            let rejected = scram
+                .client_final_message(format!("r=abcdef,s=W22ZaJ0SNY7soEsUEjb6gQ==,i={rounds}").as_bytes());
 
-            assert!(refused.unwrap_err().contains("iterations"));
+            assert!(rejected.unwrap_err().contains("iterations"));
         }
     }
 }

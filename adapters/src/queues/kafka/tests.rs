@@ -9,13 +9,13 @@ use tokio::net::{TcpListener, TcpStream};
 
 use super::*;
 use crate::net::NetConfig;
-use crate::queues::kafka::producer::LEADERS_AT_ONCE_MAX;
-use crate::queues::kafka::wire::Writer;
+use crate::queues::kafka::producer::CONCURRENT_LEADERS_MAX;
+use crate::queues::kafka::wire::RequestWriter;
 use crate::registry;
-use crate::samples::{dispatch, golden};
+use crate::samples::{assert_golden, sample_event};
 
 #[tokio::test]
-async fn an_event_is_the_record_of_the_golden_file() {
+async fn record_matches_golden_file() {
     let spec = pushrail_model::destination::DestinationSpec {
         kind: "kafka".to_owned(),
         settings: br#"{"brokers":"kafka-1.example.com:9093","topic":"shop.{type}","key":"payload.a"}"#
@@ -23,39 +23,43 @@ async fn an_event_is_the_record_of_the_golden_file() {
             .into(),
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    let link = registry::open(&spec, &Net::new(crate::net::NetConfig::default()).unwrap()).unwrap();
-    let event = dispatch("evt_1", b"{\"a\": 1}");
+    let link = registry::open(
+        &spec,
+        &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
+    )
+    .unwrap();
+    let event = sample_event("evt_1", b"{\"a\": 1}");
 
-    let shown = link.show(std::slice::from_ref(&event)).unwrap();
-    let record = Record {
+    let preview = link.preview_request(std::slice::from_ref(&event)).unwrap();
+    let record = KafkaRecord {
         time: 1_614_265_330_999,
         key: "k".to_owned(),
         value: Bytes::from_static(b"v"),
         headers: vec![("event-id".to_owned(), "evt_1".to_owned())],
     };
 
-    let headers = shown
+    let headers = preview
         .headers
         .iter()
         .map(|(name, value)| format!("{name}: {value}\n"));
-    let bytes = records::batch(&[&record, &record], Compression::None)
+    let bytes = records::encode_batch(&[&record, &record], Compression::None)
         .await
         .unwrap();
     let bytes = bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>();
-    let made = format!(
+    let actual = format!(
         "{} {}\n{}\n{}\n\n{bytes}\n",
-        shown.method,
-        shown.url,
+        preview.method,
+        preview.url,
         headers.collect::<String>(),
-        String::from_utf8_lossy(&shown.body)
+        String::from_utf8_lossy(&preview.body)
     );
-    golden("kafka", &made);
+    assert_golden("kafka", &actual);
 }
 
 #[test]
-fn brokers_are_parsed_as_in_kafkas_tools() {
+fn parses_broker_list_like_kafka_tools() {
     let named = |text: &str| {
-        let brokers = brokers(text)?.into_iter();
+        let brokers = parse_brokers(text)?.into_iter();
         let brokers = brokers.map(|broker| format!("{}:{}", broker.host, broker.port));
         Ok::<_, String>(brokers.collect::<Vec<_>>().join(" "))
     };
@@ -68,21 +72,21 @@ fn brokers_are_parsed_as_in_kafkas_tools() {
     ] {
         assert_eq!(named(good).as_deref(), Ok(read), "{good}");
     }
-    for wrong in ["", "a:0", "a:x", "a b:9092", "kafka://a:9092"] {
-        assert!(named(wrong).is_err(), "{wrong}");
+    for invalid in ["", "a:0", "a:x", "a b:9092", "kafka://a:9092"] {
+        assert!(named(invalid).is_err(), "{invalid}");
     }
 }
 
 #[test]
-fn events_of_one_ordering_key_share_a_batch_only_if_they_share_a_partition() {
+fn ordered_events_batch_only_within_partition() {
     let keeps_order = |topic: &str, key: &str| {
         let spec = pushrail_model::destination::DestinationSpec {
             kind: "kafka".to_owned(),
             settings: format!(r#"{{"brokers":"kafka","topic":"{topic}","key":"{key}"}}"#).into(),
             ..pushrail_model::destination::DestinationSpec::default()
         };
-        let link = registry::open(&spec, &Net::new(NetConfig::default()).unwrap());
-        link.unwrap().batch().keeps_order
+        let link = registry::open(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap());
+        link.unwrap().batch_limits().keeps_order
     };
 
     assert!(keeps_order("orders.{tenant}", ""));
@@ -91,7 +95,7 @@ fn events_of_one_ordering_key_share_a_batch_only_if_they_share_a_partition() {
 }
 
 #[test]
-fn oauth_settings_that_cannot_work_are_rejected_by_name() {
+fn error_names_invalid_oauth_setting() {
     let oauth = r#""sasl":"oauthbearer","token_url":"https://login.example.com""#;
     let extensions = |json: &str| format!(r#"{oauth},"sasl_extensions":{json}"#);
     let many: Vec<String> = (1..=17)
@@ -139,7 +143,7 @@ fn oauth_settings_that_cannot_work_are_rejected_by_name() {
             ..pushrail_model::destination::DestinationSpec::default()
         };
 
-        let invalid = registry::open(&spec, &Net::new(NetConfig::default()).unwrap());
+        let invalid = registry::open(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap());
 
         let error = invalid.err().unwrap()[0].to_string();
         assert!(error.starts_with(expected), "{error}");
@@ -147,14 +151,14 @@ fn oauth_settings_that_cannot_work_are_rejected_by_name() {
 }
 
 #[test]
-fn retriable_and_unknown_codes_are_transient_and_the_others_permanent() {
+fn retriable_and_unknown_codes_are_transient() {
     let retriable = [
         2, 5, 6, 7, 9, 13, 14, 15, 16, 19, 20, 41, 51, 56, 70, 71, 72, 74, 75, 78, 80, 83, 84, 88, 89, 100,
     ];
     let exceptions = [8, 44, 55];
 
     for code in (-2..200).filter(|code| *code != 0) {
-        let reply = Reply::failed(Fault::EventCode(rules::name(code)), "");
+        let reply = SendResult::from_fault(SendFault::EventCode(rules::error_name(code)), "");
         let Outcome::Failed(failure) = crate::rules::classify(&SPEC, &reply) else {
             panic!("{code} counts as delivered");
         };
@@ -166,39 +170,48 @@ fn retriable_and_unknown_codes_are_transient_and_the_others_permanent() {
 }
 
 /// Returns a response with its length and correlation id.
-pub(super) fn frame(id: i32, body: &[u8]) -> Vec<u8> {
-    let mut frame = Writer::default();
-    frame.count(4 + body.len()).i32(id).raw(body);
+pub(super) fn response_frame(id: i32, body: &[u8]) -> Vec<u8> {
+    let mut frame = RequestWriter::default();
+    frame.put_count(4 + body.len()).put_i32(id).put_raw(body);
     frame.0
 }
 
 /// Returns the `ApiVersions` response of a broker that supports every request up to this version.
-pub(super) fn api_versions(max: i16) -> Vec<u8> {
-    let mut body = Writer::default();
-    body.i16(0).count(4);
+pub(super) fn api_versions_response(max: i16) -> Vec<u8> {
+    let mut body = RequestWriter::default();
+    body.put_i16(0).put_count(4);
     for key in [0, 3, 17, 36] {
-        body.i16(key).i16(0).i16(max);
+        body.put_i16(key).put_i16(0).put_i16(max);
     }
     body.0
 }
 
 /// Returns a version 4 metadata response that lists `brokers` brokers, all at the same address. Each broker leads one
 /// partition of the topic `orders`.
-pub(super) fn metadata(host: &str, port: u16, brokers: i32) -> Vec<u8> {
-    let mut body = Writer::default();
-    body.i32(0).i32(brokers);
+pub(super) fn metadata_response(host: &str, port: u16, brokers: i32) -> Vec<u8> {
+    let mut body = RequestWriter::default();
+    body.put_i32(0).put_i32(brokers);
     for id in 0..brokers {
-        body.i32(id).string(host).i32(port.into()).string("");
+        body.put_i32(id)
+            .put_string(host)
+            .put_i32(port.into())
+            .put_string("");
     }
-    body.string("cluster").i32(0).count(1);
-    body.i16(0).string("orders").i8(0).i32(brokers);
+    body.put_string("cluster").put_i32(0).put_count(1);
+    body.put_i16(0).put_string("orders").put_i8(0).put_i32(brokers);
     for id in 0..brokers {
-        body.i16(0).i32(id).i32(id).count(1).i32(id).count(1).i32(id);
+        body.put_i16(0)
+            .put_i32(id)
+            .put_i32(id)
+            .put_count(1)
+            .put_i32(id)
+            .put_count(1)
+            .put_i32(id);
     }
     body.0
 }
 
-async fn listen(total_timeout: Duration) -> (TcpListener, Arc<dyn Link>) {
+async fn listener_and_client(total_timeout: Duration) -> (TcpListener, Arc<dyn DestinationClient>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
     let spec = pushrail_model::destination::DestinationSpec {
@@ -213,19 +226,19 @@ async fn listen(total_timeout: Duration) -> (TcpListener, Arc<dyn Link>) {
     };
     (
         listener,
-        registry::open(&spec, &Net::new(config).unwrap()).unwrap(),
+        registry::open(&spec, &OutboundNetwork::new(config).unwrap()).unwrap(),
     )
 }
 
 /// Acts as a cluster that reports 100 brokers and accepts all records.
-async fn serve(mut stream: TcpStream) -> std::io::Result<()> {
-    let mut accepted = Writer::default();
-    accepted.count(1).string("orders").count(100);
+async fn serve_mock_cluster(mut stream: TcpStream) -> std::io::Result<()> {
+    let mut accepted = RequestWriter::default();
+    accepted.put_count(1).put_string("orders").put_count(100);
     for partition in 0..100 {
-        accepted.i32(partition).i16(0).i64(0).i64(0);
+        accepted.put_i32(partition).put_i16(0).put_i64(0).put_i64(0);
     }
-    let metadata = metadata("127.0.0.1", stream.local_addr()?.port(), 100);
-    let versions = api_versions(4);
+    let metadata = metadata_response("127.0.0.1", stream.local_addr()?.port(), 100);
+    let versions = api_versions_response(4);
     loop {
         let mut request = vec![0; stream.read_u32().await? as usize];
         stream.read_exact(&mut request).await?;
@@ -235,39 +248,39 @@ async fn serve(mut stream: TcpStream) -> std::io::Result<()> {
             18 => &versions,
             _ => &accepted.0,
         };
-        stream.write_all(&frame(id, body)).await?;
+        stream.write_all(&response_frame(id, body)).await?;
     }
 }
 
 #[tokio::test]
-async fn a_batch_for_many_leaders_opens_few_connections_at_a_time() {
-    let (listener, link) = listen(Duration::from_secs(60)).await;
+async fn limits_concurrent_leader_connections() {
+    let (listener, link) = listener_and_client(Duration::from_secs(60)).await;
     let connections = Arc::new(AtomicUsize::new(0));
     let counted = Arc::clone(&connections);
     tokio::spawn(async move {
         while let Ok((stream, _)) = listener.accept().await {
             counted.fetch_add(1, Ordering::Relaxed);
-            tokio::spawn(serve(stream));
+            tokio::spawn(serve_mock_cluster(stream));
         }
     });
     let events: Vec<_> = (0..200)
-        .map(|number| dispatch(&format!("evt_{number}"), b"{}"))
+        .map(|number| sample_event(&format!("evt_{number}"), b"{}"))
         .collect();
 
     let reply = link.send(&events).await;
 
     assert_eq!((reply.fault, reply.events), (None, Vec::new()));
-    assert!(connections.load(Ordering::Relaxed) <= LEADERS_AT_ONCE_MAX);
+    assert!(connections.load(Ordering::Relaxed) <= CONCURRENT_LEADERS_MAX);
 }
 
 #[tokio::test]
-async fn a_probe_of_a_silent_broker_times_out() {
-    let (_listener, link) = listen(Duration::from_millis(100)).await;
+async fn probe_of_silent_broker_times_out() {
+    let (_listener, link) = listener_and_client(Duration::from_millis(100)).await;
 
     let reply = tokio::time::timeout(Duration::from_secs(20), link.probe()).await;
 
     assert!(matches!(
         reply.unwrap().fault,
-        Some(Fault::Timeout | Fault::ConnectTimeout)
+        Some(SendFault::Timeout | SendFault::ConnectTimeout)
     ));
 }

@@ -5,47 +5,47 @@ use std::io;
 
 /// A request's body.
 #[derive(Default)]
-pub(super) struct Writer(pub(super) Vec<u8>);
+pub(super) struct RequestWriter(pub(super) Vec<u8>);
 
-impl Writer {
-    pub(super) fn i8(&mut self, number: i8) -> &mut Self {
-        self.raw(&number.to_be_bytes())
+impl RequestWriter {
+    pub(super) fn put_i8(&mut self, number: i8) -> &mut Self {
+        self.put_raw(&number.to_be_bytes())
     }
 
-    pub(super) fn i16(&mut self, number: i16) -> &mut Self {
-        self.raw(&number.to_be_bytes())
+    pub(super) fn put_i16(&mut self, number: i16) -> &mut Self {
+        self.put_raw(&number.to_be_bytes())
     }
 
-    pub(super) fn i32(&mut self, number: i32) -> &mut Self {
-        self.raw(&number.to_be_bytes())
+    pub(super) fn put_i32(&mut self, number: i32) -> &mut Self {
+        self.put_raw(&number.to_be_bytes())
     }
 
-    pub(super) fn i64(&mut self, number: i64) -> &mut Self {
-        self.raw(&number.to_be_bytes())
+    pub(super) fn put_i64(&mut self, number: i64) -> &mut Self {
+        self.put_raw(&number.to_be_bytes())
     }
 
-    pub(super) fn raw(&mut self, bytes: &[u8]) -> &mut Self {
+    pub(super) fn put_raw(&mut self, bytes: &[u8]) -> &mut Self {
         self.0.extend_from_slice(bytes);
         self
     }
 
     /// Writes a count or a length.
-    pub(super) fn count(&mut self, count: usize) -> &mut Self {
-        self.i32(i32::try_from(count).unwrap_or(i32::MAX))
+    pub(super) fn put_count(&mut self, count: usize) -> &mut Self {
+        self.put_i32(i32::try_from(count).unwrap_or(i32::MAX))
     }
 
     /// Writes a string. All callers pass far less than the limit of 32 KiB.
-    pub(super) fn string(&mut self, text: &str) -> &mut Self {
-        self.i16(i16::try_from(text.len()).unwrap_or(i16::MAX))
-            .raw(text.as_bytes())
+    pub(super) fn put_string(&mut self, text: &str) -> &mut Self {
+        self.put_i16(i16::try_from(text.len()).unwrap_or(i16::MAX))
+            .put_raw(text.as_bytes())
     }
 
-    pub(super) fn bytes(&mut self, bytes: &[u8]) -> &mut Self {
-        self.count(bytes.len()).raw(bytes)
+    pub(super) fn put_bytes(&mut self, bytes: &[u8]) -> &mut Self {
+        self.put_count(bytes.len()).put_raw(bytes)
     }
 
     /// Writes a variable-length integer in zigzag encoding.
-    pub(super) fn varint(&mut self, number: i64) -> &mut Self {
+    pub(super) fn put_varint(&mut self, number: i64) -> &mut Self {
         let mut left = ((number << 1) ^ (number >> 63)).cast_unsigned();
         while left >= 0x80 {
             self.0.push((left & 0x7f) as u8 | 0x80);
@@ -56,17 +56,17 @@ impl Writer {
     }
 
     /// Writes the length of `bytes` as a variable-length integer, followed by the bytes.
-    pub(super) fn varbytes(&mut self, bytes: &[u8]) -> &mut Self {
-        self.varint(i64::try_from(bytes.len()).unwrap_or(i64::MAX))
-            .raw(bytes)
+    pub(super) fn put_varbytes(&mut self, bytes: &[u8]) -> &mut Self {
+        self.put_varint(i64::try_from(bytes.len()).unwrap_or(i64::MAX))
+            .put_raw(bytes)
     }
 }
 
 /// The unread part of a response.
-pub(super) struct Reader<'a>(pub(super) &'a [u8]);
+pub(super) struct ResponseReader<'a>(pub(super) &'a [u8]);
 
-impl<'a> Reader<'a> {
-    fn take(&mut self, count: usize) -> io::Result<&'a [u8]> {
+impl<'a> ResponseReader<'a> {
+    fn take_bytes(&mut self, count: usize) -> io::Result<&'a [u8]> {
         let (taken, left) = self
             .0
             .split_at_checked(count)
@@ -75,41 +75,44 @@ impl<'a> Reader<'a> {
         Ok(taken)
     }
 
-    fn array<const N: usize>(&mut self) -> io::Result<[u8; N]> {
-        let bytes = self.take(N)?;
+    fn read_array<const N: usize>(&mut self) -> io::Result<[u8; N]> {
+        let bytes = self.take_bytes(N)?;
         bytes.try_into().map_err(io::Error::other)
     }
 
-    pub(super) fn flag(&mut self) -> io::Result<bool> {
-        Ok(self.array::<1>()? != [0])
+    pub(super) fn read_bool(&mut self) -> io::Result<bool> {
+        Ok(self.read_array::<1>()? != [0])
     }
 
-    pub(super) fn i16(&mut self) -> io::Result<i16> {
-        Ok(i16::from_be_bytes(self.array()?))
+    pub(super) fn read_i16(&mut self) -> io::Result<i16> {
+        Ok(i16::from_be_bytes(self.read_array()?))
     }
 
-    pub(super) fn i32(&mut self) -> io::Result<i32> {
-        Ok(i32::from_be_bytes(self.array()?))
+    pub(super) fn read_i32(&mut self) -> io::Result<i32> {
+        Ok(i32::from_be_bytes(self.read_array()?))
     }
 
-    pub(super) fn i64(&mut self) -> io::Result<i64> {
-        Ok(i64::from_be_bytes(self.array()?))
+    pub(super) fn read_i64(&mut self) -> io::Result<i64> {
+        Ok(i64::from_be_bytes(self.read_array()?))
     }
 
     /// Reads a string. Null becomes the empty string.
-    pub(super) fn string(&mut self) -> io::Result<String> {
-        let length = usize::try_from(self.i16()?).unwrap_or(0);
-        Ok(String::from_utf8_lossy(self.take(length)?).into_owned())
+    pub(super) fn read_string(&mut self) -> io::Result<String> {
+        let length = usize::try_from(self.read_i16()?).unwrap_or(0);
+        Ok(String::from_utf8_lossy(self.take_bytes(length)?).into_owned())
     }
 
-    pub(super) fn bytes(&mut self) -> io::Result<&'a [u8]> {
-        let length = usize::try_from(self.i32()?).unwrap_or(0);
-        self.take(length)
+    pub(super) fn read_bytes(&mut self) -> io::Result<&'a [u8]> {
+        let length = usize::try_from(self.read_i32()?).unwrap_or(0);
+        self.take_bytes(length)
     }
 
     /// Reads an array. Each item must consume at least one byte.
-    pub(super) fn list<T>(&mut self, mut item: impl FnMut(&mut Self) -> io::Result<T>) -> io::Result<Vec<T>> {
-        let count = usize::try_from(self.i32()?).unwrap_or(0);
+    pub(super) fn read_list<T>(
+        &mut self,
+        mut item: impl FnMut(&mut Self) -> io::Result<T>,
+    ) -> io::Result<Vec<T>> {
+        let count = usize::try_from(self.read_i32()?).unwrap_or(0);
         let mut items = Vec::new();
         for _ in 0..count {
             items.push(item(self)?);

@@ -6,7 +6,7 @@ use nkeys::KeyPair;
 use serde_json::Value;
 
 /// How a user logs in.
-pub(super) enum Login {
+pub(super) enum NatsCredential {
     None,
     User {
         name: String,
@@ -20,9 +20,9 @@ pub(super) enum Login {
     },
 }
 
-impl Login {
+impl NatsCredential {
     /// Parses a `.creds` file. The error never quotes it.
-    pub(super) fn creds(text: &str) -> Result<Self, String> {
+    pub(super) fn from_creds_file(text: &str) -> Result<Self, String> {
         let part = |name: &str| {
             let (_, rest) = text.split_once(&format!("BEGIN {name}"))?;
             let lines = rest.lines().skip(1).map(str::trim);
@@ -32,7 +32,7 @@ impl Login {
         };
         match (part("NATS USER JWT"), part("USER NKEY SEED")) {
             (Some(jwt), Some(seed)) => Ok(Self::Key {
-                pair: key_pair(seed)?,
+                pair: parse_key_pair(seed)?,
                 jwt: Some(jwt.to_owned()),
             }),
             _ => Err("must be the whole text of a .creds file".to_owned()),
@@ -40,13 +40,13 @@ impl Login {
     }
 
     /// Parses an NKey's seed.
-    pub(super) fn seed(text: &str) -> Result<Self, String> {
-        let pair = key_pair(text)?;
+    pub(super) fn from_seed(text: &str) -> Result<Self, String> {
+        let pair = parse_key_pair(text)?;
         Ok(Self::Key { pair, jwt: None })
     }
 
     /// Adds the credential to the options of `CONNECT`.
-    pub(super) fn add_to(&self, options: &mut Value, nonce: &str) -> Option<()> {
+    pub(super) fn add_to_connect_options(&self, options: &mut Value, nonce: &str) -> Option<()> {
         match self {
             Self::None => {}
             Self::User { name, password } => {
@@ -67,7 +67,7 @@ impl Login {
     }
 }
 
-fn key_pair(seed: &str) -> Result<Box<KeyPair>, String> {
+fn parse_key_pair(seed: &str) -> Result<Box<KeyPair>, String> {
     let pair = KeyPair::from_seed(seed.trim());
     pair.map(Box::new)
         .map_err(|_| "must be the seed of a user's NKey, which begins with `SU`".to_owned())

@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 
 use sha2::{Digest as _, Sha256};
 
-use crate::adapter::{Dispatch, Fault};
+use crate::adapter::{OutgoingEvent, SendFault};
 use crate::envelope;
 use crate::queues::RESERVED_PREFIX;
 use crate::settings::template;
@@ -16,7 +16,7 @@ const DIGEST_BYTES: usize = 16;
 
 /// A message's `Nats-Msg-Id`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Id {
+pub(super) enum MessageIdFormat {
     /// The event's id alone. If a stream reports this id as a duplicate, the stored message may be from another
     /// destination or have different content.
     Event,
@@ -29,7 +29,7 @@ pub(super) enum Id {
 }
 
 /// An event as it is published.
-pub(super) struct Message {
+pub(super) struct NatsMessage {
     pub(super) subject: String,
     pub(super) event_id: String,
     /// The delivery's id, which identifies the destination and the event.
@@ -39,15 +39,19 @@ pub(super) struct Message {
     pub(super) body: Vec<u8>,
 }
 
-impl Message {
-    pub(super) fn new(dispatch: &Dispatch<'_>, subject: &str, is_enveloped: bool) -> Result<Self, Fault> {
-        let subject = template::fill(subject, dispatch);
+impl NatsMessage {
+    pub(super) fn new(
+        dispatch: &OutgoingEvent<'_>,
+        subject: &str,
+        is_enveloped: bool,
+    ) -> Result<Self, SendFault> {
+        let subject = template::expand(subject, dispatch);
         // A message cannot be published to a wildcard.
         if subject.is_empty() || subject.contains(['*', '>']) {
-            return Err(Fault::Unsendable);
+            return Err(SendFault::Unsendable);
         }
         let (body, content_type) = match is_enveloped {
-            true => (envelope::json(dispatch)?, "application/json"),
+            true => (envelope::to_json(dispatch)?, "application/json"),
             false => (dispatch.body.to_vec(), dispatch.content_type),
         };
         let own = OWN_HEADERS.map(str::to_owned).into_iter();
@@ -59,33 +63,33 @@ impl Message {
             event_id: dispatch.event_id.clone(),
             delivery: dispatch.delivery.to_string(),
             headers: headers
-                .map(|(name, value)| (single_line(&name), single_line(value)))
+                .map(|(name, value)| (escape_line_breaks(&name), escape_line_breaks(value)))
                 .collect(),
             body,
         })
     }
 
     /// Returns the headers as they are sent, with the empty line that ends them.
-    pub(super) fn head(&self, id: Id) -> String {
-        let mut head = format!("NATS/1.0\r\nNats-Msg-Id: {}\r\n", self.id(id));
+    pub(super) fn encode_headers(&self, id: MessageIdFormat) -> String {
+        let mut head = format!("NATS/1.0\r\nNats-Msg-Id: {}\r\n", self.message_id(id));
         for (name, value) in &self.headers {
             head.extend([name, ": ", value, "\r\n"]);
         }
         head + "\r\n"
     }
 
-    fn id(&self, id: Id) -> String {
+    fn message_id(&self, id: MessageIdFormat) -> String {
         match id {
-            Id::Event => self.event_id.clone(),
-            Id::Content => format!("{}.{}", self.event_id, self.digest()),
-            Id::Short => self.digest().chars().take(self.event_id.len()).collect(),
+            MessageIdFormat::Event => self.event_id.clone(),
+            MessageIdFormat::Content => format!("{}.{}", self.event_id, self.content_digest()),
+            MessageIdFormat::Short => self.content_digest().chars().take(self.event_id.len()).collect(),
         }
     }
 
-    fn digest(&self) -> String {
+    fn content_digest(&self) -> String {
         let digest = Sha256::new()
             .chain_update(format!("{} {}\r\n", self.delivery, self.subject))
-            .chain_update(self.head(Id::Event))
+            .chain_update(self.encode_headers(MessageIdFormat::Event))
             .chain_update(&self.body)
             .finalize();
         let mut hex = String::new();
@@ -106,21 +110,23 @@ fn header_name(attribute: &str) -> String {
     }
 }
 
-fn single_line(text: &str) -> String {
+fn escape_line_breaks(text: &str) -> String {
     text.replace('\r', "%0D").replace('\n', "%0A")
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::dispatch;
+    use crate::samples::sample_event;
 
     #[test]
-    fn the_second_id_depends_on_destination_subject_and_content_but_not_on_the_attempt() {
-        let id = |subject, change: fn(&mut Dispatch<'_>)| {
-            let mut dispatch = dispatch("evt_1", b"{}");
+    fn content_id_varies_by_message_not_attempt() {
+        let id = |subject, change: fn(&mut OutgoingEvent<'_>)| {
+            let mut dispatch = sample_event("evt_1", b"{}");
             change(&mut dispatch);
-            Message::new(&dispatch, subject, false).unwrap().id(Id::Content)
+            NatsMessage::new(&dispatch, subject, false)
+                .unwrap()
+                .message_id(MessageIdFormat::Content)
         };
 
         let first = id("a", |_| {});
@@ -134,11 +140,13 @@ mod tests {
     }
 
     #[test]
-    fn a_line_break_cannot_add_a_header() {
-        let mut dispatch = dispatch("evt_1", b"{}");
+    fn line_break_cannot_inject_header() {
+        let mut dispatch = sample_event("evt_1", b"{}");
         dispatch.content_type = "a b\r\nNats-Rollup: all";
 
-        let head = Message::new(&dispatch, "a", false).unwrap().head(Id::Event);
+        let head = NatsMessage::new(&dispatch, "a", false)
+            .unwrap()
+            .encode_headers(MessageIdFormat::Event);
 
         assert!(
             head.contains("content-type: a b%0D%0ANats-Rollup: all\r\n"),

@@ -3,7 +3,7 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Class, On, Rule, permanent, rule, throttled};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, permanent_rule, rule, throttle_rule};
 
 pub(super) const NO_STREAM: &str = "no stream";
 pub(super) const STREAM_UNAVAILABLE: &str = "stream unavailable";
@@ -19,86 +19,90 @@ pub(super) const NOT_ALLOWED: &str = "permissions violation";
 /// unknown code.
 pub(super) const PROTOCOL_ERROR: &str = "protocol error";
 
-const fn transient(code: &'static str, cause: Cause, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Transient(cause), why)
+const fn transient_rule(code: &'static str, cause: Cause, reason: &'static str) -> OutcomeRule {
+    rule(Condition::Code(code), OutcomeClass::Transient(cause), reason)
 }
 
-pub(super) const RULES: &[Rule] = &[
-    transient(
+pub(super) const RULES: &[OutcomeRule] = &[
+    transient_rule(
         STREAM_UNAVAILABLE,
         Cause::Server,
         "the stream currently has no leader",
     ),
-    transient("10008", Cause::Server, "JetStream is temporarily unavailable"),
-    transient("10118", Cause::Server, "the stream is offline"),
-    transient(
+    transient_rule("10008", Cause::Server, "JetStream is temporarily unavailable"),
+    transient_rule("10118", Cause::Server, "the stream is offline"),
+    transient_rule(
         "10158",
         Cause::Server,
         "the stream is still storing an earlier message with this id",
     ),
-    throttled("10002", "the NATS account has reached its resource limits"),
-    throttled("10023", "the server has insufficient resources"),
-    throttled("10028", "the server has insufficient memory"),
-    throttled("10047", "the server has insufficient storage"),
-    throttled("10167", "the stream has too many pending messages"),
-    throttled("10077", "the stream is full, or could not store the message"),
-    throttled(
+    throttle_rule("10002", "the NATS account has reached its resource limits"),
+    throttle_rule("10023", "the server has insufficient resources"),
+    throttle_rule("10028", "the server has insufficient memory"),
+    throttle_rule("10047", "the server has insufficient storage"),
+    throttle_rule("10167", "the stream has too many pending messages"),
+    throttle_rule("10077", "the stream is full, or could not store the message"),
+    throttle_rule(
         CONNECTION_LIMIT,
         "the server or the NATS account has reached its limit of connections or subscriptions",
     ),
     // This is transient, because a server that is stopping responds in the same way as a server without JetStream.
-    transient(
+    transient_rule(
         NO_RESPONDERS,
         Cause::Missing,
         "no stream received the message, and JetStream is disabled or did not respond",
     ),
-    transient(
+    transient_rule(
         STREAM_UNREACHABLE,
         Cause::Missing,
         "the server has no stream for the subject, but it may be a NATS leaf node that temporarily cannot reach \
          the cluster with the stream",
     ),
-    permanent(
+    permanent_rule(
         NO_STREAM,
         Cause::Missing,
         "no stream captures the subject; use a subject that a stream is configured to store",
     ),
-    permanent("10059", Cause::Missing, "the stream does not exist"),
-    permanent(
+    permanent_rule("10059", Cause::Missing, "the stream does not exist"),
+    permanent_rule(
         NO_JETSTREAM,
         Cause::Missing,
         "JetStream is not enabled for the NATS account",
     ),
-    permanent(
+    permanent_rule(
         "10109",
         Cause::Missing,
         "the stream is sealed, so it accepts no new messages",
     ),
-    permanent(
+    permanent_rule(
         "10169",
         Cause::Rejected,
         "the stream accepts only counter increments",
     ),
-    permanent(UNAUTHORIZED, Cause::Auth, "the server rejected the credential"),
-    permanent(
+    permanent_rule(UNAUTHORIZED, Cause::Auth, "the server rejected the credential"),
+    permanent_rule(
         NOT_ALLOWED,
         Cause::Auth,
         "the user does not have permission to publish to the subject, or to subscribe to `_INBOX.>`",
     ),
-    permanent(
+    permanent_rule(
         TOO_LARGE_FOR_STREAM,
         Cause::TooLarge,
         "the message exceeds the stream's `max_msg_size`",
     ),
-    permanent(
+    permanent_rule(
         "10097",
         Cause::TooLarge,
         "the message's headers exceed the stream's limit",
     ),
-    permanent(
+    permanent_rule(
         TOO_LARGE,
         Cause::TooLarge,
         "the message exceeds the `max_payload` of the server or the NATS account",
     ),
-    rule(On::Done, Class::Delivered, "the stream stored the message"),
+    rule(
+        Condition::Done,
+        OutcomeClass::Delivered,
+        "the stream stored the message",
+    ),
 ];

@@ -2,9 +2,9 @@
 
 use super::*;
 use crate::registry;
-use crate::samples::{dispatch, golden};
+use crate::samples::{assert_golden, sample_event};
 
-fn opened(credential: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
+fn open_client(credential: &str) -> Result<Arc<dyn DestinationClient>, Vec<InvalidField>> {
     let spec = pushrail_model::destination::DestinationSpec {
         kind: "nats".to_owned(),
         settings: br#"{"url":"tls://nats.example.com","subject":"shop.{type}"}"#
@@ -13,34 +13,37 @@ fn opened(credential: &str) -> Result<Arc<dyn Link>, Vec<Invalid>> {
         credential: credential.to_owned().into(),
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    registry::open(&spec, &Net::new(crate::net::NetConfig::default()).unwrap())
+    registry::open(
+        &spec,
+        &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
+    )
 }
 
 #[test]
-fn an_event_is_the_message_of_the_golden_file() {
-    let shown = opened("{}")
+fn message_matches_golden_file() {
+    let preview = open_client("{}")
         .unwrap()
-        .show(&[dispatch("evt_1", b"{\"a\": 1}")])
+        .preview_request(&[sample_event("evt_1", b"{\"a\": 1}")])
         .unwrap();
 
-    let headers = shown
+    let headers = preview
         .headers
         .iter()
         .map(|(name, value)| format!("{name}: {value}\n"));
-    let body = String::from_utf8_lossy(&shown.body);
-    golden(
+    let body = String::from_utf8_lossy(&preview.body);
+    assert_golden(
         "nats",
         &format!(
             "{} {}\n{}\n{body}\n",
-            shown.method,
-            shown.url,
+            preview.method,
+            preview.url,
             headers.collect::<String>()
         ),
     );
 }
 
 #[test]
-fn a_creds_file_is_accepted_and_an_invalid_one_is_never_quoted() {
+fn parses_creds_file_without_leaking_it() {
     let seed = nkeys::KeyPair::new_user().seed().unwrap();
     let file = format!(
         "-----BEGIN NATS USER JWT-----\neyJ0eXAi.e30.sig\n------END NATS USER JWT------\n\n\
@@ -49,12 +52,12 @@ fn a_creds_file_is_accepted_and_an_invalid_one_is_never_quoted() {
     );
     let credential = |name: &str, text: &str| serde_json::json!({ name: text }).to_string();
 
-    assert!(opened(&credential("creds", &file)).is_ok());
-    assert!(opened(&credential("creds", &file.replace('\n', "\r\n"))).is_ok());
-    assert!(opened(&credential("seed", &seed)).is_ok());
-    for (name, wrong) in [("creds", "hunter2"), ("seed", "SUhunter2")] {
-        let invalid = opened(&credential(name, wrong)).err().unwrap();
+    assert!(open_client(&credential("creds", &file)).is_ok());
+    assert!(open_client(&credential("creds", &file.replace('\n', "\r\n"))).is_ok());
+    assert!(open_client(&credential("seed", &seed)).is_ok());
+    for (name, invalid) in [("creds", "hunter2"), ("seed", "SUhunter2")] {
+        let invalid = open_client(&credential(name, invalid)).err().unwrap();
         assert_eq!(invalid[0].field, format!("credential.{name}"));
-        assert!(!invalid[0].why.contains("hunter2"), "{invalid:?}");
+        assert!(!invalid[0].reason.contains("hunter2"), "{invalid:?}");
     }
 }

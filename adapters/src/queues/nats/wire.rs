@@ -13,12 +13,14 @@ use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncReadExt as _, AsyncWriteEx
 use tokio::time::{Instant, timeout};
 use url::Url;
 
-use crate::adapter::Fault;
-use crate::net::Failed;
-use crate::net::stream::{Io, Stream, Streams, Tls};
-use crate::queues::nats::login::Login;
-use crate::queues::nats::message::{Id, Message};
-use crate::queues::nats::responses::{Response, acknowledgement, protocol_fault, stream_names};
+use crate::adapter::SendFault;
+use crate::net::SendError;
+use crate::net::stream::{AsyncStream, PlainConnection, StreamConnector, TlsMode};
+use crate::queues::nats::login::NatsCredential;
+use crate::queues::nats::message::{MessageIdFormat, NatsMessage};
+use crate::queues::nats::responses::{
+    PublishResponse, classify_protocol_error, parse_ack, parse_stream_names,
+};
 use crate::queues::nats::rules::{NO_RESPONDERS, NOT_ALLOWED, PROTOCOL_ERROR, TOO_LARGE, UNAUTHORIZED};
 
 /// The default port.
@@ -42,7 +44,7 @@ const LINE_BYTES_COUNTED_MIN: usize = 256;
 /// The fields of a NATS server's `INFO` message that this client uses.
 #[derive(Default, Deserialize)]
 #[serde(default)]
-struct Info {
+struct ServerInfo {
     tls_required: bool,
     /// The server's size limit for a message. It is zero or negative if there is no limit.
     max_payload: i64,
@@ -68,10 +70,10 @@ enum ServerOp {
 }
 
 /// An open connection.
-pub(super) struct Connection {
-    io: BufReader<Box<dyn Io>>,
+pub(super) struct NatsConnection {
+    io: BufReader<Box<dyn AsyncStream>>,
     pub(super) remote: String,
-    info: Info,
+    info: ServerInfo,
     inbox: String,
     /// The number of requests sent so far. Each request gets its own numbered inbox subject for the response.
     count: u64,
@@ -80,39 +82,46 @@ pub(super) struct Connection {
     bytes_left: usize,
 }
 
-impl Connection {
+impl NatsConnection {
     /// Connects and logs in.
     pub(super) async fn open(
-        streams: &Streams,
+        streams: &StreamConnector,
         url: &Url,
-        login: &Login,
+        login: &NatsCredential,
         until: Instant,
-    ) -> Result<Self, Failed> {
+    ) -> Result<Self, SendError> {
         let (host, port) = (url.host_str().unwrap_or_default(), url.port().unwrap_or(PORT));
-        let Stream { mut tcp, mut remote } = streams.open(host, port, until).await?;
+        let PlainConnection { mut tcp, mut remote } = streams.open(host, port, until).await?;
         if timeout(GREETING_WAIT, tcp.peek(&mut [0])).await.is_err() {
-            match streams.encrypt(tcp, Tls::Verified, host, until).await {
+            match streams.start_tls(tcp, TlsMode::Verified, host, until).await {
                 Ok(mut io) => {
-                    let info = greeting(&mut io).await.map_err(|error| broken(&remote, &error))?;
+                    let info = read_server_info(&mut io)
+                        .await
+                        .map_err(|error| connection_error(&remote, &error))?;
                     return Self::log_in(io, remote, info, login).await;
                 }
                 Err(failed) if failed.detail.contains("certificate") => return Err(failed),
                 // The TLS handshake failed, probably because the server's plain-text greeting arrived late, during the
                 // handshake. Reconnect and wait for the greeting.
-                Err(_) => Stream { tcp, remote } = streams.open(host, port, until).await?,
+                Err(_) => PlainConnection { tcp, remote } = streams.open(host, port, until).await?,
             }
         }
-        let info = greeting(&mut tcp)
+        let info = read_server_info(&mut tcp)
             .await
-            .map_err(|error| broken(&remote, &error))?;
-        let io: Box<dyn Io> = match url.scheme() == "tls" || info.tls_required {
-            true => streams.encrypt(tcp, Tls::Verified, host, until).await?,
+            .map_err(|error| connection_error(&remote, &error))?;
+        let io: Box<dyn AsyncStream> = match url.scheme() == "tls" || info.tls_required {
+            true => streams.start_tls(tcp, TlsMode::Verified, host, until).await?,
             false => Box::new(tcp),
         };
         Self::log_in(io, remote, info, login).await
     }
 
-    async fn log_in(io: Box<dyn Io>, remote: String, info: Info, login: &Login) -> Result<Self, Failed> {
+    async fn log_in(
+        io: Box<dyn AsyncStream>,
+        remote: String,
+        info: ServerInfo,
+        login: &NatsCredential,
+    ) -> Result<Self, SendError> {
         let mut options = json!({
             "verbose": false,
             "pedantic": false,
@@ -123,10 +132,12 @@ impl Connection {
             "headers": true,
             "no_responders": true,
         });
-        login.add_to(&mut options, &info.nonce).ok_or_else(|| Failed {
-            fault: Fault::Code(UNAUTHORIZED.to_owned()),
-            detail: "failed to sign the server's login challenge with the credential's NKey".to_owned(),
-        })?;
+        login
+            .add_to_connect_options(&mut options, &info.nonce)
+            .ok_or_else(|| SendError {
+                fault: SendFault::Code(UNAUTHORIZED.to_owned()),
+                detail: "failed to sign the server's login challenge with the credential's NKey".to_owned(),
+            })?;
         let inbox = URL_SAFE_NO_PAD.encode(rand::rng().random::<[u8; 12]>());
         let mut connection = Self {
             io: BufReader::new(io),
@@ -148,7 +159,7 @@ impl Connection {
         while pongs < 2 {
             match connection.receive().await? {
                 ServerOp::Pong => pongs += 1,
-                ServerOp::Error(error) => return Err(connection.failed(&error, Fault::Broken)),
+                ServerOp::Error(error) => return Err(connection.server_error(&error, SendFault::Broken)),
                 ServerOp::Message { .. } | ServerOp::Other => {}
             }
         }
@@ -174,8 +185,12 @@ impl Connection {
     }
 
     /// Publishes the messages, and returns the response to each, in their order.
-    pub(super) async fn publish(&mut self, messages: &[&Message], id: Id) -> Result<Vec<Response>, Failed> {
-        if id == Id::Event {
+    pub(super) async fn publish(
+        &mut self,
+        messages: &[&NatsMessage],
+        id: MessageIdFormat,
+    ) -> Result<Vec<PublishResponse>, SendError> {
+        if id == MessageIdFormat::Event {
             self.bytes_left = EXCHANGE_BYTES_MAX;
         }
         self.bytes_left += BYTES_PER_MESSAGE * messages.len();
@@ -185,7 +200,7 @@ impl Connection {
         let mut responses = BTreeMap::new();
         let mut out = Vec::new();
         for (index, message) in messages.iter().enumerate() {
-            let head = message.head(id);
+            let head = message.encode_headers(id);
             let bytes = head.len() + message.body.len();
             // Do not send an oversized message, because the server would close the connection and so fail the whole
             // batch.
@@ -194,7 +209,7 @@ impl Connection {
                     "the message is {bytes} bytes including its headers, and the server's limit is {limit} \
                      bytes"
                 );
-                responses.insert(index, Response::rejected(TOO_LARGE, detail));
+                responses.insert(index, PublishResponse::rejection(TOO_LARGE, detail));
                 continue;
             }
             let (subject, inbox, number) = (&message.subject, &self.inbox, first + index as u64);
@@ -210,7 +225,7 @@ impl Connection {
                     let index = number.and_then(|number| usize::try_from(number.checked_sub(first)?).ok());
                     // Ignore a response whose number is outside this batch, because it belongs to an earlier request.
                     if let Some(index) = index.filter(|index| *index < messages.len()) {
-                        responses.insert(index, acknowledgement(status, &body));
+                        responses.insert(index, parse_ack(status, &body));
                     }
                 }
                 ServerOp::Error(error) => {
@@ -218,12 +233,12 @@ impl Connection {
                     // and the next batch must not read those errors.
                     self.is_reusable = false;
                     let Some(subject) = denied_subject(&error) else {
-                        return Err(self.failed(&error, Fault::Code(PROTOCOL_ERROR.to_owned())));
+                        return Err(self.server_error(&error, SendFault::Code(PROTOCOL_ERROR.to_owned())));
                     };
                     let denied = messages.iter().enumerate();
                     for (index, _) in denied.filter(|(_, message)| message.subject == subject) {
                         let response = responses.entry(index);
-                        response.or_insert_with(|| Response::rejected(NOT_ALLOWED, &error));
+                        response.or_insert_with(|| PublishResponse::rejection(NOT_ALLOWED, &error));
                     }
                 }
                 ServerOp::Pong | ServerOp::Other => {}
@@ -234,7 +249,7 @@ impl Connection {
 
     /// Asks the server which streams capture a subject, to explain why nothing responded to a message on that subject.
     /// Returns the result to report for the message.
-    pub(super) async fn find_stream(&mut self, subject: &str) -> Result<Response, Failed> {
+    pub(super) async fn find_stream(&mut self, subject: &str) -> Result<PublishResponse, SendError> {
         let own = self.count;
         self.count += 1;
         // Mark the connection as not reusable until the whole response is read, because the caller may cancel this
@@ -250,12 +265,12 @@ impl Connection {
             match self.receive().await? {
                 ServerOp::Message { number, status, body } if number == Some(own) => {
                     self.is_reusable = was_reusable;
-                    return Ok(stream_names(status, &body));
+                    return Ok(parse_stream_names(status, &body));
                 }
                 ServerOp::Error(error) => {
                     let detail =
                         format!("no stream received the message, and listing the streams failed: {error}");
-                    return Ok(Response::rejected(NO_RESPONDERS, detail));
+                    return Ok(PublishResponse::rejection(NO_RESPONDERS, detail));
                 }
                 ServerOp::Message { .. } | ServerOp::Pong | ServerOp::Other => {}
             }
@@ -263,21 +278,23 @@ impl Connection {
     }
 
     /// Describes an `-ERR` that ends the exchange.
-    fn failed(&self, error: &str, unknown: Fault) -> Failed {
-        Failed {
-            fault: protocol_fault(error).unwrap_or(unknown),
+    fn server_error(&self, error: &str, unknown: SendFault) -> SendError {
+        SendError {
+            fault: classify_protocol_error(error).unwrap_or(unknown),
             detail: format!("{}: {error}", self.remote),
         }
     }
 
-    async fn send(&mut self, bytes: &[u8]) -> Result<(), Failed> {
+    async fn send(&mut self, bytes: &[u8]) -> Result<(), SendError> {
         self.write(bytes)
             .await
-            .map_err(|error| broken(&self.remote, &error))
+            .map_err(|error| connection_error(&self.remote, &error))
     }
 
-    async fn receive(&mut self) -> Result<ServerOp, Failed> {
-        self.next().await.map_err(|error| broken(&self.remote, &error))
+    async fn receive(&mut self) -> Result<ServerOp, SendError> {
+        self.read_server_op()
+            .await
+            .map_err(|error| connection_error(&self.remote, &error))
     }
 
     async fn write(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -288,7 +305,7 @@ impl Connection {
 
     /// Reads the server's next protocol message. This method handles `PING` and `INFO` itself, so the caller can ignore
     /// them.
-    async fn next(&mut self) -> io::Result<ServerOp> {
+    async fn read_server_op(&mut self) -> io::Result<ServerOp> {
         let mut line = Vec::new();
         let read = (&mut self.io)
             .take(LINE_BYTES_MAX)
@@ -301,17 +318,17 @@ impl Connection {
         let line = String::from_utf8_lossy(&line);
         let words: Vec<&str> = line.split_whitespace().collect();
         let op = match words.as_slice() {
-            ["MSG", subject, _, .., bytes] => self.message(subject, 0, bytes).await?,
+            ["MSG", subject, _, .., bytes] => self.read_message(subject, 0, bytes).await?,
             ["HMSG", subject, _, .., head, bytes] => {
                 let head = head.parse().map_err(io::Error::other)?;
-                self.message(subject, head, bytes).await?
+                self.read_message(subject, head, bytes).await?
             }
             ["PING"] => {
                 self.write(b"PONG\r\n").await?;
                 ServerOp::Other
             }
             ["INFO", ..] => {
-                let update = serde_json::from_str::<Info>(line.trim_start().trim_start_matches("INFO"));
+                let update = serde_json::from_str::<ServerInfo>(line.trim_start().trim_start_matches("INFO"));
                 if let Some(update) = update.ok().filter(|update| update.max_payload != 0) {
                     self.info.max_payload = update.max_payload;
                 }
@@ -335,7 +352,7 @@ impl Connection {
         Ok(())
     }
 
-    async fn message(&mut self, subject: &str, head: usize, bytes: &str) -> io::Result<ServerOp> {
+    async fn read_message(&mut self, subject: &str, head: usize, bytes: &str) -> io::Result<ServerOp> {
         let bytes: usize = bytes.parse().map_err(io::Error::other)?;
         if bytes > MESSAGE_BYTES_MAX || head > bytes {
             return Err(io::Error::other(
@@ -362,7 +379,7 @@ impl Connection {
 }
 
 /// Reads the server's first line and nothing beyond it, since TLS may follow.
-async fn greeting(io: &mut (impl AsyncRead + Unpin)) -> io::Result<Info> {
+async fn read_server_info(io: &mut (impl AsyncRead + Unpin)) -> io::Result<ServerInfo> {
     let mut line = Vec::new();
     while line.last() != Some(&b'\n') && (line.len() as u64) < LINE_BYTES_MAX {
         line.push(io.read_u8().await?);
@@ -379,9 +396,9 @@ fn denied_subject(error: &str) -> Option<&str> {
     rest.split('"').next()
 }
 
-fn broken(remote: &str, error: &io::Error) -> Failed {
-    Failed {
-        fault: Fault::Broken,
+fn connection_error(remote: &str, error: &io::Error) -> SendError {
+    SendError {
+        fault: SendFault::Broken,
         detail: format!("{remote}: {error}"),
     }
 }

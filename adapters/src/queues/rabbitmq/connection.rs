@@ -23,7 +23,7 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 const BLOCKED_POLL: Duration = Duration::from_millis(100);
 
 /// A connection, which closes when it is dropped.
-pub(super) struct Connection {
+pub(super) struct AmqpConnection {
     /// The channel, which is in confirm mode.
     pub(super) channel: Channel,
     pub(super) remote: String,
@@ -35,9 +35,9 @@ pub(super) struct Connection {
 /// No new connection is opened while any is blocked. RabbitMQ tells a connection about the alarm only after that
 /// connection has published, so each new connection would publish the same messages again.
 #[derive(Default)]
-pub(super) struct Alarm(watch::Sender<()>);
+pub(super) struct ResourceAlarm(watch::Sender<()>);
 
-impl Connection {
+impl AmqpConnection {
     /// Connects and logs in through a loopback port of the node's relay. The relay adds TLS on the way to the server.
     pub(super) async fn open(
         relay: SocketAddr,
@@ -71,7 +71,7 @@ impl Connection {
                 if let AsyncTcpStream::Plain(plain) = &stream {
                     let socket = TcpStream::from(plain.get_ref().as_fd().try_clone_to_owned()?);
                     socket.set_nodelay(true)?;
-                    tasks.spawn(shut_down(socket, dropped.clone()));
+                    tasks.spawn(shut_down_after_drop(socket, dropped.clone()));
                 }
                 Ok(stream)
             },
@@ -97,9 +97,9 @@ impl Connection {
     }
 }
 
-impl Alarm {
+impl ResourceAlarm {
     /// Keeps a blocked connection until the server unblocks or closes it.
-    pub(super) fn watch(&self, connection: Connection) {
+    pub(super) fn watch_blocked_connection(&self, connection: AmqpConnection) {
         let blocked = self.0.subscribe();
         tokio::spawn(async move {
             while connection.is_blocked() {
@@ -110,12 +110,12 @@ impl Alarm {
     }
 
     /// Waits until no connection is blocked.
-    pub(super) async fn cleared(&self) {
+    pub(super) async fn wait_until_cleared(&self) {
         self.0.closed().await;
     }
 }
 
-async fn shut_down(socket: TcpStream, dropped: CancellationToken) {
+async fn shut_down_after_drop(socket: TcpStream, dropped: CancellationToken) {
     dropped.cancelled().await;
     sleep(CLOSE_TIMEOUT).await;
     // This fails if the driver has already closed the connection.

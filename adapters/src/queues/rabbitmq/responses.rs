@@ -7,10 +7,10 @@ use lapin::protocol::AMQPError;
 use lapin::{Confirmation, Error, ErrorKind};
 use pushrail_model::outcome::Cause;
 
-use super::Message;
-use crate::adapter::{EventReply, Fault};
+use super::AmqpMessage;
+use crate::adapter::{EventSendResult, SendFault};
 use crate::drivers::BLOCKED;
-use crate::rules::{Class, On, Rule, permanent, rule, throttled};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, permanent_rule, rule, throttle_rule};
 
 /// The server could not store the message.
 const NACK: &str = "nack";
@@ -19,66 +19,74 @@ const CHANNEL_CLOSED: &str = "channel closed";
 const CONNECTION_LIMIT: &str = "connection limit";
 const NO_VHOST: &str = "no virtual host";
 
-const fn failed(code: &'static str, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Transient(Cause::Server), why)
+const fn transient_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
+    rule(
+        Condition::Code(code),
+        OutcomeClass::Transient(Cause::Server),
+        reason,
+    )
 }
 
-pub(super) const RULES: &[Rule] = &[
+pub(super) const RULES: &[OutcomeRule] = &[
     rule(
-        On::Code(CHANNEL_CLOSED),
-        Class::Transient(Cause::FailedWithBatch),
+        Condition::Code(CHANNEL_CLOSED),
+        OutcomeClass::Transient(Cause::FailedWithBatch),
         "the server rejected another message in the batch and closed the channel before it confirmed this one",
     ),
-    throttled(
+    throttle_rule(
         NACK,
         "the server could not store the message, because a queue is full or unavailable",
     ),
-    throttled(
+    throttle_rule(
         BLOCKED,
         "the server blocks publishers, because it is low on memory or disk space",
     ),
-    throttled(
+    throttle_rule(
         CONNECTION_LIMIT,
         "the user, virtual host or server has reached its limit of connections or channels",
     ),
-    failed(
+    transient_rule(
         "320",
         "the server closed the connection, probably because it is stopping",
     ),
-    failed(
+    transient_rule(
         "541",
         "the server had an internal error, or the virtual host is down",
     ),
-    failed("506", "the server has insufficient resources"),
-    failed("405", "the queue is locked"),
-    permanent(
+    transient_rule("506", "the server has insufficient resources"),
+    transient_rule("405", "the queue is locked"),
+    permanent_rule(
         "312",
         Cause::Missing,
         "the message matches no queue; if the exchange delays messages, set `mandatory=false`",
     ),
-    permanent("404", Cause::Missing, "the exchange does not exist"),
-    permanent(NO_VHOST, Cause::Missing, "the virtual host does not exist"),
-    permanent(
+    permanent_rule("404", Cause::Missing, "the exchange does not exist"),
+    permanent_rule(NO_VHOST, Cause::Missing, "the virtual host does not exist"),
+    permanent_rule(
         "403",
         Cause::Auth,
         "the server rejected the credential, or the user does not have permission to use the virtual host or to \
          write to the exchange",
     ),
-    permanent(
+    permanent_rule(
         "311",
         Cause::TooLarge,
         "the message exceeds the server's `max_message_size`",
     ),
-    permanent(
+    permanent_rule(
         "406",
         Cause::Rejected,
         "the server rejected the message's properties",
     ),
-    rule(On::Done, Class::Delivered, "the server confirmed the message"),
+    rule(
+        Condition::Done,
+        OutcomeClass::Delivered,
+        "the server confirmed the message",
+    ),
 ];
 
 /// Returns an error's code. RabbitMQ uses 406 and 530 for several errors, which only their text tells apart.
-pub(super) fn code(error: &AMQPError) -> String {
+pub(super) fn error_code(error: &AMQPError) -> String {
     let text = error.get_message().as_str();
     let code = match error.get_id() {
         402 => NO_VHOST,
@@ -93,10 +101,13 @@ pub(super) fn code(error: &AMQPError) -> String {
 }
 
 /// Returns the result of each message, in their order.
-pub(super) fn read(messages: &[Message], confirmed: &[Result<Confirmation, Error>]) -> Vec<EventReply> {
+pub(super) fn parse_confirmations(
+    messages: &[AmqpMessage],
+    confirmed: &[Result<Confirmation, Error>],
+) -> Vec<EventSendResult> {
     // Match returned messages by their id. The driver attaches a returned message to whichever confirmation it reads
     // next, which may belong to another message.
-    let returned = confirmed.iter().filter_map(|one| match one {
+    let returned = confirmed.iter().filter_map(|confirmation| match confirmation {
         Ok(Confirmation::Ack(Some(returned)) | Confirmation::Nack(Some(returned))) => {
             Some((returned.properties.message_id().as_ref()?, returned))
         }
@@ -105,61 +116,66 @@ pub(super) fn read(messages: &[Message], confirmed: &[Result<Confirmation, Error
     let returned: BTreeMap<_, _> = returned.collect();
     // Find the error that closed the channel, if any. Messages that were sent after the channel closed also fail, but
     // their errors do not say why it closed.
-    let closed = confirmed.iter().find_map(|one| {
-        let ErrorKind::ProtocolError(reason) = one.as_ref().err()?.kind() else {
+    let closed = confirmed.iter().find_map(|confirmation| {
+        let ErrorKind::ProtocolError(reason) = confirmation.as_ref().err()?.kind() else {
             return None;
         };
         Some(reason)
     });
     let results = messages.iter().zip(confirmed);
-    let results = results.map(|(message, one)| match (returned.get(&message.id), one, closed) {
-        (Some(returned), ..) => rejected(
-            returned.reply_code.to_string(),
-            format!(
-                "the server returned the message undelivered: {}",
-                returned.reply_text
-            ),
-        ),
-        (None, Ok(Confirmation::Nack(_)), _) => rejected(
-            NACK.to_owned(),
-            "the server did not accept the message".to_owned(),
-        ),
-        (None, Ok(Confirmation::Ack(_) | Confirmation::NotRequested), _) => EventReply::default(),
-        (None, Err(_), Some(reason)) => {
-            let code = match messages.len() == 1 || applies_to(message, reason) {
-                true => code(reason),
-                false => CHANNEL_CLOSED.to_owned(),
-            };
-            rejected(code, reason.to_string())
-        }
-        (None, Err(error), None) => EventReply {
-            fault: Some(Fault::Broken),
-            detail: error.to_string(),
-        },
-    });
+    let results =
+        results.map(
+            |(message, confirmation)| match (returned.get(&message.id), confirmation, closed) {
+                (Some(returned), ..) => rejected_result(
+                    returned.reply_code.to_string(),
+                    format!(
+                        "the server returned the message undelivered: {}",
+                        returned.reply_text
+                    ),
+                ),
+                (None, Ok(Confirmation::Nack(_)), _) => rejected_result(
+                    NACK.to_owned(),
+                    "the server did not accept the message".to_owned(),
+                ),
+                (None, Ok(Confirmation::Ack(_) | Confirmation::NotRequested), _) => {
+                    EventSendResult::default()
+                }
+                (None, Err(_), Some(reason)) => {
+                    let code = match messages.len() == 1 || error_applies_to(message, reason) {
+                        true => error_code(reason),
+                        false => CHANNEL_CLOSED.to_owned(),
+                    };
+                    rejected_result(code, reason.to_string())
+                }
+                (None, Err(error), None) => EventSendResult {
+                    fault: Some(SendFault::Broken),
+                    detail: error.to_string(),
+                },
+            },
+        );
     results.collect()
 }
 
 /// Returns whether a failure may be specific to this server, so that another server of the cluster might accept the
 /// message. This includes a nack, which a server sends if it cannot reach the queue.
-pub(super) fn blames_server(event: &EventReply) -> bool {
+pub(super) fn is_server_specific_failure(event: &EventSendResult) -> bool {
     let codes = [NACK, "320", "506", "541"];
-    event.fault == Some(Fault::Broken)
-        || matches!(&event.fault, Some(Fault::EventCode(code)) if codes.contains(&code.as_str()))
+    event.fault == Some(SendFault::Broken)
+        || matches!(&event.fault, Some(SendFault::EventCode(code)) if codes.contains(&code.as_str()))
 }
 
-fn rejected(code: String, detail: String) -> EventReply {
-    EventReply {
-        fault: Some(Fault::EventCode(code)),
+fn rejected_result(code: String, detail: String) -> EventSendResult {
+    EventSendResult {
+        fault: Some(SendFault::EventCode(code)),
         detail,
     }
 }
 
 /// Whether the error that closed the channel applies to this message, and not only to another one.
-fn applies_to(message: &Message, error: &AMQPError) -> bool {
+fn error_applies_to(message: &AmqpMessage, error: &AMQPError) -> bool {
     let text = error.get_message().as_str();
     let after = |mark| text.split_once(mark).map(|(_, rest)| rest);
-    match code(error).as_str() {
+    match error_code(error).as_str() {
         // The error's text is, for example: "message size 2000 is larger than configured max size 1000".
         "311" => after("max size ")
             .and_then(|limit| limit.trim().parse::<usize>().ok())
@@ -181,8 +197,8 @@ mod tests {
 
     use super::*;
 
-    fn messages(bytes: &[usize]) -> Vec<Message> {
-        let message = |(index, bytes): (usize, &usize)| Message {
+    fn messages_with_sizes(bytes: &[usize]) -> Vec<AmqpMessage> {
+        let message = |(index, bytes): (usize, &usize)| AmqpMessage {
             id: format!("evt_{index}").into(),
             routing_key: format!("order.{index}").into(),
             properties: BasicProperties::default(),
@@ -191,7 +207,7 @@ mod tests {
         bytes.iter().enumerate().map(message).collect()
     }
 
-    fn returned(id: &str) -> BasicReturnMessage {
+    fn returned_message(id: &str) -> BasicReturnMessage {
         let mut delivery = Delivery::mock(0, "events".into(), "order".into(), false, Vec::new());
         delivery.properties = BasicProperties::default().with_message_id(id.into());
         BasicReturnMessage {
@@ -201,14 +217,14 @@ mod tests {
         }
     }
 
-    fn closed(code: u16, text: &str) -> Result<Confirmation, Error> {
+    fn channel_closed_error(code: u16, text: &str) -> Result<Confirmation, Error> {
         let error = AMQPError::from_id(code, text.into()).unwrap();
         Err(ErrorKind::ProtocolError(error).into())
     }
 
-    fn codes(replies: Vec<EventReply>) -> String {
+    fn result_codes(replies: Vec<EventSendResult>) -> String {
         let codes = replies.into_iter().map(|reply| match reply.fault {
-            Some(Fault::EventCode(code)) => code,
+            Some(SendFault::EventCode(code)) => code,
             Some(fault) => format!("{fault:?}"),
             None => "stored".to_owned(),
         });
@@ -216,20 +232,20 @@ mod tests {
     }
 
     #[test]
-    fn a_returned_message_is_identified_by_its_id() {
+    fn matches_returned_message_by_id() {
         let confirmed = [
-            Ok(Confirmation::Ack(Some(returned("evt_1")))),
+            Ok(Confirmation::Ack(Some(returned_message("evt_1")))),
             Ok(Confirmation::Ack(None)),
             Ok(Confirmation::Nack(None)),
         ];
 
-        let replies = read(&messages(&[1, 1, 1]), &confirmed);
+        let replies = parse_confirmations(&messages_with_sizes(&[1, 1, 1]), &confirmed);
 
-        assert_eq!(codes(replies), "stored, 312, nack");
+        assert_eq!(result_codes(replies), "stored, 312, nack");
     }
 
     #[test]
-    fn an_error_that_closes_the_channel_is_reported_only_for_its_own_messages() {
+    fn channel_error_blames_only_its_messages() {
         for (code, text, expected) in [
             (
                 406,
@@ -259,16 +275,20 @@ mod tests {
             (501, "FRAME_ERROR", "stored, channel closed, channel closed"),
         ] {
             let late = Err(ErrorKind::FutureCompleted.into());
-            let confirmed = [Ok(Confirmation::Ack(None)), closed(code, text), late];
+            let confirmed = [
+                Ok(Confirmation::Ack(None)),
+                channel_closed_error(code, text),
+                late,
+            ];
 
-            let replies = read(&messages(&[1, 20, 1]), &confirmed);
+            let replies = parse_confirmations(&messages_with_sizes(&[1, 20, 1]), &confirmed);
 
-            assert_eq!(codes(replies), expected, "{text}");
+            assert_eq!(result_codes(replies), expected, "{text}");
         }
     }
 
     #[test]
-    fn errors_with_the_same_code_are_told_apart_by_their_text() {
+    fn distinguishes_same_code_errors_by_text() {
         for (text, expected) in [
             ("NOT_ALLOWED - vhost shop not found", NO_VHOST),
             (
@@ -289,7 +309,10 @@ mod tests {
             ),
             ("NOT_ALLOWED - something new", "530"),
         ] {
-            assert_eq!(code(&AMQPError::from_id(530, text.into()).unwrap()), expected);
+            assert_eq!(
+                error_code(&AMQPError::from_id(530, text.into()).unwrap()),
+                expected
+            );
         }
     }
 }

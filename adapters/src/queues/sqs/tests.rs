@@ -4,42 +4,47 @@ use http::{StatusCode, Version};
 
 use super::*;
 use crate::http::endpoint;
-use crate::samples::{dispatch, golden_requests};
+use crate::samples::{assert_golden_requests, sample_event};
 use crate::settings::values;
 
-fn configured(queue: &str) -> Configured {
+fn test_client(queue: &str) -> SqsClient {
     let credential = serde_json::json!({ "access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI" });
-    let given = Given {
-        credential: values::read("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
-        ..Given::default()
+    let config = ValidatedConfig {
+        credential: values::validate("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
+        ..ValidatedConfig::default()
     };
-    let net = Net::new(crate::net::NetConfig::default()).unwrap();
-    Configured {
+    let net = OutboundNetwork::new(crate::net::NetConfig::default()).unwrap();
+    SqsClient {
         queue: queue.to_owned(),
         endpoint: endpoint::parse("https://sqs.eu-central-1.amazonaws.com/").unwrap(),
-        signer: Signer::of(&given, "eu-central-1", None, &net).unwrap(),
+        signer: AwsSigner::from_config(&config, "eu-central-1", None, &net).unwrap(),
         is_fifo: queue.ends_with(".fifo"),
         is_enveloped: false,
-        forwarding: Forwarding::default(),
+        forwarding: TraceForwarding::default(),
         batch: BATCH,
     }
 }
 
 #[test]
-fn a_batch_is_the_request_of_the_golden_file() {
-    let batch = [dispatch("evt_1", b"{\"a\": 1}"), dispatch("evt_2", b"\xff\x00")];
+fn batch_request_matches_golden_file() {
+    let batch = [
+        sample_event("evt_1", b"{\"a\": 1}"),
+        sample_event("evt_2", b"\xff\x00"),
+    ];
     let url = "https://sqs.eu-central-1.amazonaws.com/1/events";
 
-    let plain = configured(url).request(&batch).unwrap();
-    let fifo = configured(&format!("{url}.fifo")).request(&batch[..1]).unwrap();
+    let plain = test_client(url).build_request(&batch).unwrap();
+    let fifo = test_client(&format!("{url}.fifo"))
+        .build_request(&batch[..1])
+        .unwrap();
 
-    golden_requests("sqs", &[plain, fifo]);
+    assert_golden_requests("sqs", &[plain, fifo]);
 }
 
 #[test]
 fn each_message_has_its_own_result() {
     let body = r#"{"Successful":[{"Id":"0","MessageId":"m"}],"Failed":[{"Id":"1","Code":"InternalError","Message":"x"}]}"#;
-    let answer = Answer {
+    let response = HttpResponse {
         status: StatusCode::OK,
         version: Version::HTTP_11,
         headers: HeaderMap::new(),
@@ -48,18 +53,18 @@ fn each_message_has_its_own_result() {
         remote: String::new(),
     };
 
-    let events = configured("q").events(&answer, 3);
+    let events = test_client("q").parse_event_results(&response, 3);
 
     assert_eq!(events[0].fault, None);
     assert_eq!(
         events[1].fault,
-        Some(Fault::EventCode("InternalError".to_owned()))
+        Some(SendFault::EventCode("InternalError".to_owned()))
     );
-    assert_eq!(events[2].fault, Some(Fault::Broken), "it has no result");
+    assert_eq!(events[2].fault, Some(SendFault::Broken), "it has no result");
 }
 
 #[test]
-fn the_region_is_read_from_the_queues_host() {
+fn parses_region_from_queue_host() {
     for (host, region) in [
         ("sqs.eu-central-1.amazonaws.com", Some("eu-central-1")),
         ("sqs.cn-north-1.amazonaws.com.cn", Some("cn-north-1")),
@@ -70,17 +75,17 @@ fn the_region_is_read_from_the_queues_host() {
         ("sqs.eusc-de-east-1.amazonaws.eu", Some("eusc-de-east-1")),
         ("localhost", None),
     ] {
-        assert_eq!(region_of(host).as_deref(), region, "{host}");
+        assert_eq!(region_from_host(host).as_deref(), region, "{host}");
     }
 }
 
 #[test]
-fn a_queue_in_a_newer_partition_needs_format_3_unless_older_nodes_can_use_it() {
+fn newer_aws_partition_needs_format_3() {
     let field = |settings: Value| {
-        let settings = values::read("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
-        Sqs.format_3_value(&Given {
+        let settings = values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap();
+        Sqs.field_requiring_format_3(&ValidatedConfig {
             settings,
-            ..Given::default()
+            ..ValidatedConfig::default()
         })
     };
     let (url, region) = (
@@ -102,22 +107,22 @@ fn a_queue_in_a_newer_partition_needs_format_3_unless_older_nodes_can_use_it() {
 }
 
 #[test]
-fn values_that_sqs_rejects_are_encoded_or_not_sent() {
-    let message = |body: &'static [u8]| configured("q").message(0, &dispatch("evt_1", body));
+fn encodes_or_omits_values_sqs_rejects() {
+    let message = |body: &'static [u8]| test_client("q").build_message(0, &sample_event("evt_1", body));
 
     let (text, control) = (message("ä 😀\n".as_bytes()).unwrap(), message(b"\x00{}").unwrap());
 
     assert_eq!(text["MessageBody"], "ä 😀\n");
     assert_eq!(control["MessageBody"], "AHt9");
     assert_eq!(control["MessageAttributes"]["encoding"]["StringValue"], "base64");
-    assert_eq!(message(b""), Err(Fault::Code(rules::EMPTY.to_owned())));
-    assert_eq!(group("order-17"), "order-17");
-    assert_eq!(group("order 17").len(), 43);
+    assert_eq!(message(b""), Err(SendFault::Code(rules::EMPTY.to_owned())));
+    assert_eq!(message_group_id("order-17"), "order-17");
+    assert_eq!(message_group_id("order 17").len(), 43);
 }
 
 #[test]
-fn only_a_listed_message_has_arrived() {
-    let answer = |body: &'static str| Answer {
+fn only_acknowledged_messages_are_delivered() {
+    let response = |body: &'static str| HttpResponse {
         status: StatusCode::OK,
         version: Version::HTTP_11,
         headers: HeaderMap::new(),
@@ -125,17 +130,17 @@ fn only_a_listed_message_has_arrived() {
         excerpt_cut: false,
         remote: String::new(),
     };
-    let events = |body| configured("q").events(&answer(body), 1);
+    let events = |body| test_client("q").parse_event_results(&response(body), 1);
 
     assert_eq!(events(r#"{"Successful":[{"Id":"0"}]}"#), []);
     assert_eq!(
         events(r#"{"Successful":[{"Id":"7"}]}"#)[0].fault,
-        Some(Fault::Broken)
+        Some(SendFault::Broken)
     );
-    assert_eq!(events("<h1>Welcome</h1>")[0].fault, Some(Fault::Broken));
+    assert_eq!(events("<h1>Welcome</h1>")[0].fault, Some(SendFault::Broken));
     let long = r#"{"Failed":[{"Id":"0","Code":"InvalidParameterValue","SenderFault":true,"Message":"Message must be shorter than 1024 bytes."}]}"#;
     assert_eq!(
         events(long)[0].fault,
-        Some(Fault::EventCode(rules::TOO_LONG.to_owned()))
+        Some(SendFault::EventCode(rules::TOO_LONG.to_owned()))
     );
 }

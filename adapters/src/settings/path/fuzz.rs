@@ -6,9 +6,9 @@ use pushrail_model::json;
 use super::*;
 
 #[test]
-fn any_path_is_parsed_within_limits() {
+fn parses_any_path_within_limits() {
     Fuzzer::new(["payload.order.total", r#"payload[0]["a.\u0062"].1"#]).run_text(|text| {
-        if let Ok(path) = Path::parse(text) {
+        if let Ok(path) = PayloadPath::parse(text) {
             assert!((1..=STEPS_MAX).contains(&path.steps.len()));
             drop(path.find(br#"[{"a.b":[1,2]}]"#));
         }
@@ -16,25 +16,25 @@ fn any_path_is_parsed_within_limits() {
 }
 
 #[test]
-fn any_payload_has_the_fields_that_a_json_pointer_finds() {
+fn path_lookup_matches_json_pointer() {
     let samples = [
         r#"{"a":{"b":[1.5,{"c":"x\n"}],"d":true},"e":null}"#.to_owned(),
         json_within_strings(200),
     ];
     let pointers = ["/a", "/a/b/0", "/a/b/1/c", "/a/d", "/e"];
     let paths =
-        pointers.map(|pointer| Path::parse(&format!("payload{}", pointer.replace('/', "."))).unwrap());
+        pointers.map(|pointer| PayloadPath::parse(&format!("payload{}", pointer.replace('/', "."))).unwrap());
 
     Fuzzer::new(samples)
         .cases(200)
         .memory(1024 * 1024, 400)
         .run(|payload| {
-            let found = find(payload, paths.iter().map(Some));
+            let found = find_all(payload, paths.iter().map(Some));
             let Ok(document) = json::parse(payload) else {
                 return;
             };
             for (pointer, found) in pointers.iter().zip(found) {
-                let found = found.map(|found| json::parse(found.json().as_bytes()).unwrap());
+                let found = found.map(|found| json::parse(found.to_json().as_bytes()).unwrap());
                 assert_eq!(
                     found.as_ref(),
                     document.pointer(pointer).filter(|value| !value.is_null())

@@ -2,12 +2,12 @@
 
 use super::*;
 
-fn at<'a>(path: &str, payload: &'a str) -> Option<Found<'a>> {
-    Path::parse(path).unwrap().find(payload.as_bytes())
+fn find_value<'a>(path: &str, payload: &'a str) -> Option<PayloadValue<'a>> {
+    PayloadPath::parse(path).unwrap().find(payload.as_bytes())
 }
 
 #[test]
-fn a_path_selects_keys_and_indexes() {
+fn path_selects_keys_and_indexes() {
     let payload = r#" {"a":{"b":[10,{"c":11}],"0":12},"a.b":13,"\u00e9":14,"":15,"q\"]":16} "#;
 
     for (path, expected) in [
@@ -25,13 +25,20 @@ fn a_path_selects_keys_and_indexes() {
         ("payload.a.b[0].c", None),
         ("payload.A", None),
     ] {
-        assert_eq!(at(path, payload), expected.map(Found::Number), "{path}");
+        assert_eq!(
+            find_value(path, payload),
+            expected.map(PayloadValue::Number),
+            "{path}"
+        );
     }
-    assert_eq!(at("payload[1]", "[1,2,3]"), Some(Found::Number("2")));
+    assert_eq!(
+        find_value("payload[1]", "[1,2,3]"),
+        Some(PayloadValue::Number("2"))
+    );
 }
 
 #[test]
-fn an_invalid_path_is_rejected_with_the_reason() {
+fn rejects_invalid_path_with_reason() {
     for (path, reason) in [
         ("payload", "must start with"),
         ("body.a", "must start with"),
@@ -53,56 +60,59 @@ fn an_invalid_path_is_rejected_with_the_reason() {
             "at most 256 bytes, not 257",
         ),
     ] {
-        let why = Path::parse(path).unwrap_err();
+        let message = PayloadPath::parse(path).unwrap_err();
 
-        assert!(why.contains(reason), "{path}: {why}");
+        assert!(message.contains(reason), "{path}: {message}");
     }
 }
 
 #[test]
-fn a_value_loses_nothing() {
+fn extracts_values_losslessly() {
     for (json, expected) in [
-        (r#""a\n\"b\"""#, Found::Text("a\n\"b\"".to_owned())),
+        (r#""a\n\"b\"""#, PayloadValue::Text("a\n\"b\"".to_owned())),
         (
             "12345678901234567890.10",
-            Found::Number("12345678901234567890.10"),
+            PayloadValue::Number("12345678901234567890.10"),
         ),
-        ("1e400", Found::Number("1e400")),
-        ("false", Found::Flag(false)),
-        ("[1.0, {}]", Found::Json("[1.0, {}]")),
-        (r#""\ud800""#, Found::Json(r#""\ud800""#)),
+        ("1e400", PayloadValue::Number("1e400")),
+        ("false", PayloadValue::Boolean(false)),
+        ("[1.0, {}]", PayloadValue::Json("[1.0, {}]")),
+        (r#""\ud800""#, PayloadValue::Json(r#""\ud800""#)),
     ] {
         let payload = format!(r#"{{"\ud800":1e999,"a":0,"a": {json} }}"#);
 
-        assert_eq!(expected.json(), json);
-        assert_eq!(at("payload.a", &payload), Some(expected));
+        assert_eq!(expected.to_json(), json);
+        assert_eq!(find_value("payload.a", &payload), Some(expected));
     }
 }
 
 #[test]
-fn null_and_a_payload_that_is_not_json_have_no_value() {
+fn null_and_non_json_have_no_value() {
     for payload in [r#"{"a":null}"#, r#"{"a":1"#, r#"{"a":1} x"#, "a=1", r#""a""#, ""] {
-        assert_eq!(at("payload.a", payload), None, "{payload}");
+        assert_eq!(find_value("payload.a", payload), None, "{payload}");
     }
-    assert_eq!(Path::parse("payload[0]").unwrap().find(b"[1,\"\xff\"]"), None);
+    assert_eq!(
+        PayloadPath::parse("payload[0]").unwrap().find(b"[1,\"\xff\"]"),
+        None
+    );
 }
 
 #[test]
-fn paths_that_overlap_share_a_search_of_a_deep_payload() {
+fn finds_overlapping_paths_in_deep_payload() {
     let deep = "[".repeat(100_000) + &"]".repeat(100_000);
     let payload = format!(r#"{{"deep":{deep},"a":{{"b":1,"c":true}}}}"#);
-    let [b, a, c] = ["payload.a.b", "payload.a", "payload.a.c"].map(|path| Path::parse(path).unwrap());
+    let [b, a, c] = ["payload.a.b", "payload.a", "payload.a.c"].map(|path| PayloadPath::parse(path).unwrap());
 
-    let found = find(payload.as_bytes(), [Some(&b), None, Some(&a), Some(&c)]);
+    let found = find_all(payload.as_bytes(), [Some(&b), None, Some(&a), Some(&c)]);
 
-    let object = Found::Json(r#"{"b":1,"c":true}"#);
+    let object = PayloadValue::Json(r#"{"b":1,"c":true}"#);
     assert_eq!(
         found,
         [
-            Some(Found::Number("1")),
+            Some(PayloadValue::Number("1")),
             None,
             Some(object),
-            Some(Found::Flag(true))
+            Some(PayloadValue::Boolean(true))
         ]
     );
 }

@@ -13,24 +13,24 @@ use sha2::Sha256;
 use url::Url;
 
 use crate::http::endpoint;
-use crate::net::Request;
+use crate::net::HttpRequest;
 
 /// The version of Azure's REST API.
 const VERSION: &str = "2021-12-02";
 
 /// Returns whether the credential is a SAS URL instead of a connection string.
-pub(super) fn is_url(text: &str) -> bool {
+pub(super) fn is_sas_url(text: &str) -> bool {
     let text = text.trim();
     (text.starts_with("https://") || text.starts_with("http://")) && !text.contains(';')
 }
 
 /// Returns the container's URL, given a shared access signature (SAS) URL for either the container or its account.
-pub(super) fn container_of_url(url: &Url, container: &str) -> Result<Url, String> {
+pub(super) fn container_url_from_sas(url: &Url, container: &str) -> Result<Url, String> {
     let path = url.path().trim_end_matches('/');
     if path.is_empty() {
-        endpoint::below(url.as_str(), &format!("{container}/"))
+        endpoint::join_path(url.as_str(), &format!("{container}/"))
     } else if path.rsplit('/').next() == Some(container) {
-        endpoint::below(url.as_str(), "")
+        endpoint::join_path(url.as_str(), "")
     } else {
         Err(format!(
             "must be the SAS URL of the account or of the container `{container}`, which `settings.container` \
@@ -41,8 +41,8 @@ pub(super) fn container_of_url(url: &Url, container: &str) -> Result<Url, String
 
 /// Splits a connection string into a map from lower-case key to value. A SAS URL is converted to the same map as the
 /// equivalent connection string.
-pub(super) fn parts(text: &str) -> BTreeMap<String, &str> {
-    if is_url(text) {
+pub(super) fn split_connection_string(text: &str) -> BTreeMap<String, &str> {
+    if is_sas_url(text) {
         let (url, signature) = text.trim().split_once('?').unwrap_or((text.trim(), ""));
         let parts = [("blobendpoint", url), ("sharedaccesssignature", signature)];
         return parts.map(|(name, value)| (name.to_owned(), value)).into();
@@ -54,31 +54,31 @@ pub(super) fn parts(text: &str) -> BTreeMap<String, &str> {
 }
 
 /// A parsed connection string.
-pub(super) struct Account {
+pub(super) struct StorageAccount {
     pub(super) endpoint: Url,
     name: String,
-    proof: Proof,
+    proof: AccountCredential,
 }
 
-enum Proof {
+enum AccountCredential {
     /// The account key, which signs each request.
     Key(Vec<u8>),
     /// A shared access signature, which is appended to each URL.
     Signature(String),
 }
 
-impl Account {
+impl StorageAccount {
     /// Parses a connection string or SAS URL. An error never repeats a secret.
     pub(super) fn parse(text: &str) -> Result<Self, String> {
-        let parts = parts(text);
+        let parts = split_connection_string(text);
         let part = |name: &str| parts.get(name).copied().filter(|value| !value.is_empty());
         let name = part("accountname").unwrap_or_default();
         let endpoint = match part("blobendpoint") {
             Some(endpoint) => endpoint.to_owned(),
             None if name.is_empty() => {
-                let why = "must be a connection string with `AccountName` or `BlobEndpoint`, or a whole SAS URL such as \
+                let reason = "must be a connection string with `AccountName` or `BlobEndpoint`, or a whole SAS URL such as \
                      https://ACCOUNT.blob.core.windows.net/CONTAINER?sp=…&sig=…";
-                return Err(why.to_owned());
+                return Err(reason.to_owned());
             }
             None => {
                 let protocol = part("defaultendpointsprotocol").unwrap_or("https");
@@ -88,7 +88,8 @@ impl Account {
                 }
                 // An emulator's suffix may have a port.
                 let (domain, port) = suffix.split_once(':').unwrap_or((suffix, "443"));
-                if endpoint::check_name(&format!("{name}.{domain}")).is_err() || port.parse::<u16>().is_err()
+                if endpoint::check_dns_name(&format!("{name}.{domain}")).is_err()
+                    || port.parse::<u16>().is_err()
                 {
                     return Err(
                         "`AccountName` and `EndpointSuffix` must be valid parts of a host name".to_owned(),
@@ -97,16 +98,18 @@ impl Account {
                 format!("{protocol}://{name}.blob.{suffix}")
             }
         };
-        let endpoint = endpoint::parse(&endpoint).map_err(|why| format!("BlobEndpoint: {why}"))?;
+        let endpoint = endpoint::parse(&endpoint).map_err(|reason| format!("BlobEndpoint: {reason}"))?;
         let proof = match (part("accountkey"), part("sharedaccesssignature")) {
             (Some(key), _) => {
                 let key = STANDARD
                     .decode(key)
                     .map_err(|_| "`AccountKey` must be base64".to_owned())?;
-                Proof::Key(key)
+                AccountCredential::Key(key)
             }
-            (None, Some(signature)) => Proof::Signature(signature.trim_start_matches('?').to_owned()),
-            (None, None) if is_url(text) => {
+            (None, Some(signature)) => {
+                AccountCredential::Signature(signature.trim_start_matches('?').to_owned())
+            }
+            (None, None) if is_sas_url(text) => {
                 return Err("must have a SAS token (?sp=…&sig=…) after the URL".to_owned());
             }
             (None, None) => return Err("must have `AccountKey` or `SharedAccessSignature`".to_owned()),
@@ -118,16 +121,16 @@ impl Account {
         })
     }
 
-    pub(super) fn prove(&self, request: Request, now: Timestamp) -> Option<Request> {
-        let mut request = dated(request, now)?;
+    pub(super) fn sign_request(&self, request: HttpRequest, now: Timestamp) -> Option<HttpRequest> {
+        let mut request = add_date_and_version(request, now)?;
         match &self.proof {
-            Proof::Signature(signature) => {
+            AccountCredential::Signature(signature) => {
                 let query = request.url.query().map(|query| format!("{query}&{signature}"));
                 request.url.set_query(Some(query.as_ref().unwrap_or(signature)));
             }
-            Proof::Key(key) => {
+            AccountCredential::Key(key) => {
                 let mut mac = Hmac::<Sha256>::new_from_slice(key).ok()?;
-                mac.update(to_sign(&self.name, &request).as_bytes());
+                mac.update(string_to_sign(&self.name, &request).as_bytes());
                 let signature = STANDARD.encode(mac.finalize().into_bytes());
                 let value = format!("SharedKey {}:{signature}", self.name);
                 let mut value = HeaderValue::from_str(&value).ok()?;
@@ -140,7 +143,7 @@ impl Account {
 }
 
 /// Adds the date and the API version, which every authorized request needs.
-pub(super) fn dated(mut request: Request, now: Timestamp) -> Option<Request> {
+pub(super) fn add_date_and_version(mut request: HttpRequest, now: Timestamp) -> Option<HttpRequest> {
     let date = httpdate::fmt_http_date(SystemTime::UNIX_EPOCH + Duration::from_micros(now.0));
     let headers = &mut request.headers;
     headers.insert("x-ms-date", HeaderValue::from_str(&date).ok()?);
@@ -149,7 +152,7 @@ pub(super) fn dated(mut request: Request, now: Timestamp) -> Option<Request> {
 }
 
 /// Returns the string to sign: <https://learn.microsoft.com/rest/api/storageservices/authorize-with-shared-key>.
-fn to_sign(account: &str, request: &Request) -> String {
+fn string_to_sign(account: &str, request: &HttpRequest) -> String {
     let header = |name: HeaderName| {
         let value = request.headers.get(name).and_then(|value| value.to_str().ok());
         value.unwrap_or_default().to_owned()

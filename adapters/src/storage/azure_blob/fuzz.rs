@@ -6,7 +6,7 @@ use pushrail_model::limits;
 use super::*;
 
 #[test]
-fn any_connection_string_is_parsed_within_limits() {
+fn parses_any_connection_string_within_limits() {
     let samples = [
         "DefaultEndpointsProtocol=https;AccountName=acme;AccountKey=a2V5;EndpointSuffix=core.windows.net",
         "BlobEndpoint=https://acme.example/a;SharedAccessSignature=?sv=2021&sig=a%2Bb",
@@ -15,16 +15,16 @@ fn any_connection_string_is_parsed_within_limits() {
 
     let fuzzer = Fuzzer::new(samples).bytes_max(limits::CREDENTIAL_BYTES_MAX);
     fuzzer.memory(128 * 1024, 32).run_text(|text| {
-        let Ok(account) = Account::parse(text) else {
+        let Ok(account) = StorageAccount::parse(text) else {
             return;
         };
-        let request = Request {
+        let request = HttpRequest {
             method: Method::PUT,
             url: account.endpoint.clone(),
             headers: HeaderMap::new(),
             body: Bytes::new(),
         };
-        if let Some(signed) = account.prove(request, Timestamp(1)) {
+        if let Some(signed) = account.sign_request(request, Timestamp(1)) {
             assert_eq!(signed.url.origin(), account.endpoint.origin());
         }
     });

@@ -11,24 +11,28 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::registry;
-use crate::samples::dispatch;
+use crate::samples::sample_event;
 use crate::settings::values;
 
 const FORMATS: [&str; 3] = ["ndjson.gz", "ndjson", "parquet"];
 
-fn objects(settings: &Value) -> Result<Objects, Vec<Invalid>> {
-    const FIELDS: &[Field] = &[OBJECTS, FORMAT, KEY, BATCHES];
-    Objects::of(&values::read("settings", FIELDS, settings.as_object().unwrap())?)
+fn object_settings(settings: &Value) -> Result<ObjectSettings, Vec<InvalidField>> {
+    const FIELDS: &[FieldSpec] = &[OBJECTS, FORMAT, KEY, BATCHES];
+    ObjectSettings::from_settings(&values::validate(
+        "settings",
+        FIELDS,
+        settings.as_object().unwrap(),
+    )?)
 }
 
 /// Returns the name and the content of a batch's object.
-fn written(format: &str, batch: &[Dispatch<'_>]) -> (String, Bytes) {
-    let objects = objects(&json!({ "format": format, "key": "{digest}" })).unwrap();
-    let object = objects.object(batch).unwrap();
+fn encode_object(format: &str, batch: &[OutgoingEvent<'_>]) -> (String, Bytes) {
+    let objects = object_settings(&json!({ "format": format, "key": "{digest}" })).unwrap();
+    let object = objects.build_object(batch).unwrap();
     (object.name, object.body)
 }
 
-fn event(body: &'static [u8], key: &str, attributes: &[(&str, &str)]) -> Dispatch<'static> {
+fn event(body: &'static [u8], key: &str, attributes: &[(&str, &str)]) -> OutgoingEvent<'static> {
     let attributes = attributes.iter();
     let details = EventDetails {
         attributes: attributes
@@ -37,24 +41,24 @@ fn event(body: &'static [u8], key: &str, attributes: &[(&str, &str)]) -> Dispatc
         ordering_key: key.to_owned(),
         ..EventDetails::default()
     };
-    Dispatch {
+    OutgoingEvent {
         details: Box::leak(Box::new(details)),
-        ..dispatch("evt_1", body)
+        ..sample_event("evt_1", body)
     }
 }
 
 #[test]
 fn each_format_has_its_extension_and_content_type() {
-    let batch = [dispatch("evt_1", b"{}")];
+    let batch = [sample_event("evt_1", b"{}")];
     for (format, extension, content_type, start) in [
         ("", ".ndjson.gz", "application/gzip", b"\x1f\x8b".as_slice()),
         ("ndjson.gz", ".ndjson.gz", "application/gzip", b"\x1f\x8b"),
         ("ndjson", ".ndjson", "application/x-ndjson", b"{\"id\""),
         ("parquet", ".parquet", "application/vnd.apache.parquet", b"PAR1"),
     ] {
-        let objects = objects(&json!({ "format": format })).unwrap();
+        let objects = object_settings(&json!({ "format": format })).unwrap();
 
-        let object = objects.object(&batch).unwrap();
+        let object = objects.build_object(&batch).unwrap();
 
         assert!(object.name.starts_with("events/2021-02-25/"), "{}", object.name);
         assert!(object.name.ends_with(extension), "{}", object.name);
@@ -64,7 +68,7 @@ fn each_format_has_its_extension_and_content_type() {
 }
 
 #[test]
-fn a_format_is_rejected_if_the_other_settings_contradict_it() {
+fn rejects_format_conflicting_with_settings() {
     for (settings, field) in [
         (
             json!({ "format": "parquet", "objects": "event" }),
@@ -90,7 +94,7 @@ fn a_format_is_rejected_if_the_other_settings_contradict_it() {
         ),
         (json!({ "key": "{tenant}/{id}.json", "objects": "event" }), None),
     ] {
-        let invalid = objects(&settings)
+        let invalid = object_settings(&settings)
             .err()
             .map(|mut invalid| invalid.remove(0).field);
 
@@ -107,7 +111,7 @@ fn plain_ndjson_has_no_unpaired_surrogates() {
         (r#"{"a":"\ud83d \ude00"}"#, false),
         (r#"{"\ude00":1}"#, false),
     ] {
-        let (_, body) = written("ndjson", &[dispatch("evt_1", payload.as_bytes())]);
+        let (_, body) = encode_object("ndjson", &[sample_event("evt_1", payload.as_bytes())]);
 
         let line: Value = serde_json::from_slice(&body).unwrap();
         assert_eq!(line["payload"].as_str(), (!is_embedded).then_some(payload));
@@ -115,14 +119,14 @@ fn plain_ndjson_has_no_unpaired_surrogates() {
 }
 
 #[test]
-fn a_parquet_row_has_every_part_of_its_event() {
+fn parquet_row_has_all_event_fields() {
     let batch = [
         event(b"{\n\"a\": 1.10}", "order-17", &[("b", "2"), ("a", "")]),
         event(b"\xff\x00", "", &[]),
         event(b"", "", &[("c", "3")]),
     ];
 
-    let file = SerializedFileReader::new(written("parquet", &batch).1).unwrap();
+    let file = SerializedFileReader::new(encode_object("parquet", &batch).1).unwrap();
 
     let rows = file.get_row_iter(None).unwrap();
     let rows: Vec<String> = rows.map(|row| row.unwrap().to_string()).collect();
@@ -145,24 +149,28 @@ fn a_parquet_row_has_every_part_of_its_event() {
 }
 
 #[test]
-fn a_retry_writes_the_same_bytes_under_the_same_name() {
+fn retry_writes_same_name_and_bytes() {
     let first = [
         event(b"{}", "a", &[("a", "1"), ("b", "2")]),
         event(b"\xff", "", &[]),
     ];
-    let retry = first.clone().map(|event| Dispatch {
+    let retry = first.clone().map(|event| OutgoingEvent {
         now: Timestamp(event.now.0 + 86_400_000_000),
         ..event
     });
 
     for format in FORMATS {
-        assert_eq!(written(format, &first), written(format, &retry), "{format}");
+        assert_eq!(
+            encode_object(format, &first),
+            encode_object(format, &retry),
+            "{format}"
+        );
     }
 }
 
 #[test]
-fn any_difference_in_content_or_format_changes_the_name() {
-    let later = Dispatch {
+fn name_changes_with_content_or_format() {
+    let later = OutgoingEvent {
         created: Timestamp(1),
         ..event(b"", "", &[])
     };
@@ -184,44 +192,48 @@ fn any_difference_in_content_or_format_changes_the_name() {
 
     let mut names = std::collections::BTreeSet::new();
     for format in FORMATS {
-        names.extend(batches.iter().map(|batch| written(format, batch).0));
+        names.extend(batches.iter().map(|batch| encode_object(format, batch).0));
     }
 
     assert_eq!(names.len(), FORMATS.len() * batches.len());
 }
 
 #[test]
-fn a_time_that_no_format_can_hold_is_unsendable() {
+fn out_of_range_time_is_unsendable() {
     let details = EventDetails {
         time: Some(Timestamp(u64::MAX)),
         ..EventDetails::default()
     };
     let batch = [
-        dispatch("evt_1", b"{}"),
-        Dispatch {
+        sample_event("evt_1", b"{}"),
+        OutgoingEvent {
             details: &details,
-            ..dispatch("evt_2", b"{}")
+            ..sample_event("evt_2", b"{}")
         },
     ];
 
     for format in FORMATS {
-        let objects = objects(&json!({ "format": format })).unwrap();
+        let objects = object_settings(&json!({ "format": format })).unwrap();
 
-        assert_eq!(objects.object(&batch).err(), Some(Fault::Unsendable), "{format}");
+        assert_eq!(
+            objects.build_object(&batch).err(),
+            Some(SendFault::Unsendable),
+            "{format}"
+        );
     }
 }
 
 #[test]
-fn any_payload_comes_back_from_parquet_byte_for_byte() {
+fn any_payload_round_trips_through_parquet() {
     let samples = ["{\"a\": \"ä 語\"}\r\n".as_bytes(), b"\xff\x00PAR1"];
 
     Fuzzer::new(samples)
         .cases(200)
         .memory(4 * 1024 * 1024, 32)
         .run(|payload| {
-            let mut event = dispatch("evt_1", b"");
+            let mut event = sample_event("evt_1", b"");
             event.body = Bytes::copy_from_slice(payload);
-            let file = SerializedFileReader::new(written("parquet", &[event]).1).unwrap();
+            let file = SerializedFileReader::new(encode_object("parquet", &[event]).1).unwrap();
             let row = file.get_row_iter(None).unwrap().next().unwrap().unwrap();
             match std::str::from_utf8(payload) {
                 Ok(text) => assert_eq!(row.get_string(7).unwrap(), text),
@@ -231,11 +243,11 @@ fn any_payload_comes_back_from_parquet_byte_for_byte() {
 }
 
 #[test]
-fn a_format_and_a_tenant_in_names_need_data_format_3() {
-    let google = crate::samples::key_file();
+fn file_format_and_tenant_key_need_format_3() {
+    let google = crate::samples::google_key_file();
     let azure = json!({ "connection_string": "AccountName=acme;AccountKey=a2V5" });
     let amazon = json!({ "access_key_id": "AKIA", "secret_access_key": "secret" });
-    for (kind, place, credential) in [
+    for (kind, bucket_setting, credential) in [
         ("s3", "bucket", amazon),
         ("gcs", "bucket", google),
         ("azure_blob", "container", azure),
@@ -247,7 +259,9 @@ fn a_format_and_a_tenant_in_names_need_data_format_3() {
         ] {
             let spec = DestinationSpec {
                 kind: kind.to_owned(),
-                settings: json!({ place: "events", name: value }).to_string().into(),
+                settings: json!({ bucket_setting: "events", name: value })
+                    .to_string()
+                    .into(),
                 credential: credential.to_string().into(),
                 ..DestinationSpec::default()
             };

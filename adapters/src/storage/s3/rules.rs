@@ -3,9 +3,9 @@
 
 use pushrail_model::outcome::Cause;
 
-use crate::rules::{Class, Effects, On, Rule, rule};
+use crate::rules::{Condition, OutcomeClass, OutcomeRule, RuleEffect, rule};
 use crate::storage::gcs;
-use crate::storage::upload::{CONDITION_FAILED, Rejection};
+use crate::storage::upload::{CONDITION_FAILED, UploadRejection};
 
 /// The error codes that Alibaba, Tencent, Huawei and Volcengine return to say that the bucket must be in the host name.
 pub(super) const NEEDS_BUCKET_HOST: [&str; 4] = [
@@ -15,105 +15,105 @@ pub(super) const NEEDS_BUCKET_HOST: [&str; 4] = [
     "InvalidPathAccess",
 ];
 
-pub(super) const RULES: &[Rule] = &[
-    throttled("SlowDown"),
+pub(super) const RULES: &[OutcomeRule] = &[
+    throttle_rule("SlowDown"),
     // MinIO throttles uploads with this code.
-    throttled("SlowDownWrite"),
-    throttled("Throttling"),
-    throttled("ThrottlingException"),
-    throttled("ThrottledException"),
-    throttled("RequestThrottled"),
-    throttled("RequestThrottledException"),
-    throttled("TooManyRequestsException"),
-    throttled("RequestLimitExceeded"),
-    throttled("BandwidthLimitExceeded"),
-    throttled("LimitExceededException"),
-    throttled("KMS.ThrottlingException"),
-    transient(
+    throttle_rule("SlowDownWrite"),
+    throttle_rule("Throttling"),
+    throttle_rule("ThrottlingException"),
+    throttle_rule("ThrottledException"),
+    throttle_rule("RequestThrottled"),
+    throttle_rule("RequestThrottledException"),
+    throttle_rule("TooManyRequestsException"),
+    throttle_rule("RequestLimitExceeded"),
+    throttle_rule("BandwidthLimitExceeded"),
+    throttle_rule("LimitExceededException"),
+    throttle_rule("KMS.ThrottlingException"),
+    transient_rule(
         "XMinioAdminBucketQuotaExceeded",
         Cause::Server,
         "the bucket is full",
     ),
-    transient(
+    transient_rule(
         "ConditionalRequestConflict",
         Cause::Server,
         "another request is writing the same object",
     ),
-    transient(
+    transient_rule(
         "PriorRequestNotComplete",
         Cause::Server,
         "the store is still processing an earlier request",
     ),
-    transient(
+    transient_rule(
         "OperationAborted",
         Cause::Server,
         "a conflicting operation on the bucket or object is in progress",
     ),
-    transient(
+    transient_rule(
         "TemporaryRedirect",
         Cause::Server,
         "the store redirected the upload, probably because the bucket is new and its DNS records are not ready \
          yet",
     ),
-    transient(
+    transient_rule(
         "RequestTimeout",
         Cause::Timeout,
         "the store timed out waiting for the object",
     ),
-    transient(
+    transient_rule(
         "RequestTimeoutException",
         Cause::Timeout,
         "the store timed out waiting for the object",
     ),
-    transient(
+    transient_rule(
         "IncompleteBody",
         Cause::Network,
         "the store received only part of the object",
     ),
-    transient("BadDigest", Cause::Network, "the object was damaged in transit"),
-    transient(
+    transient_rule("BadDigest", Cause::Network, "the object was damaged in transit"),
+    transient_rule(
         "XAmzContentSHA256Mismatch",
         Cause::Network,
         "the object was damaged in transit",
     ),
-    transient(
+    transient_rule(
         "RequestTimeTooSkewed",
         Cause::Server,
         "the store's clock differs too much from Pushrail's clock",
     ),
-    transient(
+    transient_rule(
         "ExpiredToken",
         Cause::Auth,
         "the temporary credentials have expired",
     ),
-    transient(
+    transient_rule(
         "TokenRefreshRequired",
         Cause::Auth,
         "the temporary credentials have expired",
     ),
     rule(
-        On::Code("InvalidToken"),
-        Class::Permanent(Cause::Auth),
+        Condition::Code("InvalidToken"),
+        OutcomeClass::Permanent(Cause::Auth),
         "the session token is not valid",
     ),
-    missing("NoSuchBucket", "the bucket does not exist"),
-    missing("PermanentRedirect", "the bucket is in another region"),
-    missing("AuthorizationHeaderMalformed", "the bucket is in another region"),
-    missing(
+    missing_rule("NoSuchBucket", "the bucket does not exist"),
+    missing_rule("PermanentRedirect", "the bucket is in another region"),
+    missing_rule("AuthorizationHeaderMalformed", "the bucket is in another region"),
+    missing_rule(
         "IllegalLocationConstraintException",
         "the bucket is in another region",
     ),
-    missing("KMS.NotFoundException", "the KMS key does not exist"),
-    missing("KMS.DisabledException", "the KMS key is disabled"),
+    missing_rule("KMS.NotFoundException", "the KMS key does not exist"),
+    missing_rule("KMS.DisabledException", "the KMS key is disabled"),
     rule(
-        On::Code("EntityTooLarge"),
-        Class::Permanent(Cause::TooLarge),
+        Condition::Code("EntityTooLarge"),
+        OutcomeClass::Permanent(Cause::TooLarge),
         "the object exceeds the store's size limit",
     ),
 ];
 
 /// Reads why a store rejected an upload.
-pub(super) fn rejection(status: u16, code: &str, body: &str) -> Option<Rejection> {
+pub(super) fn classify_rejection(status: u16, code: &str, body: &str) -> Option<UploadRejection> {
     // Search only these XML elements for `If-None-Match`, because the other elements may quote the object's name.
     let names_condition = ["Message", "Condition", "Header", "ArgumentName"]
         .iter()
@@ -129,31 +129,35 @@ pub(super) fn rejection(status: u16, code: &str, body: &str) -> Option<Rejection
     let is_unexplained = !body.contains("<Message>") || body.contains("<Message></Message>");
     let means_condition = (body.contains(CONDITION_FAILED) || is_unexplained) && !body.contains("<Details>");
     match (status, code) {
-        (412, "PreconditionFailed") if names_condition || means_condition => Some(Rejection::Exists),
+        (412, "PreconditionFailed") if names_condition || means_condition => Some(UploadRejection::Exists),
         // Cloudflare R2, Alibaba OSS and Google reject an upload over a locked object with these codes. Amazon stores a
         // new version instead.
         (409, "ObjectLockedByBucketPolicy" | "FileImmutable" | "FileAlreadyExists")
-        | (403, "RetentionPolicyNotMet" | "ObjectUnderActiveHold") => Some(Rejection::Locked),
-        (403, _) if gcs::forbids_only_replacing(body) => Some(Rejection::Locked),
-        (501, _) | (_, "NotImplemented") => Some(Rejection::NoConditions),
-        (400, _) if names_condition => Some(Rejection::NoConditions),
+        | (403, "RetentionPolicyNotMet" | "ObjectUnderActiveHold") => Some(UploadRejection::Locked),
+        (403, _) if gcs::is_overwrite_denied(body) => Some(UploadRejection::Locked),
+        (501, _) | (_, "NotImplemented") => Some(UploadRejection::NoConditions),
+        (400, _) if names_condition => Some(UploadRejection::NoConditions),
         _ => None,
     }
 }
 
-const fn throttled(code: &'static str) -> Rule {
-    Rule {
-        on: On::Code(code),
-        class: Class::Transient(Cause::Throttle),
-        why: "the store is throttling requests",
-        effects: Effects::Floors,
+const fn throttle_rule(code: &'static str) -> OutcomeRule {
+    OutcomeRule {
+        condition: Condition::Code(code),
+        class: OutcomeClass::Transient(Cause::Throttle),
+        explanation: "the store is throttling requests",
+        effects: RuleEffect::MinimumDelay,
     }
 }
 
-const fn transient(code: &'static str, cause: Cause, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Transient(cause), why)
+const fn transient_rule(code: &'static str, cause: Cause, reason: &'static str) -> OutcomeRule {
+    rule(Condition::Code(code), OutcomeClass::Transient(cause), reason)
 }
 
-const fn missing(code: &'static str, why: &'static str) -> Rule {
-    rule(On::Code(code), Class::Permanent(Cause::Missing), why)
+const fn missing_rule(code: &'static str, reason: &'static str) -> OutcomeRule {
+    rule(
+        Condition::Code(code),
+        OutcomeClass::Permanent(Cause::Missing),
+        reason,
+    )
 }

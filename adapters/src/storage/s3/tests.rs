@@ -3,48 +3,51 @@
 use serde_json::json;
 
 use super::*;
-use crate::samples::{dispatch, golden_requests};
+use crate::samples::{assert_golden_requests, sample_event};
 use crate::settings::values;
 
-fn configured(objects: &str) -> Configured {
-    configured_with(json!({ "objects": objects })).unwrap()
+fn test_client(objects: &str) -> S3Client {
+    client_with_settings(json!({ "objects": objects })).unwrap()
 }
 
-fn configured_with(mut settings: serde_json::Value) -> Result<Configured, Vec<Invalid>> {
+fn client_with_settings(mut settings: serde_json::Value) -> Result<S3Client, Vec<InvalidField>> {
     settings["bucket"] = "acme-events".into();
     settings["region"] = "eu-central-1".into();
     let credential = json!({ "access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI" });
-    let given = Given {
-        settings: values::read("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
-        credential: values::read("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
-        ..Given::default()
+    let config = ValidatedConfig {
+        settings: values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
+        credential: values::validate("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
+        ..ValidatedConfig::default()
     };
-    Configured::of(&given, &Net::new(crate::net::NetConfig::default()).unwrap())
+    S3Client::from_config(
+        &config,
+        &OutboundNetwork::new(crate::net::NetConfig::default()).unwrap(),
+    )
 }
 
 #[test]
-fn a_batch_and_an_event_are_the_requests_of_the_golden_file() {
+fn upload_requests_match_golden_file() {
     let batch = [
-        dispatch("evt_1", b"{\n  \"number\": 12345678901234567890.10\r\n}"),
-        dispatch("evt_2", b"no json"),
-        dispatch("evt_3", b"\xff\x00"),
-        dispatch("evt_4", b""),
+        sample_event("evt_1", b"{\n  \"number\": 12345678901234567890.10\r\n}"),
+        sample_event("evt_2", b"no json"),
+        sample_event("evt_3", b"\xff\x00"),
+        sample_event("evt_4", b""),
     ];
 
-    let many = configured("batch").request(&batch).unwrap();
-    let one = configured("event").request(&batch[..1]).unwrap();
+    let many = test_client("batch").build_request(&batch).unwrap();
+    let single = test_client("event").build_request(&batch[..1]).unwrap();
 
-    golden_requests("s3", &[many, one]);
+    assert_golden_requests("s3", &[many, single]);
 }
 
 #[test]
-fn each_upload_requests_the_class_and_the_encryption() {
+fn upload_sets_storage_class_and_encryption() {
     let settings =
         json!({ "storage_class": "STANDARD_IA", "encryption": "aws:kms:dsse", "kms_key_id": "alias/a" });
 
-    let request = configured_with(settings)
+    let request = client_with_settings(settings)
         .unwrap()
-        .request(&[dispatch("evt_1", b"")]);
+        .build_request(&[sample_event("evt_1", b"")]);
 
     let headers = request.unwrap().headers;
     assert_eq!(headers["x-amz-storage-class"], "STANDARD_IA");
@@ -53,17 +56,17 @@ fn each_upload_requests_the_class_and_the_encryption() {
 }
 
 #[test]
-fn a_kms_key_is_rejected_with_encryption_that_has_no_key() {
-    let invalid = configured_with(json!({ "encryption": "AES256", "kms_key_id": "alias/a" })).err();
+fn kms_key_requires_kms_encryption() {
+    let invalid = client_with_settings(json!({ "encryption": "AES256", "kms_key_id": "alias/a" })).err();
 
     assert_eq!(invalid.unwrap()[0].field, "settings.kms_key_id");
 }
 
 #[test]
-fn a_batchs_name_depends_on_its_events_and_their_content() {
+fn batch_name_depends_on_events_and_content() {
     let name = |ids: &[&str], body| {
-        let batch: Vec<_> = ids.iter().map(|id| dispatch(id, body)).collect();
-        configured("batch").request(&batch).unwrap().url
+        let batch: Vec<_> = ids.iter().map(|id| sample_event(id, body)).collect();
+        test_client("batch").build_request(&batch).unwrap().url
     };
 
     assert_eq!(name(&["evt_1", "evt_2"], b"{}"), name(&["evt_1", "evt_2"], b"{}"));
@@ -73,7 +76,7 @@ fn a_batchs_name_depends_on_its_events_and_their_content() {
 }
 
 #[test]
-fn only_alibabas_endpoints_start_with_the_bucket_in_the_host_name() {
+fn only_alibaba_defaults_to_virtual_hosting() {
     for (endpoint, url) in [
         (
             "oss-cn-hangzhou.aliyuncs.com",
@@ -86,7 +89,7 @@ fn only_alibabas_endpoints_start_with_the_bucket_in_the_host_name() {
         ("minio.alb.aliyuncs.com", "minio.alb.aliyuncs.com/acme-events/"),
         ("oss-1.example.com", "oss-1.example.com/acme-events/"),
     ] {
-        let bucket = configured_with(json!({ "endpoint": format!("https://{endpoint}") })).unwrap();
+        let bucket = client_with_settings(json!({ "endpoint": format!("https://{endpoint}") })).unwrap();
 
         assert_eq!(bucket.bucket_url().as_str(), format!("https://{url}"));
     }

@@ -2,25 +2,25 @@
 
 use serde::Deserialize;
 
-use crate::cells::number::Numeric;
-use crate::cells::time::{Form, Moment};
-use crate::cells::{ColumnType, Kind, Types};
-use crate::settings::columns::Columns;
+use crate::cells::number::NumericType;
+use crate::cells::time::{TimeFormat, TimeType};
+use crate::cells::{ColumnKind, ColumnType, ColumnTypes};
+use crate::settings::columns::ColumnMapping;
 
 #[derive(Default, Deserialize)]
-struct Table {
-    schema: Schema,
+struct TableResource {
+    schema: TableSchema,
 }
 
 #[derive(Default, Deserialize)]
-struct Schema {
-    fields: Vec<Column>,
+struct TableSchema {
+    fields: Vec<TableFieldSchema>,
 }
 
 /// A `TableFieldSchema`. The API writes its numbers as strings.
 #[derive(Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
-struct Column {
+struct TableFieldSchema {
     name: String,
     r#type: String,
     mode: Option<String>,
@@ -30,8 +30,8 @@ struct Column {
 }
 
 /// Returns the type of each configured column that the table has. Names are compared without case, as in BigQuery.
-pub(super) fn types(columns: &Columns, table: &[u8]) -> Types {
-    let table: Table = serde_json::from_slice(table).unwrap_or_default();
+pub(super) fn parse_column_types(columns: &ColumnMapping, table: &[u8]) -> ColumnTypes {
+    let table: TableResource = serde_json::from_slice(table).unwrap_or_default();
     let types = columns.keys().filter_map(|name| {
         let mut fields = table.schema.fields.iter();
         let column = fields.find(|field| field.name.eq_ignore_ascii_case(name))?;
@@ -40,7 +40,7 @@ pub(super) fn types(columns: &Columns, table: &[u8]) -> Types {
     types.collect()
 }
 
-impl Column {
+impl TableFieldSchema {
     fn column_type(&self) -> ColumnType {
         let scalar = |is_required| ColumnType {
             declared: self.r#type.clone(),
@@ -50,33 +50,33 @@ impl Column {
         match self.mode.as_deref() {
             Some("REPEATED") => ColumnType {
                 declared: format!("ARRAY<{}>", self.r#type),
-                kind: Kind::List(Box::new(scalar(true))),
+                kind: ColumnKind::List(Box::new(scalar(true))),
                 is_required: false,
             },
             mode => scalar(mode == Some("REQUIRED")),
         }
     }
 
-    fn kind(&self) -> Kind {
+    fn kind(&self) -> ColumnKind {
         let number = |text: &Option<String>| text.as_deref()?.parse::<i32>().ok();
         let decimal = |default: [i32; 2]| {
             let declared =
                 number(&self.precision).map(|precision| [precision, number(&self.scale).unwrap_or(0)]);
-            Kind::Number(Numeric::decimal(&declared.unwrap_or(default)))
+            ColumnKind::Number(NumericType::decimal(&declared.unwrap_or(default)))
         };
         match self.r#type.as_str() {
-            "STRING" => Kind::Text(self.max_length.as_deref().and_then(|max| max.parse().ok())),
-            "INTEGER" | "INT64" => Kind::Number(Numeric::signed(64)),
-            "FLOAT" | "FLOAT64" => Kind::Number(Numeric::Double),
+            "STRING" => ColumnKind::Text(self.max_length.as_deref().and_then(|max| max.parse().ok())),
+            "INTEGER" | "INT64" => ColumnKind::Number(NumericType::signed_integer(64)),
+            "FLOAT" | "FLOAT64" => ColumnKind::Number(NumericType::Double),
             "NUMERIC" => decimal([38, 9]),
             "BIGNUMERIC" => decimal([76, 38]),
-            "BOOLEAN" | "BOOL" => Kind::Flag,
-            "TIMESTAMP" => Kind::Time(Moment::new(Form::Zoned, 6)),
-            "DATETIME" => Kind::Time(Moment::new(Form::Plain, 6)),
-            "DATE" => Kind::Time(Moment::new(Form::Date, 0)),
-            "JSON" => Kind::Json,
-            "RECORD" | "STRUCT" => Kind::Object,
-            _ => Kind::Other,
+            "BOOLEAN" | "BOOL" => ColumnKind::Boolean,
+            "TIMESTAMP" => ColumnKind::Time(TimeType::new(TimeFormat::Zoned, 6)),
+            "DATETIME" => ColumnKind::Time(TimeType::new(TimeFormat::Plain, 6)),
+            "DATE" => ColumnKind::Time(TimeType::new(TimeFormat::Date, 0)),
+            "JSON" => ColumnKind::Json,
+            "RECORD" | "STRUCT" => ColumnKind::Object,
+            _ => ColumnKind::Other,
         }
     }
 }

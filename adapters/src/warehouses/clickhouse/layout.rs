@@ -9,24 +9,24 @@ use serde::de::IgnoredAny;
 use serde_json::Value;
 
 use super::types;
-use crate::adapter::Dispatch;
-use crate::cells::{self, Types};
-use crate::net::Failed;
-use crate::settings::columns::{self, Columns, Part};
+use crate::adapter::OutgoingEvent;
+use crate::cells::{self, ColumnTypes};
+use crate::net::SendError;
+use crate::settings::columns::{self, ColumnMapping, EventPart};
 
 /// How the values of each configured column are written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Layout {
-    /// A column without an entry gets [`Encoding::Text`].
-    encodings: BTreeMap<String, Encoding>,
+pub(super) struct RowLayout {
+    /// A column without an entry gets [`ColumnEncoding::Text`].
+    encodings: BTreeMap<String, ColumnEncoding>,
     /// The types of the columns that store fields of the payload.
-    fields: Types,
+    fields: ColumnTypes,
     /// Whether the server reported the type of every column.
     pub(super) is_described: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Encoding {
+enum ColumnEncoding {
     /// A string. A time is in UTC and has no zone.
     Text,
     /// Unix time in whole seconds.
@@ -47,26 +47,26 @@ enum Encoding {
 
 /// A line of the response to `DESCRIBE TABLE`.
 #[derive(Deserialize)]
-struct Described {
+struct ColumnDescription {
     name: String,
     r#type: String,
     #[serde(default)]
     default_type: String,
 }
 
-impl Layout {
+impl RowLayout {
     /// Parses the response to `DESCRIBE TABLE`. A column that it does not list gets an encoding that is safe for any
     /// type.
-    pub(super) fn of(columns: &Columns, description: &[u8]) -> Self {
+    pub(super) fn from_description(columns: &ColumnMapping, description: &[u8]) -> Self {
         let lines = description.split(|byte| *byte == b'\n');
-        let described = lines.filter_map(|line| serde_json::from_slice::<Described>(line).ok());
-        let types: BTreeMap<String, Described> = described
+        let described = lines.filter_map(|line| serde_json::from_slice::<ColumnDescription>(line).ok());
+        let types: BTreeMap<String, ColumnDescription> = described
             .filter(|column| columns.contains_key(&column.name))
             .map(|column| (column.name.clone(), column))
             .collect();
         let encodings = columns.iter().map(|(column, part)| {
             let column_type = types.get(column).map(|column| column.r#type.as_str());
-            (column.clone(), Encoding::of(part, column_type))
+            (column.clone(), ColumnEncoding::for_column(part, column_type))
         });
         let fields = columns.iter().filter(|(_, part)| part.path().is_some());
         let fields = fields.filter_map(|(column, _)| {
@@ -88,17 +88,26 @@ impl Layout {
     ///
     /// Invariant: a column never returns to an encoding that it had earlier, so repeated calls eventually return
     /// `None`.
-    pub(super) fn after(&self, code: &str, columns: &Columns) -> Option<Self> {
+    pub(super) fn fallback_after_error(&self, code: &str, columns: &ColumnMapping) -> Option<Self> {
         let mut next = self.clone();
         for (column, encoding) in &mut next.encodings {
-            let may_be_object = matches!(columns.get(column), Some(Part::Payload | Part::Attributes));
+            let may_be_object = matches!(
+                columns.get(column),
+                Some(EventPart::Payload | EventPart::Attributes)
+            );
             *encoding = match (code, *encoding) {
                 // These codes mean that the server does not know a setting, or that the user may not change it. Fall
                 // back to an encoding that needs no setting.
-                ("115" | "164" | "452", Encoding::Json) => Encoding::Nested,
-                ("115" | "164" | "452", Encoding::Zoned) if !self.uses(Encoding::Json) => Encoding::Text,
+                ("115" | "164" | "452", ColumnEncoding::Json) => ColumnEncoding::Nested,
+                ("115" | "164" | "452", ColumnEncoding::Zoned)
+                    if !self.uses_encoding(ColumnEncoding::Json) =>
+                {
+                    ColumnEncoding::Text
+                }
                 // `Map` and `JSON` columns reject a string with these codes.
-                ("27" | "117", Encoding::Text) if may_be_object && !self.is_described => Encoding::Json,
+                ("27" | "117", ColumnEncoding::Text) if may_be_object && !self.is_described => {
+                    ColumnEncoding::Json
+                }
                 (_, same) => same,
             };
         }
@@ -107,32 +116,44 @@ impl Layout {
 
     /// Returns the ClickHouse settings that an insert with these encodings needs. Most inserts need no settings, so
     /// they also work on old servers and for users who may not change settings.
-    pub(super) fn settings(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
+    pub(super) fn insert_settings(&self) -> impl Iterator<Item = (&'static str, &'static str)> {
         let settings = [
-            (Encoding::Zoned, ("date_time_input_format", "best_effort")),
-            (Encoding::Json, ("input_format_try_infer_dates", "0")),
-            (Encoding::Json, ("input_format_try_infer_datetimes", "0")),
+            (ColumnEncoding::Zoned, ("date_time_input_format", "best_effort")),
+            (ColumnEncoding::Json, ("input_format_try_infer_dates", "0")),
+            (ColumnEncoding::Json, ("input_format_try_infer_datetimes", "0")),
         ];
         let settings = settings.into_iter();
-        settings.filter_map(|(encoding, setting)| self.uses(encoding).then_some(setting))
+        settings.filter_map(|(encoding, setting)| self.uses_encoding(encoding).then_some(setting))
     }
 
     /// Encodes one event.
-    pub(super) fn row(&self, columns: &Columns, dispatch: &Dispatch<'_>) -> Result<String, Failed> {
+    pub(super) fn encode_row(
+        &self,
+        columns: &ColumnMapping,
+        dispatch: &OutgoingEvent<'_>,
+    ) -> Result<String, SendError> {
         let mut members = Vec::new();
-        for ((column, part), field) in columns
-            .iter()
-            .zip(cells::fields(columns, &self.fields, dispatch)?)
+        for ((column, part), field) in
+            columns
+                .iter()
+                .zip(cells::convert_payload_fields(columns, &self.fields, dispatch)?)
         {
             if let Some(cell) = field {
                 members.push(format!("{}:{}", Value::from(column.as_str()), cell.into_json()));
                 continue;
             }
-            let encoding = self.encodings.get(column).copied().unwrap_or(Encoding::Text);
-            let text = columns::value(part, dispatch, encoding.time_format()).map_err(cells::unsendable)?;
+            let encoding = self
+                .encodings
+                .get(column)
+                .copied()
+                .unwrap_or(ColumnEncoding::Text);
+            let text = columns::event_part_text(part, dispatch, encoding.time_format())
+                .map_err(cells::unsendable_error)?;
             let value = match (text, encoding) {
-                (Some(number), Encoding::Seconds) => number,
-                (Some(json), Encoding::Nested | Encoding::Json) if is_object_or_array(&json) => json,
+                (Some(number), ColumnEncoding::Seconds) => number,
+                (Some(json), ColumnEncoding::Nested | ColumnEncoding::Json) if is_object_or_array(&json) => {
+                    json
+                }
                 (text, _) => Value::from(text).to_string(),
             };
             members.push(format!("{}:{value}", Value::from(column.as_str())));
@@ -140,14 +161,14 @@ impl Layout {
         Ok(format!("{{{}}}\n", members.join(",")))
     }
 
-    fn uses(&self, encoding: Encoding) -> bool {
+    fn uses_encoding(&self, encoding: ColumnEncoding) -> bool {
         self.encodings.values().any(|used| *used == encoding)
     }
 }
 
-impl Encoding {
-    fn of(part: &Part, column_type: Option<&str>) -> Self {
-        let is_time = matches!(part, Part::Time | Part::Accepted);
+impl ColumnEncoding {
+    fn for_column(part: &EventPart, column_type: Option<&str>) -> Self {
+        let is_time = matches!(part, EventPart::Time | EventPart::Accepted);
         let Some(column_type) = column_type else {
             return if is_time { Self::Zoned } else { Self::Text };
         };

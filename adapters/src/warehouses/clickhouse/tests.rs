@@ -7,18 +7,18 @@ use pushrail_model::outcome::FailureClass::{Permanent, Transient};
 use super::*;
 use crate::http::endpoint;
 use crate::registry;
-use crate::samples::dispatch;
-use crate::warehouses::{classified, response};
+use crate::samples::sample_event;
+use crate::warehouses::{classify_response, response};
 
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/clickhouse/requests.txt");
 
-fn usual() -> Columns {
-    columns::read(&serde_json::from_str(columns::USUAL).unwrap()).unwrap()
+fn default_columns() -> ColumnMapping {
+    columns::parse_setting(&serde_json::from_str(columns::DEFAULT_COLUMNS).unwrap()).unwrap()
 }
 
-fn configured(columns: Columns) -> Configured {
+fn test_api(columns: ColumnMapping) -> ClickHouseApi {
     let url = endpoint::parse("https://clickhouse.example.com:8443/?wait_end_of_query=1").unwrap();
-    Configured {
+    ClickHouseApi {
         url,
         database: "default".to_owned(),
         table: "my`events".to_owned(),
@@ -29,40 +29,40 @@ fn configured(columns: Columns) -> Configured {
 }
 
 #[test]
-fn a_batch_is_the_request_of_the_golden_file() {
+fn batch_request_matches_golden_file() {
     let batch = [
-        dispatch("evt_1", br#"{"number":12345678901234567890.10,"text":"\u00e9"}"#),
-        dispatch("evt_2", "two lines,\nä \"quoted\"".as_bytes()),
-        dispatch("evt_3", b"\xff\x00"),
-        dispatch("evt_4", b""),
+        sample_event("evt_1", br#"{"number":12345678901234567890.10,"text":"\u00e9"}"#),
+        sample_event("evt_2", "two lines,\nä \"quoted\"".as_bytes()),
+        sample_event("evt_3", b"\xff\x00"),
+        sample_event("evt_4", b""),
     ];
 
-    let request = configured(usual()).request(&batch).unwrap();
+    let request = test_api(default_columns()).build_request(&batch).unwrap();
 
-    let made = format!(
+    let actual = format!(
         "{} {}\n\n{}",
         request.method,
         request.url,
         String::from_utf8_lossy(&request.body)
     );
     if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(FILE, &made).unwrap();
+        std::fs::write(FILE, &actual).unwrap();
     }
     assert_eq!(
         std::fs::read_to_string(FILE).unwrap(),
-        made,
+        actual,
         "look at it, then UPDATE=1"
     );
 }
 
 #[test]
-fn a_code_decides_unless_it_is_unknown_and_the_status_says_more() {
-    let kind = configured(usual());
+fn classifies_by_known_code_before_status() {
+    let kind = test_api(default_columns());
     let mut in_header = response(200, "");
     in_header
         .headers
         .insert(EXCEPTION, HeaderValue::from_static("60"));
-    assert_eq!(kind.code(&in_header).as_deref(), Some("60"));
+    assert_eq!(kind.error_code(&in_header).as_deref(), Some("60"));
 
     for (status, body, expected) in [
         (200, "Ok.\n", None),
@@ -111,7 +111,7 @@ fn a_code_decides_unless_it_is_unknown_and_the_status_says_more() {
         (403, "Code: 9876. DB::Exception", Some((Permanent, Cause::Auth))),
     ] {
         assert_eq!(
-            classified(&SPEC, &kind, &response(status, body)),
+            classify_response(&SPEC, &kind, &response(status, body)),
             expected,
             "{status} {body}"
         );
@@ -119,24 +119,25 @@ fn a_code_decides_unless_it_is_unknown_and_the_status_says_more() {
 }
 
 #[test]
-fn any_description_is_parsed_within_limits() {
+fn parses_any_table_description_within_limits() {
     let samples = [concat!(
         r#"{"name":"accepted_at","type":"SimpleAggregateFunction(max, Nullable(DateTime64(6)))"}"#,
         "\n",
         r#"{"name":"payload","type":"JSON(a UInt8)"}"#,
         "\nCode: 60. DB::Exception"
     )];
-    let kind = configured(usual());
+    let kind = test_api(default_columns());
 
     Fuzzer::new(samples).memory(64 * 1024, 16).run(|body| {
-        kind.code(&response(200, body));
-        let row = Layout::of(&kind.columns, body).row(&kind.columns, &dispatch("evt_1", b"{}"));
+        kind.error_code(&response(200, body));
+        let row = RowLayout::from_description(&kind.columns, body)
+            .encode_row(&kind.columns, &sample_event("evt_1", b"{}"));
         assert!(pushrail_model::json::parse_object(row.unwrap()).is_ok());
     });
 }
 
 #[test]
-fn any_column_type_is_parsed_within_limits() {
+fn parses_any_column_type_within_limits() {
     let samples = [
         "Map(String, Array(LowCardinality(Nullable(Enum8('a' = 1)))))",
         "SimpleAggregateFunction(max, DateTime64(6, 'UTC'))",
@@ -149,9 +150,9 @@ fn any_column_type_is_parsed_within_limits() {
 }
 
 #[test]
-fn no_payload_escapes_from_its_column() {
-    let columns = usual();
-    let layout = Layout::of(&columns, br#"{"name":"payload","type":"JSON"}"#);
+fn payload_cannot_escape_its_column() {
+    let columns = default_columns();
+    let layout = RowLayout::from_description(&columns, br#"{"name":"payload","type":"JSON"}"#);
     let samples = [
         r#"{"a":[1,"}"]}"#,
         "{}}\n{\"event_id\":\"other\",\"payload\":{}",
@@ -159,9 +160,9 @@ fn no_payload_escapes_from_its_column() {
     ];
 
     Fuzzer::new(samples).memory(64 * 1024, 64).run(|payload| {
-        let mut event = dispatch("evt_1", b"");
+        let mut event = sample_event("evt_1", b"");
         event.body = Bytes::copy_from_slice(payload);
-        let row = layout.row(&columns, &event).unwrap();
+        let row = layout.encode_row(&columns, &event).unwrap();
         let members: std::collections::BTreeMap<&str, &serde_json::value::RawValue> =
             serde_json::from_str(&row).unwrap();
         assert_eq!((members.len(), members["event_id"].get()), (4, r#""evt_1""#));
@@ -169,7 +170,7 @@ fn no_payload_escapes_from_its_column() {
 }
 
 #[test]
-fn a_column_must_name_a_known_part() {
+fn column_must_map_to_known_event_part() {
     let spec = |settings: &str| pushrail_model::destination::DestinationSpec {
         kind: "clickhouse".to_owned(),
         settings: settings.to_owned().into(),
@@ -178,11 +179,11 @@ fn a_column_must_name_a_known_part() {
         concurrency: 1,
         ..pushrail_model::destination::DestinationSpec::default()
     };
-    let net = Net::new(crate::net::NetConfig::default()).unwrap();
-    let wrong = r#"{"url":"http://a:8123","table":"t","columns":{"x":"colour"}}"#;
+    let net = OutboundNetwork::new(crate::net::NetConfig::default()).unwrap();
+    let invalid_settings = r#"{"url":"http://a:8123","table":"t","columns":{"x":"colour"}}"#;
 
-    let invalid = registry::open(&spec(wrong), &net).err().unwrap();
+    let invalid = registry::open(&spec(invalid_settings), &net).err().unwrap();
 
     assert_eq!(invalid[0].field, "settings.columns.x");
-    assert!(invalid[0].why.contains("id, type, time"));
+    assert!(invalid[0].reason.contains("id, type, time"));
 }

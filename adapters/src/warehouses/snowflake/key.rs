@@ -10,8 +10,8 @@ use pkcs8::der::Decode as _;
 use pkcs8::pkcs5::EncryptionScheme;
 use pkcs8::pkcs5::pbes2::Kdf;
 
-use crate::auth::sign::jwt::Key;
-use crate::settings::Invalid;
+use crate::auth::sign::jwt::RsaSigningKey;
+use crate::settings::InvalidField;
 
 /// The maximum number of PBKDF2 iterations, which take a few milliseconds. OpenSSL uses 2,048 by default.
 const ITERATIONS_MAX: u32 = 20_000;
@@ -26,19 +26,19 @@ pub(super) fn is_encrypted(pem: &str) -> bool {
 }
 
 /// Validates a key as far as is possible without its passphrase.
-pub(super) fn check(pem: &str) -> Result<(), String> {
+pub(super) fn validate(pem: &str) -> Result<(), String> {
     match is_encrypted(pem) {
         true => parse_encrypted(pem).map(drop),
-        false => Key::parse(pem).map(drop),
+        false => RsaSigningKey::parse(pem).map(drop),
     }
 }
 
 /// Returns the key. No error contains any part of the key or the passphrase.
-pub(super) fn read(pem: &str, passphrase: &str) -> Result<Key, Invalid> {
-    let wrong_key = |why: String| Invalid::new("credential.private_key", why);
-    let wrong_passphrase = |why: &str| Invalid::new("credential.passphrase", why);
+pub(super) fn parse_and_decrypt(pem: &str, passphrase: &str) -> Result<RsaSigningKey, InvalidField> {
+    let wrong_key = |reason: String| InvalidField::new("credential.private_key", reason);
+    let wrong_passphrase = |reason: &str| InvalidField::new("credential.passphrase", reason);
     if !is_encrypted(pem) {
-        return Key::parse(pem).map_err(wrong_key);
+        return RsaSigningKey::parse(pem).map_err(wrong_key);
     }
     // Try an empty passphrase too, because OpenSSL accepts one at its prompt.
     let plain = parse_encrypted(pem).map_err(wrong_key)?.decrypt(passphrase);
@@ -47,7 +47,7 @@ pub(super) fn read(pem: &str, passphrase: &str) -> Result<Key, Invalid> {
         _ => wrong_passphrase("does not decrypt the private key"),
     })?;
     let plain = STANDARD.encode(plain.as_bytes());
-    Key::parse(&format!(
+    RsaSigningKey::parse(&format!(
         "-----BEGIN PRIVATE KEY-----\n{plain}\n-----END PRIVATE KEY-----\n"
     ))
     .map_err(wrong_key)
@@ -88,7 +88,7 @@ mod tests {
     const PLAIN: &str = include_str!("../../../tests/keys/rsa.pem");
 
     /// Encrypts the sample key with an OpenSSL command.
-    fn encrypted(command: &str, passphrase: &str) -> String {
+    fn encrypt_with_openssl(command: &str, passphrase: &str) -> String {
         let output = Command::new("openssl")
             .args(command.split(' '))
             .args(["-in", FILE, "-passout", &format!("pass:{passphrase}")])
@@ -99,8 +99,8 @@ mod tests {
     }
 
     #[test]
-    fn keys_that_openssl_encrypts_are_decrypted() {
-        let expected = Key::parse(PLAIN).unwrap().fingerprint();
+    fn decrypts_keys_encrypted_by_openssl() {
+        let expected = RsaSigningKey::parse(PLAIN).unwrap().fingerprint();
 
         for (command, passphrase) in [
             ("pkcs8 -topk8 -v2 des3", "correct horse"),
@@ -109,24 +109,27 @@ mod tests {
             ("pkcs8 -topk8 -v2 aes256 -iter 20000", "correct horse"),
             ("pkcs8 -topk8 -v2 aes256", ""),
         ] {
-            let pem = encrypted(command, passphrase);
+            let pem = encrypt_with_openssl(command, passphrase);
 
             for pem in [pem.replace('\n', "\\n"), pem.replace('\n', "\r\n"), pem] {
-                assert_eq!(check(&pem), Ok(()), "{command}");
-                assert_eq!(read(&pem, passphrase).unwrap().fingerprint(), expected);
+                assert_eq!(validate(&pem), Ok(()), "{command}");
+                assert_eq!(
+                    parse_and_decrypt(&pem, passphrase).unwrap().fingerprint(),
+                    expected
+                );
             }
         }
     }
 
     #[test]
-    fn a_wrong_or_missing_passphrase_is_named_but_not_shown() {
-        let pem = encrypted("pkcs8 -topk8 -v2 des3", "correct horse");
+    fn reports_bad_passphrase_without_leaking_it() {
+        let pem = encrypt_with_openssl("pkcs8 -topk8 -v2 des3", "correct horse");
 
         for (passphrase, expected) in [
             ("hunter2", "credential.passphrase: does not decrypt"),
             ("", "credential.passphrase: required"),
         ] {
-            let error = read(&pem, passphrase).unwrap_err().to_string();
+            let error = parse_and_decrypt(&pem, passphrase).unwrap_err().to_string();
 
             assert!(
                 error.starts_with(expected) && !error.contains("hunter2"),
@@ -136,21 +139,21 @@ mod tests {
     }
 
     #[test]
-    fn costly_and_old_encryptions_are_rejected_without_the_passphrase() {
+    fn rejects_costly_or_legacy_encryption() {
         for (command, expected) in [
             ("pkcs8 -topk8 -v2 aes256 -iter 20001", "20001 PBKDF2 iterations"),
             ("pkcs8 -topk8 -scrypt", "PBKDF2 and AES or 3DES"),
             ("pkcs8 -topk8 -v1 PBE-SHA1-3DES", "PBKDF2 and AES or 3DES"),
             ("rsa -traditional -aes256", "PKCS #8"),
         ] {
-            let error = check(&encrypted(command, "correct horse")).unwrap_err();
+            let error = validate(&encrypt_with_openssl(command, "correct horse")).unwrap_err();
 
             assert!(error.contains(expected) && error.ends_with(CONVERT), "{error}");
         }
     }
 
     #[test]
-    fn any_encrypted_key_is_read_within_limits() {
+    fn parses_any_encrypted_key_within_limits() {
         // The samples are fixed, so that a seed reproduces its case.
         let samples = [
             include_str!("../../../tests/keys/rsa-des3.pem"),
@@ -163,10 +166,10 @@ mod tests {
 
         Fuzzer::new(samples)
             .cases(300)
-            .run_text(|pem| drop(read(pem, "correct horse")));
+            .run_text(|pem| drop(parse_and_decrypt(pem, "correct horse")));
         Fuzzer::new(der).memory(64 * 1024, 16).run(|der| {
             let pem = format!("{BEGIN}\n{}\n{END}\n", STANDARD.encode(der));
-            drop(read(&pem, "correct horse"));
+            drop(parse_and_decrypt(&pem, "correct horse"));
         });
     }
 }

@@ -5,58 +5,60 @@ use pushrail_model::outcome::Cause;
 use pushrail_model::outcome::FailureClass::{Permanent, Transient};
 
 use super::*;
-use crate::samples::{dispatch, golden_requests};
-use crate::warehouses::{classified, response};
+use crate::samples::{assert_golden_requests, sample_event};
+use crate::warehouses::{classify_response, response};
 
 const KEY: &str = include_str!("../../../tests/keys/rsa.pem");
 
-fn configured(columns: &str) -> Configured {
-    Configured {
+fn test_api(columns: &str) -> SnowflakeApi {
+    SnowflakeApi {
         url: endpoint::parse("https://acme-prod.snowflakecomputing.com/api/v2/statements").unwrap(),
         user: "ACME-PROD.PUSHRAIL".to_owned(),
         issuer: String::new(),
-        key: Key::parse(KEY).unwrap(),
+        key: RsaSigningKey::parse(KEY).unwrap(),
         path: ["shop", "PUBLIC", "events"].map(str::to_owned),
         context: vec![("warehouse", "LOADING".to_owned()), ("role", String::new())],
-        columns: columns::read(&serde_json::from_str(columns).unwrap()).unwrap(),
+        columns: columns::parse_setting(&serde_json::from_str(columns).unwrap()).unwrap(),
         batch: BATCH,
         timeout_seconds: 15,
     }
 }
 
 #[test]
-fn a_batch_is_the_statement_of_the_golden_file() {
+fn batch_statement_matches_golden_file() {
     let batch = [
-        dispatch("evt_1", br#"{"number":12345678901234567890.10}"#),
-        dispatch("evt_2", "ä 'quoted'".as_bytes()),
+        sample_event("evt_1", br#"{"number":12345678901234567890.10}"#),
+        sample_event("evt_2", "ä 'quoted'".as_bytes()),
     ];
 
-    let with_id = configured(columns::USUAL).request(&batch).unwrap();
-    let without = configured(r#"{"body":"payload"}"#).request(&batch[..1]).unwrap();
+    let with_id = test_api(columns::DEFAULT_COLUMNS).build_request(&batch).unwrap();
+    let without = test_api(r#"{"body":"payload"}"#)
+        .build_request(&batch[..1])
+        .unwrap();
 
-    golden_requests("snowflake", &[with_id, without]);
+    assert_golden_requests("snowflake", &[with_id, without]);
 }
 
 #[test]
-fn a_name_means_what_it_means_in_a_statement() {
-    for (given, meant) in [
+fn identifiers_follow_sql_case_rules() {
+    for (input, expected) in [
         ("events", "\"EVENTS\""),
         ("order", "\"ORDER\""),
         ("\"events\"", "\"events\""),
         ("my events", "\"my events\""),
         ("a\"b", "\"a\"\"b\""),
     ] {
-        assert_eq!(quoted(given), meant);
+        assert_eq!(quoted(input), expected);
     }
 }
 
 #[test]
-fn no_two_attempts_share_a_request() {
-    let kind = configured(columns::USUAL);
-    let first = dispatch("evt_1", b"{}");
+fn each_attempt_has_unique_request_id() {
+    let kind = test_api(columns::DEFAULT_COLUMNS);
+    let first = sample_event("evt_1", b"{}");
     let mut again = first.clone();
     again.now = Timestamp(first.now.0 + 1);
-    let url = |dispatch| kind.request(&[dispatch]).unwrap().url;
+    let url = |dispatch| kind.build_request(&[dispatch]).unwrap().url;
 
     assert_eq!(
         url(first.clone()),
@@ -67,17 +69,20 @@ fn no_two_attempts_share_a_request() {
 }
 
 #[test]
-fn a_statement_times_out_before_its_attempt() {
+fn statement_times_out_before_attempt() {
     let timeouts = [500, 2_000, 20_000, 120_000].map(|millis| timeout_seconds(Duration::from_millis(millis)));
 
     assert_eq!(timeouts, [1, 1, 15, 115]);
 }
 
 #[test]
-fn an_error_is_classified_by_its_code_and_then_by_its_state() {
-    let kind = configured(columns::USUAL);
+fn classifies_by_code_then_sql_state() {
+    let kind = test_api(columns::DEFAULT_COLUMNS);
     let page = response(200, "<p>Sign in</p>");
-    assert_eq!(classified(&SPEC, &kind, &page), Some((Transient, Cause::Server)));
+    assert_eq!(
+        classify_response(&SPEC, &kind, &page),
+        Some((Transient, Cause::Server))
+    );
 
     for (status, code, state, expected) in [
         (200, "090001", "00000", None),
@@ -98,7 +103,7 @@ fn an_error_is_classified_by_its_code_and_then_by_its_state() {
     ] {
         let body = json!({ "code": code, "sqlState": state }).to_string();
         assert_eq!(
-            classified(&SPEC, &kind, &response(status, &body)),
+            classify_response(&SPEC, &kind, &response(status, &body)),
             expected,
             "{status} {body}"
         );
@@ -106,10 +111,10 @@ fn an_error_is_classified_by_its_code_and_then_by_its_state() {
 }
 
 #[test]
-fn rows_that_were_not_inserted_are_reported_as_existing() {
-    let kind = configured(columns::USUAL);
+fn reports_uninserted_rows_as_existing() {
+    let kind = test_api(columns::DEFAULT_COLUMNS);
     let events = |status, inserted: &str| {
-        kind.events(&response(status, json!({ "data": [[inserted]] }).to_string()), 20)
+        kind.parse_event_results(&response(status, json!({ "data": [[inserted]] }).to_string()), 20)
     };
 
     assert_eq!(
@@ -121,12 +126,12 @@ fn rows_that_were_not_inserted_are_reported_as_existing() {
 }
 
 #[test]
-fn any_response_is_parsed_within_limits() {
-    let kind = configured(columns::USUAL);
+fn parses_any_response_within_limits() {
+    let kind = test_api(columns::DEFAULT_COLUMNS);
     let samples = [r#"{"code":"090001","sqlState":"00000","data":[["1"]],"stats":{"numRowsInserted":1}}"#];
 
     Fuzzer::new(samples).memory(64 * 1024, 200).run(|body| {
-        classified(&SPEC, &kind, &response(200, body));
-        assert!(classified(&SPEC, &kind, &response(422, body)).is_some());
+        classify_response(&SPEC, &kind, &response(200, body));
+        assert!(classify_response(&SPEC, &kind, &response(422, body)).is_some());
     });
 }

@@ -4,43 +4,43 @@ use pushrail_model::event::EventDetails;
 
 use super::*;
 use crate::http::endpoint;
-use crate::samples::{dispatch, golden_requests};
+use crate::samples::{assert_golden_requests, sample_event};
 
-fn configured(mode: Mode) -> Configured {
-    Configured {
+fn test_client(mode: ContentMode) -> CloudEventsClient {
+    CloudEventsClient {
         url: endpoint::parse("https://broker.example.com/acme").unwrap(),
         mode,
         source: "/pushrail/{tenant}".to_owned(),
         event_type: "com.example.{type}".to_owned(),
         headers: HeaderMap::new(),
-        signatures: Signatures::by(vec![
-            Secret::parse("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap(),
+        signatures: WebhookSigner::from_secrets(vec![
+            SigningSecret::parse("whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw").unwrap(),
         ]),
         client: None,
-        forwarding: Forwarding::default(),
+        forwarding: TraceForwarding::default(),
         batch: BATCH,
     }
 }
 
 #[test]
-fn each_mode_is_the_request_of_the_golden_file() {
+fn each_content_mode_matches_golden_file() {
     let batch = [
-        dispatch("evt_1", br#"{"number": 12345678901234567890.10}"#),
-        dispatch("evt_2", "no json, ä".as_bytes()),
-        dispatch("evt_3", b"\xff\x00"),
+        sample_event("evt_1", br#"{"number": 12345678901234567890.10}"#),
+        sample_event("evt_2", "no json, ä".as_bytes()),
+        sample_event("evt_3", b"\xff\x00"),
     ];
 
     let requests = [
-        configured(Mode::Structured).request(&batch[..1]),
-        configured(Mode::Binary).request(&batch[..1]),
-        configured(Mode::Batch).request(&batch),
+        test_client(ContentMode::Structured).build_request(&batch[..1]),
+        test_client(ContentMode::Binary).build_request(&batch[..1]),
+        test_client(ContentMode::Batch).build_request(&batch),
     ];
 
-    golden_requests("cloudevents", &requests.map(Result::unwrap));
+    assert_golden_requests("cloudevents", &requests.map(Result::unwrap));
 }
 
 #[test]
-fn attributes_have_the_names_that_the_specification_allows() {
+fn attribute_names_conform_to_spec() {
     let attributes = [
         ("user_id", "ann"),
         ("userid", "bob"),
@@ -56,12 +56,14 @@ fn attributes_have_the_names_that_the_specification_allows() {
             .into(),
         ..EventDetails::default()
     };
-    let event = Dispatch {
+    let event = OutgoingEvent {
         details: &details,
-        ..dispatch("evt_1", b"{}")
+        ..sample_event("evt_1", b"{}")
     };
 
-    let context = configured(Mode::Structured).context(&event).unwrap();
+    let context = test_client(ContentMode::Structured)
+        .context_attributes(&event)
+        .unwrap();
 
     let names: Vec<&str> = context.keys().map(String::as_str).collect();
     let expected = [
@@ -79,8 +81,8 @@ fn attributes_have_the_names_that_the_specification_allows() {
 }
 
 #[test]
-fn only_an_absolute_uri_is_sent_as_the_dataschema() {
-    for (given, name, expected) in [
+fn dataschema_must_be_absolute_uri() {
+    for (input, name, expected) in [
         (
             "https://example.com/my order",
             "dataschema",
@@ -89,15 +91,17 @@ fn only_an_absolute_uri_is_sent_as_the_dataschema() {
         ("my order", "dataschemaref", "my order"),
     ] {
         let details = EventDetails {
-            attributes: [("dataschema".to_owned(), given.to_owned())].into(),
+            attributes: [("dataschema".to_owned(), input.to_owned())].into(),
             ..EventDetails::default()
         };
-        let event = Dispatch {
+        let event = OutgoingEvent {
             details: &details,
-            ..dispatch("evt_1", b"{}")
+            ..sample_event("evt_1", b"{}")
         };
 
-        let mut context = configured(Mode::Structured).context(&event).unwrap();
+        let mut context = test_client(ContentMode::Structured)
+            .context_attributes(&event)
+            .unwrap();
 
         context.retain(|name, _| name.starts_with("dataschema"));
         assert_eq!(context, [(name.to_owned(), expected.to_owned())].into());

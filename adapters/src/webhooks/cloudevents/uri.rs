@@ -8,46 +8,49 @@ use std::net::Ipv6Addr;
 use percent_encoding::percent_encode_byte;
 
 /// Percent-encodes each character that is not allowed at its position.
-pub(super) fn reference(text: &str) -> String {
-    let (text, fragment) = split(text, '#');
-    let (text, query) = split(text, '?');
-    let (mut uri, rest) = match scheme(text) {
+pub(super) fn encode_reference(text: &str) -> String {
+    let (text, fragment) = split_at_delimiter(text, '#');
+    let (text, query) = split_at_delimiter(text, '?');
+    let (mut uri, rest) = match split_scheme(text) {
         Some((scheme, rest)) => (format!("{scheme}:"), rest),
         None => (String::new(), text),
     };
     let (first, path) = match rest.strip_prefix("//") {
         Some(rest) => {
-            let (given, path) = split(rest, '/');
-            (format!("//{}", authority(given)), path)
+            let (raw_authority, path) = split_at_delimiter(rest, '/');
+            (format!("//{}", encode_authority(raw_authority)), path)
         }
         None => {
-            let (segment, path) = split(rest, '/');
+            let (segment, path) = split_at_delimiter(rest, '/');
             // If the URI has no scheme, encode any colon in its first segment. The text before the colon would
             // otherwise be read as a scheme.
-            (encoded(segment, if uri.is_empty() { "@" } else { ":@" }), path)
+            (
+                percent_encode(segment, if uri.is_empty() { "@" } else { ":@" }),
+                path,
+            )
         }
     };
     uri.push_str(&first);
-    for (mark, part) in [('/', path), ('?', query), ('#', fragment)] {
+    for (delimiter, part) in [('/', path), ('?', query), ('#', fragment)] {
         if let Some(part) = part {
-            uri.push(mark);
-            uri.push_str(&encoded(part, ":@/?"));
+            uri.push(delimiter);
+            uri.push_str(&percent_encode(part, ":@/?"));
         }
     }
     uri
 }
 
 /// Returns the scheme and the rest, if the text starts with a scheme.
-pub(super) fn scheme(text: &str) -> Option<(&str, &str)> {
+pub(super) fn split_scheme(text: &str) -> Option<(&str, &str)> {
     let is_allowed = |next: char| next.is_ascii_alphanumeric() || "+-.".contains(next);
     text.split_once(':').filter(|(scheme, _)| {
         scheme.starts_with(|first: char| first.is_ascii_alphabetic()) && scheme.chars().all(is_allowed)
     })
 }
 
-fn authority(text: &str) -> String {
+fn encode_authority(text: &str) -> String {
     let (user, server) = match text.rsplit_once('@') {
-        Some((user, server)) => (encoded(user, ":") + "@", server),
+        Some((user, server)) => (percent_encode(user, ":") + "@", server),
         None => (String::new(), text),
     };
     let (host, port) = match server.rsplit_once(':') {
@@ -57,18 +60,18 @@ fn authority(text: &str) -> String {
     let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
     match address.is_some_and(|address| address.parse::<Ipv6Addr>().is_ok()) {
         true => format!("{user}{host}{port}"),
-        false => format!("{user}{}{port}", encoded(host, "")),
+        false => format!("{user}{}{port}", percent_encode(host, "")),
     }
 }
 
-fn split(text: &str, mark: char) -> (&str, Option<&str>) {
-    text.split_once(mark)
+fn split_at_delimiter(text: &str, delimiter: char) -> (&str, Option<&str>) {
+    text.split_once(delimiter)
         .map_or((text, None), |(before, after)| (before, Some(after)))
 }
 
 /// Percent-encodes one part of a URI. Valid escapes, characters that are allowed in every part, and the characters in
 /// `allowed` are left unchanged.
-fn encoded(part: &str, allowed: &str) -> String {
+fn percent_encode(part: &str, allowed: &str) -> String {
     let bytes = part.as_bytes();
     let mut encoded = String::new();
     for (index, &byte) in bytes.iter().enumerate() {
@@ -100,29 +103,29 @@ mod tests {
     ];
 
     #[test]
-    fn a_valid_reference_is_not_changed() {
-        assert_eq!(VALID.map(reference), VALID);
+    fn valid_uri_reference_is_unchanged() {
+        assert_eq!(VALID.map(encode_reference), VALID);
     }
 
     #[test]
-    fn only_the_invalid_characters_are_encoded() {
+    fn encodes_only_invalid_characters() {
         for (text, expected) in [
             ("my shop/größe 100%", "my%20shop/gr%C3%B6%C3%9Fe%20100%25"),
             ("10.0.0.1:80/a:b", "10.0.0.1%3A80/a:b"),
             ("/a[0]?{b}#c#d", "/a%5B0%5D?%7Bb%7D#c%23d"),
             ("http://a@b@[c]:d/%4", "http://a%40b@%5Bc%5D%3Ad/%254"),
         ] {
-            assert_eq!(reference(text), expected);
+            assert_eq!(encode_reference(text), expected);
         }
     }
 
     #[test]
-    fn fuzz_the_result_is_visible_ascii_and_needs_no_more_encoding() {
+    fn fuzz_encoding_is_ascii_and_idempotent() {
         // The memory limit is generous, because encoding can triple the size of the input, and the test encodes twice.
         Fuzzer::new(VALID).memory(64 * 1024, 32).run_text(|text| {
-            let uri = reference(text);
+            let uri = encode_reference(text);
             assert!(uri.bytes().all(|byte| byte.is_ascii_graphic()));
-            assert_eq!(reference(&uri), uri);
+            assert_eq!(encode_reference(&uri), uri);
         });
     }
 }

@@ -14,64 +14,64 @@ use crate::settings::values;
 const FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden/webhook/requests.txt");
 
 #[test]
-fn requests_are_those_of_the_golden_file() {
-    let kept = std::fs::read_to_string(FILE).unwrap();
-    let mut made = String::new();
-    for case in kept.split_inclusive("\n=====\n") {
-        let (given, _) = case.split_once("\n-----\n").unwrap();
+fn requests_match_golden_file() {
+    let expected = std::fs::read_to_string(FILE).unwrap();
+    let mut actual = String::new();
+    for case in expected.split_inclusive("\n=====\n") {
+        let (input, _) = case.split_once("\n-----\n").unwrap();
         let end = if case.ends_with("\n=====\n") {
             "\n=====\n"
         } else {
             ""
         };
-        write!(made, "{given}\n-----\n{}{end}", request_of(given)).unwrap();
+        write!(actual, "{input}\n-----\n{}{end}", render_request(input)).unwrap();
     }
 
     if std::env::var_os("UPDATE").is_some() {
-        std::fs::write(FILE, &made).unwrap();
+        std::fs::write(FILE, &actual).unwrap();
     }
-    let kept = std::fs::read_to_string(FILE).unwrap();
-    assert_eq!(kept, made, "look at the difference, then UPDATE=1");
+    let expected = std::fs::read_to_string(FILE).unwrap();
+    assert_eq!(expected, actual, "look at the difference, then UPDATE=1");
 }
 
-/// Builds an `Outline` with custom headers. In `given`, `headers` holds the headers from the settings, and `hidden`
+/// Builds an `RequestTemplate` with custom headers. In `input`, `headers` holds the headers from the settings, and `hidden`
 /// holds those from the credential.
-fn outline(url: &str, given: &str) -> Outline {
+fn request_template(url: &str, input: &str) -> RequestTemplate {
     let headers = |name: &str| {
-        let json = given.lines().find_map(|line| line.strip_prefix(name));
+        let json = input.lines().find_map(|line| line.strip_prefix(name));
         serde_json::from_str::<serde_json::Value>(json.unwrap_or("{}")).unwrap()
     };
     let settings = json!({ "url": url, "headers": headers("headers ") });
     let credential = json!({ "secret": "plain:unused", "headers": headers("hidden ") });
-    let given = Given {
-        settings: values::read("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
-        credential: values::read("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
+    let config = ValidatedConfig {
+        settings: values::validate("settings", SPEC.settings, settings.as_object().unwrap()).unwrap(),
+        credential: values::validate("credential", SPEC.credential, credential.as_object().unwrap()).unwrap(),
         previous: Vec::new(),
     };
-    Outline::of(&given).unwrap()
+    RequestTemplate::from_config(&config).unwrap()
 }
 
-fn request_of(given: &str) -> String {
+fn render_request(input: &str) -> String {
     let line = |name: &str| {
-        given
+        input
             .lines()
             .find_map(|line| line.strip_prefix(name))
             .unwrap()
             .trim_start()
     };
     let event: EventId = line("event").parse().unwrap();
-    let configured = Configured {
-        outline: outline(line("url"), given),
-        signatures: Signatures::by(
+    let configured = WebhookClient {
+        template: request_template(line("url"), input),
+        signer: WebhookSigner::from_secrets(
             line("secret")
                 .split(' ')
-                .map(|secret| Secret::parse(secret).unwrap())
+                .map(|secret| SigningSecret::parse(secret).unwrap())
                 .collect(),
         ),
         client: None,
     };
-    let (_, body) = given.split_once("\nbody\n").unwrap();
-    let dispatch = Dispatch {
+    let (_, body) = input.split_once("\nbody\n").unwrap();
+    let dispatch = OutgoingEvent {
         is_transformed: false,
         event_id: event.to_string(),
         delivery: DeliveryId {
@@ -89,7 +89,7 @@ fn request_of(given: &str) -> String {
         overrides: None,
     };
 
-    let request = configured.request(&[dispatch]).unwrap();
+    let request = configured.build_request(&[dispatch]).unwrap();
 
     let mut out = format!("{} {}\n", request.method, request.url);
     for (name, value) in &request.headers {
@@ -104,12 +104,12 @@ fn request_of(given: &str) -> String {
 }
 
 #[test]
-fn a_webhook_sends_one_event_at_a_time() {
-    let configured = Configured {
-        outline: outline("https://example.com", ""),
-        signatures: Signatures::by(vec![Secret::generate()]),
+fn webhook_sends_one_event_per_request() {
+    let configured = WebhookClient {
+        template: request_template("https://example.com", ""),
+        signer: WebhookSigner::from_secrets(vec![SigningSecret::generate()]),
         client: None,
     };
 
-    assert_eq!(configured.request(&[]), Err(Fault::Unsendable));
+    assert_eq!(configured.build_request(&[]), Err(SendFault::Unsendable));
 }

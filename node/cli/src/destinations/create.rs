@@ -98,7 +98,7 @@ pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, val
         Some(Value::Object(members)) => members,
         // The setting's current value is a string, so parse it as a JSON object.
         Some(Value::String(text)) => pushrail_model::json::parse_object(&text).unwrap_or_default(),
-        None | Some(_) => registry::default_members(kind, object),
+        None | Some(_) => registry::default_map_entries(kind, object),
     };
     members.insert(member.to_owned(), json!(value));
     settings.insert(object.to_owned(), Value::Object(members));
@@ -144,7 +144,7 @@ pub(super) fn once(
     credential: &str,
     route: Option<&Route>,
 ) -> Result<(), CliError> {
-    let made = registry::made_fields(kind, credential.as_bytes());
+    let made = registry::generated_fields(kind, credential.as_bytes());
     if credential.is_empty() {
         session.warn(
             "the credential is not shown, because it has been replaced since this request was first made",

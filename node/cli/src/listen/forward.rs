@@ -4,11 +4,11 @@
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-use pushrail_adapters::adapter::{Dispatch, Fault, Link, Reply};
-use pushrail_adapters::auth::sign::standard_webhooks::Secret;
-use pushrail_adapters::net::{Net, NetConfig};
+use pushrail_adapters::adapter::{DestinationClient, OutgoingEvent, SendFault, SendResult};
+use pushrail_adapters::auth::sign::standard_webhooks::SigningSecret;
+use pushrail_adapters::net::{NetConfig, OutboundNetwork};
 use pushrail_adapters::send::{GRACE, send};
-use pushrail_adapters::settings::Invalid;
+use pushrail_adapters::settings::InvalidField;
 use pushrail_adapters::{registry, rules};
 use pushrail_api::convert;
 use pushrail_api::v1::{Cause, Event, TestDestinationResponse};
@@ -52,7 +52,7 @@ pub(super) struct Forwarder {
     pub(super) url: String,
     /// The signing secret that this command generated, if the user did not supply one.
     pub(super) made_secret: Option<String>,
-    link: std::sync::Arc<dyn Link>,
+    link: std::sync::Arc<dyn DestinationClient>,
     time_limit: Duration,
 }
 
@@ -63,7 +63,7 @@ impl Forwarder {
         let (secret, made_secret) = match options.secret_file {
             Some(path) => (input::read_text(path)?.trim().to_owned(), None),
             None => {
-                let made = Secret::generate().to_text();
+                let made = SigningSecret::generate().to_text();
                 (made.clone(), Some(made))
             }
         };
@@ -80,9 +80,10 @@ impl Forwarder {
             ..usual
         };
         let time_limit = config.total_timeout;
-        let net = Net::new(config).map_err(|error| CliError::failed("forward events", error.to_string()))?;
+        let net = OutboundNetwork::new(config)
+            .map_err(|error| CliError::failed("forward events", error.to_string()))?;
         let net = if options.skips_verify {
-            net.unverified()
+            net.without_certificate_verification()
         } else {
             net
         };
@@ -110,19 +111,21 @@ impl Forwarder {
     pub(super) async fn send(&self, event: &Event) -> TestDestinationResponse {
         let began = Instant::now();
         let reply = match event.payload_dropped {
-            None if event.sealed => Reply::failed(
-                Fault::Unsendable,
+            None if event.sealed => SendResult::from_fault(
+                SendFault::Unsendable,
                 "the payload is sealed (encrypted), so it cannot be forwarded",
             ),
             None => self.exchange(event).await,
-            Some(_) => Reply::expired("the payload was erased, or deleted after its retention period"),
+            Some(_) => {
+                SendResult::for_expired_event("the payload was erased, or deleted after its retention period")
+            }
         };
-        let outcome = registry::adapter(KIND).map_or(Outcome::Delivered, |adapter| {
+        let outcome = registry::find_adapter(KIND).map_or(Outcome::Delivered, |adapter| {
             rules::classify(adapter.spec(), &reply)
         });
         TestDestinationResponse {
             event: event.event.clone(),
-            answer: convert::answer(&reply.observed, reply.shown_head()),
+            answer: convert::answer(&reply.observed, reply.protocol_and_headers()),
             failure: convert::failure(&outcome),
             took: convert::length(began.elapsed()),
             detail: reply.observed.detail,
@@ -131,13 +134,13 @@ impl Forwarder {
         }
     }
 
-    async fn exchange(&self, event: &Event) -> Reply {
+    async fn exchange(&self, event: &Event) -> SendResult {
         let (details, now) = (EventDetails::default(), now());
         let id = event.event.parse().unwrap_or(EventId {
             partition: Partition::default(),
             seq: EventSeq::ZERO,
         });
-        let dispatch = Dispatch {
+        let dispatch = OutgoingEvent {
             event_id: event.event.clone(),
             // A forwarded event has no real delivery. A placeholder is fine, because the delivery ID is never sent to
             // the receiver.
@@ -194,17 +197,17 @@ fn whole(url: &str) -> String {
     }
 }
 
-fn refused(url: &str, invalid: &[Invalid]) -> CliError {
+fn refused(url: &str, invalid: &[InvalidField]) -> CliError {
     let why: Vec<String> = invalid
         .iter()
         .map(|invalid| match invalid.field.as_str() {
-            "settings.url" => match invalid.why.strip_prefix("not a URL: ") {
+            "settings.url" => match invalid.reason.strip_prefix("not a URL: ") {
                 Some("invalid port number") => "the port must be a number from 1 to 65535".to_owned(),
                 Some(why) => format!("the URL is invalid: {why}"),
-                None => format!("the URL {}", invalid.why),
+                None => format!("the URL {}", invalid.reason),
             },
-            "credential.secret" => format!("the secret {}", invalid.why),
-            field => format!("{field} {}", invalid.why),
+            "credential.secret" => format!("the secret {}", invalid.reason),
+            field => format!("{field} {}", invalid.reason),
         })
         .collect();
     CliError::usage(format!("forward events to {url}"), why.join("; "))

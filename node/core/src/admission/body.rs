@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::body::{Body, Bytes, HttpBody as _};
 use http_body_util::BodyExt as _;
-use pushrail_adapters::shares::Share;
+use pushrail_adapters::fair_share::FairSharePermit;
 use tokio::time::{Instant, timeout_at};
 
 use crate::operations::error::ApiError;
@@ -35,7 +35,7 @@ pub(crate) async fn read(
     mut body: Body,
     framing: Framing,
     bytes_max: usize,
-    mut share: Option<&mut Share>,
+    mut share: Option<&mut FairSharePermit>,
 ) -> Result<Bytes, ApiError> {
     let prefix = if framing == Framing::Grpc {
         GRPC_PREFIX_BYTES
@@ -50,7 +50,11 @@ pub(crate) async fn read(
                 limit: bytes_max,
             });
         }
-        if bytes > reserved && share.as_mut().is_some_and(|share| !share.grow(bytes - reserved)) {
+        if bytes > reserved
+            && share
+                .as_mut()
+                .is_some_and(|share| !share.try_grow(bytes - reserved))
+        {
             return Err(BUSY);
         }
         reserved = reserved.max(bytes);
@@ -97,7 +101,7 @@ pub(crate) async fn read(
 #[cfg(test)]
 mod tests {
     use futures::{StreamExt as _, stream};
-    use pushrail_adapters::shares::Shares;
+    use pushrail_adapters::fair_share::FairShareLimiter;
 
     use super::*;
 
@@ -119,7 +123,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_body_is_rejected_as_soon_as_it_is_known_not_to_fit() {
-        let mut share = Shares::new(10).take("acme", 1).unwrap();
+        let mut share = FairShareLimiter::new(10).try_acquire("acme", 1).unwrap();
 
         let declared = read(body(&[b"\0\0\0", b"\0\x09"], false), Framing::Grpc, 8, None).await;
         let streamed = read(body(&[b"12345", b"6789"], false), Framing::Http, 8, None).await;

@@ -4,7 +4,7 @@
 use std::io;
 use std::path::PathBuf;
 
-use pushrail_adapters::net::proxy::{CREDENTIALS_FORM, Proxy};
+use pushrail_adapters::net::proxy::{CREDENTIALS_FORM, EgressProxy};
 use pushrail_model::text::decode;
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
@@ -16,7 +16,7 @@ use crate::text_file;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EgressConfig {
     /// The proxy for all destinations; `None` for direct connections.
-    pub proxy: Option<Proxy>,
+    pub proxy: Option<EgressProxy>,
     /// The file with the proxy's user name and password.
     pub proxy_credentials_file: Option<PathBuf>,
     /// A PEM file of certificates that are trusted besides the public authorities.
@@ -82,7 +82,7 @@ impl EgressConfig {
     }
 
     /// Returns the proxy with its credentials.
-    pub fn open(&self) -> Result<Option<Proxy>, EgressError> {
+    pub fn open(&self) -> Result<Option<EgressProxy>, EgressError> {
         let (Some(proxy), Some(path)) = (&self.proxy, &self.proxy_credentials_file) else {
             return Ok(self.proxy.clone());
         };
@@ -109,7 +109,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("proxy");
         let egress = EgressConfig {
-            proxy: Proxy::parse("http://proxy.internal:3128"),
+            proxy: EgressProxy::parse("http://proxy.internal:3128"),
             proxy_credentials_file: Some(path.clone()),
             ca_file: None,
         };

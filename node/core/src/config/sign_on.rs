@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use pushrail_adapters::net::proxy::Proxy;
+use pushrail_adapters::net::proxy::EgressProxy;
 use pushrail_console::SIGN_ON_CALLBACK;
 use url::{Host, Url};
 
@@ -48,7 +48,7 @@ pub struct SignOnConfig {
     /// A PEM file of certificates that are trusted in addition to the public authorities.
     pub ca_file: Option<PathBuf>,
     /// The proxy for requests to the provider.
-    pub proxy: Option<Proxy>,
+    pub proxy: Option<EgressProxy>,
 }
 
 /// How the client secret is sent to the provider's token endpoint.

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use pushrail_adapters::net::guard::Guard;
-use pushrail_adapters::net::proxy::{PROXY_FORM, Proxy};
+use pushrail_adapters::net::guard::AddressGuard;
+use pushrail_adapters::net::proxy::{EgressProxy, PROXY_FORM};
 use pushrail_model::ids::TenantId;
 use pushrail_model::shell_syntax;
 use pushrail_model::units::{describe_size_range, parse_duration, parse_size};
@@ -148,16 +148,16 @@ pub fn networks() -> Rule<Vec<IpNet>> {
         |text| {
             let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty());
             let networks: Vec<IpNet> = parts.map(|part| part.parse().ok()).collect::<Option<_>>()?;
-            Guard::new(networks.clone()).is_ok().then_some(networks)
+            AddressGuard::new(networks.clone()).is_ok().then_some(networks)
         },
     )
 }
 
 /// An egress proxy, or nothing.
-pub fn proxy() -> Rule<Option<Proxy>> {
+pub fn proxy() -> Rule<Option<EgressProxy>> {
     rule(format!("{PROXY_FORM}, or an empty value"), |text| match text {
         "" => Some(None),
-        text => Proxy::parse(text).map(Some),
+        text => EgressProxy::parse(text).map(Some),
     })
 }
 

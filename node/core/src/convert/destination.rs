@@ -49,7 +49,7 @@ pub(crate) fn fields(spec: &DestinationSpec, state: &DestinationState) -> Vec<(&
 /// destination type. 0 means no limit.
 pub(crate) fn rate_limit(spec: &DestinationSpec) -> u32 {
     match spec.rate_limit {
-        0 => registry::adapter(&spec.kind).map_or(0, |adapter| adapter.spec().rate),
+        0 => registry::find_adapter(&spec.kind).map_or(0, |adapter| adapter.spec().rate),
         own => own,
     }
 }
@@ -58,7 +58,7 @@ pub(crate) fn rate_limit(spec: &DestinationSpec) -> u32 {
 /// limit. A stored limit that equals the general default is therefore treated as unset, and the destination type's
 /// default is returned instead.
 pub(crate) fn concurrency(spec: &DestinationSpec) -> u32 {
-    match registry::adapter(&spec.kind) {
+    match registry::find_adapter(&spec.kind) {
         Some(adapter) if spec.concurrency == limits::DESTINATION_CONCURRENCY_DEFAULT => {
             adapter.default_concurrency()
         }

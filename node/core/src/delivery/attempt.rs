@@ -6,10 +6,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use metrics::{counter, histogram};
-use pushrail_adapters::adapter::{Adapter, Dispatch, Fault, Reply};
+use pushrail_adapters::adapter::{Adapter, OutgoingEvent, SendFault, SendResult};
 use pushrail_adapters::send::{GRACE, send};
-use pushrail_adapters::settings::Invalid;
-use pushrail_adapters::webhooks::overrides::Overrides;
+use pushrail_adapters::settings::InvalidField;
+use pushrail_adapters::webhooks::overrides::RequestOverrides;
 use pushrail_adapters::{registry, retry_statuses, rules};
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
@@ -57,7 +57,7 @@ pub(crate) struct Job {
     pub(crate) due: Vec<DueDelivery>,
     /// The destination's `OpenLink` (the handle through which its adapter sends requests), or the errors in the
     /// destination's settings.
-    pub(crate) link: Result<OpenLink, Vec<Invalid>>,
+    pub(crate) link: Result<OpenLink, Vec<InvalidField>>,
     /// For each delivery, the rejections of earlier batches that contained it.
     pub(crate) refusals: HashMap<EventSeq, Vec<BatchRejection>>,
     pub(crate) epoch: Epoch,
@@ -73,7 +73,7 @@ pub(crate) struct Job {
 impl Job {
     /// Returns the destination's adapter, or `None` if this version does not know the destination type.
     pub(crate) fn kind(&self) -> Option<&'static dyn Adapter> {
-        registry::adapter(&self.due.first()?.destination.spec.kind)
+        registry::find_adapter(&self.due.first()?.destination.spec.kind)
     }
 
     pub(super) fn key(&self, due: &DueDelivery) -> DeliveryKey {
@@ -144,9 +144,14 @@ pub(crate) async fn make(
         let expired = verdict::expiry(due).is_some_and(|at| at <= start);
         let failed = |reply| conclude_reply(context, &job, due, start, Span::ZERO, reply);
         let attempt = match (&job.link, outgoing) {
-            _ if expired => failed(Reply::expired("the event's `expires_at` has passed")).await,
-            _ if job.window_over => failed(Reply::expired(WINDOW_OVER)).await,
-            (Err(invalid), _) => failed(Reply::unopened(invalid)).await,
+            _ if expired => {
+                failed(SendResult::for_expired_event(
+                    "the event's `expires_at` has passed",
+                ))
+                .await
+            }
+            _ if job.window_over => failed(SendResult::for_expired_event(WINDOW_OVER)).await,
+            (Err(invalid), _) => failed(SendResult::for_invalid_config(invalid)).await,
             (Ok(_), Err(why)) => withheld(context, &job, due, start, &why),
             (Ok(_), Ok(outgoing)) => {
                 sent.push((due, outgoing));
@@ -206,7 +211,7 @@ async fn exchange(
         .collect();
     let began = Instant::now();
     let reply = send(ready.link.as_ref(), &batch, context.attempt_timeout + GRACE).await;
-    if reply.fault == Some(Fault::Interrupted) {
+    if reply.fault == Some(SendFault::Interrupted) {
         let mut returned = sent.iter().map(|(due, _)| requeued(due)).collect();
         return (order::in_turn(&job.due, unsent, &mut returned), returned);
     }
@@ -230,7 +235,7 @@ async fn exchange(
 
     let elsewhere = batch
         .iter()
-        .any(|dispatch| dispatch.overrides.is_some_and(Overrides::has_url));
+        .any(|dispatch| dispatch.overrides.is_some_and(RequestOverrides::has_url));
     // The attempts are in the same order as the batch.
     let mut rest = sent.iter();
     for attempt in &mut attempts {
@@ -238,9 +243,9 @@ async fn exchange(
             let overrides = outgoing.overrides.as_ref();
             attempt.sent = job.records_version.then(|| RequestProvenance {
                 destination_version: due.destination.version,
-                url_changed: overrides.is_some_and(Overrides::has_url),
-                method_changed: overrides.is_some_and(Overrides::has_method),
-                headers_changed: overrides.is_some_and(Overrides::has_headers),
+                url_changed: overrides.is_some_and(RequestOverrides::has_url),
+                method_changed: overrides.is_some_and(RequestOverrides::has_method),
+                headers_changed: overrides.is_some_and(RequestOverrides::has_headers),
             });
             attempt.transformed.clone_from(&outgoing.transformed);
             attempt.transformed_by = outgoing
@@ -261,7 +266,13 @@ async fn exchange(
     let unreached = !elsewhere
         && matches!(
             reply.fault,
-            Some(Fault::AddressRefused | Fault::Dns | Fault::Connect | Fault::ConnectTimeout | Fault::Tls)
+            Some(
+                SendFault::AddressRefused
+                    | SendFault::Dns
+                    | SendFault::Connect
+                    | SendFault::ConnectTimeout
+                    | SendFault::Tls
+            )
         );
     if let Some((_, private)) = sent
         .iter()
@@ -286,12 +297,12 @@ async fn exchange(
 async fn splits_on_unknown_code(
     context: &AttemptContext,
     job: &Job,
-    reply: &Reply,
+    reply: &SendResult,
     batch: &SentBatch<'_>,
 ) -> bool {
     let (mut failed, mut is_final) = (Vec::new(), false);
     for (place, due) in batch.sent.iter().copied().enumerate() {
-        let reply = reply.of(place);
+        let reply = reply.for_event(place);
         let outcome = classify(job, &reply);
         if matches!(&outcome, Outcome::Failed(failure) if is_unknown_code(&reply, failure)) {
             let attempt = conclude(
@@ -319,7 +330,7 @@ fn withheld(
     why: &Withheld,
 ) -> Attempt {
     let (failure, detail) = why.failure();
-    let mut observed = Reply::failed(Fault::Unsendable, detail).observed;
+    let mut observed = SendResult::from_fault(SendFault::Unsendable, detail).observed;
     if let (Withheld::TransformFailed(_), Ok(sealing)) = (why, Sealing::of(&context.keyring, due)) {
         sealing.conceal(&mut observed);
     }
@@ -347,7 +358,7 @@ async fn conclude_reply(
     due: &DueDelivery,
     start: Timestamp,
     took: Span,
-    reply: Reply,
+    reply: SendResult,
 ) -> Attempt {
     let outcome = classify(job, &reply);
     let mut attempt = conclude(context, job, due, start, took, outcome, reply.observed);
@@ -372,9 +383,9 @@ fn dispatch<'a>(
     due: &'a DueDelivery,
     outgoing: &'a Outgoing<'_>,
     now: Timestamp,
-) -> Dispatch<'a> {
+) -> OutgoingEvent<'a> {
     let DueDelivery { delivery, event, .. } = due;
-    Dispatch {
+    OutgoingEvent {
         event_id: event.id.to_string(),
         delivery: DeliveryId {
             event: event.id,
@@ -393,12 +404,12 @@ fn dispatch<'a>(
     }
 }
 
-fn classify(job: &Job, reply: &Reply) -> Outcome {
+fn classify(job: &Job, reply: &SendResult) -> Outcome {
     match job.kind().zip(job.due.first()) {
         Some((adapter, due)) => {
             retry_statuses::classify(adapter.spec(), &due.destination.spec.settings, reply)
         }
-        None => Outcome::Failed(rules::unknown_kind()),
+        None => Outcome::Failed(rules::unknown_kind_failure()),
     }
 }
 

@@ -2,7 +2,7 @@
 //! resent because they failed only because of another event. The functions are pure.
 
 use bytes::Bytes;
-use pushrail_adapters::adapter::{Fault, Reply};
+use pushrail_adapters::adapter::{SendFault, SendResult};
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::attempt::{Attempt, BatchExchange, BatchRejection};
 use pushrail_model::outcome::{Cause, Failure, FailureClass, Observed, Outcome};
@@ -20,8 +20,8 @@ pub(crate) fn smaller(events: usize) -> usize {
 }
 
 /// Whether a reply has an error code that is not among the known codes of the destination type.
-pub(crate) fn is_unknown_code(reply: &Reply, failure: &Failure) -> bool {
-    matches!(reply.fault, Some(Fault::Code(_) | Fault::EventCode(_)))
+pub(crate) fn is_unknown_code(reply: &SendResult, failure: &Failure) -> bool {
+    matches!(reply.fault, Some(SendFault::Code(_) | SendFault::EventCode(_)))
         && (failure.class, failure.cause) == (FailureClass::Transient, Cause::Unknown)
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct SentBatch<'a> {
 /// A reply, split by delivery.
 pub(crate) struct SplitReply<'a> {
     /// The deliveries that the reply applies to, each with its own part of the reply.
-    pub(crate) own: Vec<(&'a DueDelivery, Reply)>,
+    pub(crate) own: Vec<(&'a DueDelivery, SendResult)>,
     /// Deliveries that failed only because of another event.
     pub(crate) returned: Vec<ReturnedDelivery>,
 }
@@ -48,13 +48,13 @@ impl<'a> SentBatch<'a> {
     /// instead, and the deliveries are requeued in smaller batches.
     pub(crate) fn split(
         &self,
-        reply: &Reply,
+        reply: &SendResult,
         repeats: bool,
-        classify: impl Fn(&Reply) -> Outcome,
+        classify: impl Fn(&SendResult) -> Outcome,
     ) -> SplitReply<'a> {
         let (mut own, mut others) = (Vec::new(), Vec::new());
         for (place, due) in self.sent.iter().enumerate() {
-            let own_reply = reply.of(place);
+            let own_reply = reply.for_event(place);
             match classify(&own_reply) {
                 Outcome::Failed(failure)
                     if self.sent.len() > 1
@@ -141,7 +141,7 @@ fn may_be_caused_by_another(failure: &Failure, reported_by_event: bool) -> bool 
 
 #[cfg(test)]
 mod tests {
-    use pushrail_adapters::adapter::EventReply;
+    use pushrail_adapters::adapter::EventSendResult;
     use pushrail_model::delivery::{Delivery, DeliveryState};
     use pushrail_model::delivery::{FilteringState, PayloadState};
     use pushrail_model::destination::{Destination, DestinationSpec, DestinationState};
@@ -221,12 +221,12 @@ mod tests {
     }
 
     /// Classifies a reply for these tests. A few codes have their own cause, and all others are permanent failures.
-    fn classify(reply: &Reply) -> Outcome {
+    fn classify(reply: &SendResult) -> Outcome {
         let cause = match &reply.fault {
             None => return Outcome::Delivered,
-            Some(Fault::EventCode(code)) if code == "stopped" => Cause::FailedWithBatch,
-            Some(Fault::Code(code)) if code == "unknown" => Cause::Unknown,
-            Some(Fault::Crashed) => Cause::Unknown,
+            Some(SendFault::EventCode(code)) if code == "stopped" => Cause::FailedWithBatch,
+            Some(SendFault::Code(code)) if code == "unknown" => Cause::Unknown,
+            Some(SendFault::Crashed) => Cause::Unknown,
             Some(_) => Cause::Rejected,
         };
         let class = if cause != Cause::Rejected {
@@ -247,7 +247,7 @@ mod tests {
     /// stores the receiver's response, and whether those two events are the same.
     type Again = (u64, usize, u64, bool);
 
-    fn split(count: u64, reply: &Reply, repeats: bool) -> (Vec<u64>, Vec<Again>) {
+    fn split(count: u64, reply: &SendResult, repeats: bool) -> (Vec<u64>, Vec<Again>) {
         let due: Vec<DueDelivery> = (1..=count).map(due).collect();
         let batch_max = SentBatch {
             sent: due.iter().collect(),
@@ -271,7 +271,7 @@ mod tests {
 
     #[test]
     fn where_nobody_says_which_one_is_refused_all_go_again_in_smaller_batches() {
-        let refused = Reply::failed(Fault::Code("27".to_owned()), "cannot parse");
+        let refused = SendResult::from_fault(SendFault::Code("27".to_owned()), "cannot parse");
 
         let (own, returned) = split(16, &refused, false);
 
@@ -286,28 +286,28 @@ mod tests {
 
     #[test]
     fn only_an_unknown_code_that_repeats_splits_a_batch() {
-        let unknown = Reply::failed(Fault::Code("unknown".to_owned()), "");
-        let returned = |reply: &Reply, repeats| split(16, reply, repeats).1.len();
+        let unknown = SendResult::from_fault(SendFault::Code("unknown".to_owned()), "");
+        let returned = |reply: &SendResult, repeats| split(16, reply, repeats).1.len();
 
         assert_eq!((returned(&unknown, false), returned(&unknown, true)), (0, 16));
-        assert_eq!(returned(&Reply::failed(Fault::Crashed, ""), true), 0);
+        assert_eq!(returned(&SendResult::from_fault(SendFault::Crashed, ""), true), 0);
         assert_eq!(split(1, &unknown, true), (vec![1], vec![]));
     }
 
     #[test]
     fn where_the_answer_tells_them_apart_each_has_its_own_result() {
-        let own_reply = |code: Option<&str>| EventReply {
-            fault: code.map(|code| Fault::EventCode(code.to_owned())),
+        let own_reply = |code: Option<&str>| EventSendResult {
+            fault: code.map(|code| SendFault::EventCode(code.to_owned())),
             detail: code.unwrap_or_default().to_owned(),
         };
-        let answer = Reply {
+        let answer = SendResult {
             events: vec![
                 own_reply(None),
                 own_reply(Some("invalid")),
                 own_reply(Some("stopped")),
                 own_reply(Some("stopped")),
             ],
-            ..Reply::default()
+            ..SendResult::default()
         };
 
         let (own, returned) = split(4, &answer, false);

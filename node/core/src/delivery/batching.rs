@@ -4,7 +4,7 @@
 //! can be sent in the same batch as the first if the destination preserves the order within a batch. `order.rs` decides
 //! which of their attempts are recorded.
 
-use pushrail_adapters::spec::Batch;
+use pushrail_adapters::spec::BatchLimits;
 use pushrail_machine::query;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_machine::store::{StoreError, StoreReader};
@@ -57,7 +57,7 @@ pub(crate) struct Collector<'a> {
     pub(crate) queue: &'a mut Queue,
     pub(crate) node: NodeId,
     pub(crate) key: QueueKey,
-    pub(crate) limits: Batch,
+    pub(crate) limits: BatchLimits,
     pub(crate) now: Timestamp,
 }
 

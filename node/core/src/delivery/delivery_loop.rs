@@ -7,7 +7,7 @@
 use std::time::{Duration, Instant};
 
 use metrics::gauge;
-use pushrail_adapters::spec::Batch;
+use pushrail_adapters::spec::BatchLimits;
 use pushrail_machine::query;
 use pushrail_machine::store::StoreError;
 use pushrail_model::destination::DestinationSpec;
@@ -304,13 +304,15 @@ impl DeliveryLoop {
                 };
                 self.records_version = self.records_version || query::format(view)? >= FORMAT_V3;
                 let probes = self.queue.is_probing(queue);
-                let batch = link.as_ref().map_or(Batch::SINGLE, |ready| ready.link.batch());
+                let batch = link
+                    .as_ref()
+                    .map_or(BatchLimits::SINGLE, |ready| ready.link.batch_limits());
                 let rate = usize::try_from(limits_of(&due.destination.spec).rate).unwrap_or(usize::MAX);
                 let batch = match (probes, rate) {
-                    (true, _) => Batch::SINGLE,
+                    (true, _) => BatchLimits::SINGLE,
                     (false, 0) => batch,
                     // A batch contains at most as many events as the rate limit allows in one second.
-                    (false, rate) => Batch {
+                    (false, rate) => BatchLimits {
                         events_max: batch.events_max.min(rate),
                         ..batch
                     },

@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use pushrail_adapters::adapter::Link;
-use pushrail_adapters::net::Net;
+use pushrail_adapters::adapter::DestinationClient;
+use pushrail_adapters::net::OutboundNetwork;
 use pushrail_adapters::registry;
-use pushrail_adapters::settings::Invalid;
+use pushrail_adapters::settings::InvalidField;
 use pushrail_machine::query::config;
 use pushrail_machine::store::{StoreError, StoreReader};
 use pushrail_model::destination::Destination;
@@ -24,7 +24,7 @@ const LINKS_MAX: usize = 16_384;
 
 /// The open links by destination.
 pub(crate) struct LinkCache {
-    net: Net,
+    net: OutboundNetwork,
     replica: Replica,
     pub(super) keyring: Arc<Keyring>,
     cached: Mutex<HashMap<QueueKey, CachedLink>>,
@@ -40,7 +40,7 @@ struct CachedLink {
 /// An adapter's handle for sending to a destination, and the destination's tenant.
 #[derive(Clone)]
 pub(crate) struct OpenLink {
-    pub(crate) link: Arc<dyn Link>,
+    pub(crate) link: Arc<dyn DestinationClient>,
     pub(crate) tenant: TenantId,
 }
 
@@ -48,13 +48,13 @@ pub(crate) struct OpenLink {
 pub(crate) enum Opened {
     Ready(OpenLink),
     /// The adapter in this version of Pushrail rejects the stored settings. The error is recorded with the attempt.
-    Invalid(Vec<Invalid>),
+    Invalid(Vec<InvalidField>),
     /// This node cannot decrypt the credential. No attempt starts, and the due deliveries wait.
     Locked(Locked),
 }
 
 impl LinkCache {
-    pub(crate) fn new(net: Net, replica: Replica, keyring: Arc<Keyring>) -> Self {
+    pub(crate) fn new(net: OutboundNetwork, replica: Replica, keyring: Arc<Keyring>) -> Self {
         Self {
             net,
             replica,
@@ -88,7 +88,7 @@ impl LinkCache {
             Err(locked) => return Ok(Opened::Locked(locked)),
         };
         let net = issuer::net_for(&self.net, &self.replica, &self.keyring, (partition, queue.tenant));
-        let link = match registry::open_with(&spec, &previous, &net) {
+        let link = match registry::open_with_previous_credentials(&spec, &previous, &net) {
             Ok(link) => link,
             Err(invalid) => return Ok(Opened::Invalid(invalid)),
         };

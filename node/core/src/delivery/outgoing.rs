@@ -2,7 +2,7 @@
 //! output of running the transform now. This is the only place where payloads are decrypted for a destination.
 
 use bytes::Bytes;
-use pushrail_adapters::webhooks::overrides::Overrides;
+use pushrail_adapters::webhooks::overrides::RequestOverrides;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::outcome::{Cause, Failure, FailureClass};
 use pushrail_model::payload::TransformResult;
@@ -16,7 +16,7 @@ use crate::transform::{self, Request};
 pub(super) struct Outgoing<'a> {
     pub(super) body: Bytes,
     pub(super) content_type: String,
-    pub(super) overrides: Option<Overrides>,
+    pub(super) overrides: Option<RequestOverrides>,
     /// The transform's output if it ran for this attempt. It is stored with the attempt.
     pub(super) transformed: Option<TransformResult>,
     pub(super) sealing: Sealing<'a>,

@@ -33,7 +33,7 @@ impl<'a> Sealing<'a> {
     /// Decompresses or decrypts a stored payload.
     pub(super) fn open(&self, kept: &Payload) -> Option<Bytes> {
         match self {
-            Self::Plain => payload::open(kept).ok(),
+            Self::Plain => payload::decompress(kept).ok(),
             Self::Private { key, .. } => private::open(&kept.bytes, key),
         }
     }

@@ -1,6 +1,6 @@
 //! The methods `Test` and `TestDraft` of `pushrail.v1.Destinations`, which send a test event to a destination.
 
-use pushrail_adapters::http::shown::ShownRequest;
+use pushrail_adapters::http::preview::RequestPreview;
 use pushrail_api::v1::{
     TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestDraftResponse, TestHeader,
     TestRequest,
@@ -66,7 +66,7 @@ fn sender<T>(request: &Request<T>) -> TestSender {
 }
 
 fn message(node: NodeId, result: TestResult) -> TestDestinationResponse {
-    let answer = convert::answer(&result.reply.observed, result.reply.shown_head());
+    let answer = convert::answer(&result.reply.observed, result.reply.protocol_and_headers());
     let observed = result.reply.observed;
     let mut detail = observed.detail;
     // A database's error has no status, so it is not in `answer`. It may quote the event, but a test event is not secret.
@@ -88,7 +88,7 @@ fn message(node: NodeId, result: TestResult) -> TestDestinationResponse {
     }
 }
 
-fn request(shown: ShownRequest) -> TestRequest {
+fn request(shown: RequestPreview) -> TestRequest {
     let headers = shown.headers.into_iter();
     TestRequest {
         method: shown.method,

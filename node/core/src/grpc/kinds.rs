@@ -2,11 +2,11 @@
 //! the adapters themselves use.
 
 use pushrail_adapters::adapter::Adapter;
-use pushrail_adapters::identity::Principal;
-use pushrail_adapters::rules::{Class, Effects, Rule};
-use pushrail_adapters::settings::form::Form;
-use pushrail_adapters::setup::{self, Draft};
-use pushrail_adapters::spec::{Field, Presence, Spec};
+use pushrail_adapters::identity::FederatedPrincipal;
+use pushrail_adapters::rules::{OutcomeClass, OutcomeRule, RuleEffect};
+use pushrail_adapters::settings::value_type::ValueType;
+use pushrail_adapters::setup::{self, DestinationDraft};
+use pushrail_adapters::spec::{AdapterSpec, FieldPresence, FieldSpec};
 use pushrail_adapters::{registry, retry_statuses};
 use pushrail_api::v1::kinds_server;
 use pushrail_api::v1::{
@@ -40,7 +40,7 @@ service!(
 impl kinds_server::Kinds for Kinds {
     async fn get(&self, request: Request<GetKindRequest>) -> RpcResult<GetKindResponse> {
         let name = request.into_inner().kind;
-        match registry::adapter(&name) {
+        match registry::find_adapter(&name) {
             Some(adapter) => Ok(Response::new(GetKindResponse {
                 kind: Some(offered(adapter, self.has_issuer().map_err(status::read)?)),
             })),
@@ -53,7 +53,7 @@ impl kinds_server::Kinds for Kinds {
 
     async fn list(&self, _: Request<ListKindsRequest>) -> RpcResult<ListKindsResponse> {
         let has_issuer = self.has_issuer().map_err(status::read)?;
-        let mut kinds: Vec<Kind> = registry::all()
+        let mut kinds: Vec<Kind> = registry::all_adapters()
             .iter()
             .map(|adapter| offered(*adapter, has_issuer))
             .collect();
@@ -78,7 +78,7 @@ impl Kinds {
     ) -> Result<SetupKindResponse, ApiError> {
         let request = call.get_ref();
         let issuer = query::issuer(&self.operations.replica().view())?;
-        let example = issuer.is_enabled().then_some(Principal {
+        let example = issuer.is_enabled().then_some(FederatedPrincipal {
             issuer: &issuer.url,
             subject: SUBJECT,
         });
@@ -93,7 +93,7 @@ impl Kinds {
             match self.operations.subject(&tenant, call_deadline(call)).await {
                 Ok(found) => {
                     let (issuer, subject) = (found.issuer.as_str(), found.subject.as_str());
-                    return setup_steps(request, Some(Principal { issuer, subject }));
+                    return setup_steps(request, Some(FederatedPrincipal { issuer, subject }));
                 }
                 Err(ApiError::NotFound { .. }) => {}
                 Err(error) => return Err(error),
@@ -108,9 +108,9 @@ impl Kinds {
 
 fn setup_steps(
     request: &SetupKindRequest,
-    principal: Option<Principal<'_>>,
+    principal: Option<FederatedPrincipal<'_>>,
 ) -> Result<SetupKindResponse, ApiError> {
-    if registry::adapter(&request.kind).is_none() {
+    if registry::find_adapter(&request.kind).is_none() {
         return Err(ApiError::NotFound {
             object_type: ObjectType::Kind,
             id: request.kind.clone(),
@@ -125,7 +125,7 @@ fn setup_steps(
     let (tenant, event_type) = validator.finish(tenant.zip(event_type))?;
 
     let mut validator = Validator::default();
-    let made = validator.adapter_result(setup::steps(Draft {
+    let made = validator.adapter_result(setup::generate_steps(DestinationDraft {
         kind: &request.kind,
         settings: &request.settings,
         credential: &request.credential,
@@ -148,10 +148,10 @@ fn setup_steps(
 
 /// Returns a destination's response rules. The list is empty if this version does not know the destination's type.
 pub(super) fn rules_of(destination: &v1::Destination) -> Vec<KindRule> {
-    let Some(adapter) = registry::adapter(&destination.kind) else {
+    let Some(adapter) = registry::find_adapter(&destination.kind) else {
         return Vec::new();
     };
-    let table = retry_statuses::table(adapter.spec(), destination.settings.as_bytes());
+    let table = retry_statuses::effective_rules(adapter.spec(), destination.settings.as_bytes());
     table.iter().map(rule).collect()
 }
 
@@ -173,7 +173,7 @@ fn offered(adapter: &dyn Adapter, has_issuer: bool) -> Kind {
     kind
 }
 
-fn message(spec: &Spec) -> Kind {
+fn message(spec: &AdapterSpec) -> Kind {
     Kind {
         kind: spec.kind.to_owned(),
         family: spec.family.name().to_owned(),
@@ -181,16 +181,16 @@ fn message(spec: &Spec) -> Kind {
         settings: spec.settings.iter().map(field).collect(),
         credential: spec.credential.iter().map(field).collect(),
         rules: spec.rules().map(rule).collect(),
-        repeats: spec.repeat.to_owned(),
+        repeats: spec.deduplication.to_owned(),
         batch_events_max: u32::try_from(spec.batch.events_max).unwrap_or(u32::MAX),
     }
 }
 
-fn field(field: &Field) -> KindField {
+fn field(field: &FieldSpec) -> KindField {
     let (presence, default_value) = match field.presence {
-        Presence::Required => (v1::Presence::Required, ""),
-        Presence::Made => (v1::Presence::Made, ""),
-        Presence::Default(value) => (v1::Presence::Default, value),
+        FieldPresence::Required => (v1::Presence::Required, ""),
+        FieldPresence::Generated => (v1::Presence::Made, ""),
+        FieldPresence::Default(value) => (v1::Presence::Default, value),
     };
     KindField {
         name: field.name.to_owned(),
@@ -204,55 +204,55 @@ fn field(field: &Field) -> KindField {
 }
 
 /// Converts a field's type and limits.
-fn typed(form: &Form) -> KindField {
+fn typed(form: &ValueType) -> KindField {
     let of = |r#type: FieldType| KindField {
         r#type: i32::from(r#type),
         ..KindField::default()
     };
     match form {
-        Form::Text(_) => of(FieldType::Text),
-        Form::Secret(_) => of(FieldType::Secret),
-        Form::Url => of(FieldType::Url),
-        Form::Server { .. } | Form::Servers { .. } => of(FieldType::Server),
-        Form::Number { min, max } => KindField {
+        ValueType::Text(_) => of(FieldType::Text),
+        ValueType::Secret(_) => of(FieldType::Secret),
+        ValueType::Url => of(FieldType::Url),
+        ValueType::Server { .. } | ValueType::Servers { .. } => of(FieldType::Server),
+        ValueType::Number { min, max } => KindField {
             min: *min,
             max: *max,
             ..of(FieldType::Number)
         },
-        Form::Choice(choices) => KindField {
+        ValueType::Choice(choices) => KindField {
             choices: choices.iter().map(|choice| (*choice).to_owned()).collect(),
             ..of(FieldType::Choice)
         },
-        Form::Flag => of(FieldType::Flag),
-        Form::Duration { max } => KindField {
+        ValueType::Flag => of(FieldType::Flag),
+        ValueType::Duration { max } => KindField {
             longest: convert::length(*max),
             ..of(FieldType::Duration)
         },
-        Form::Size { max } => KindField {
+        ValueType::Size { max } => KindField {
             max: u64::try_from(*max).unwrap_or(u64::MAX),
             ..of(FieldType::Size)
         },
-        Form::Map(_) => of(FieldType::Map),
-        Form::Group(fields) => KindField {
+        ValueType::Map(_) => of(FieldType::Map),
+        ValueType::Group(fields) => KindField {
             fields: fields.iter().map(field).collect(),
             ..of(FieldType::Group)
         },
     }
 }
 
-fn rule(rule: &Rule) -> KindRule {
+fn rule(rule: &OutcomeRule) -> KindRule {
     let (class, cause) = match rule.class {
-        Class::Delivered => (RuleClass::Delivered, v1::Cause::Unspecified),
-        Class::Transient(cause) => (RuleClass::Transient, convert::cause(cause)),
-        Class::Permanent(cause) => (RuleClass::Permanent, convert::cause(cause)),
+        OutcomeClass::Delivered => (RuleClass::Delivered, v1::Cause::Unspecified),
+        OutcomeClass::Transient(cause) => (RuleClass::Transient, convert::cause(cause)),
+        OutcomeClass::Permanent(cause) => (RuleClass::Permanent, convert::cause(cause)),
     };
     KindRule {
-        on: rule.on.to_string(),
+        on: rule.condition.to_string(),
         class: i32::from(class),
         cause: i32::from(cause),
-        disables_destination: rule.effects == Effects::Disables,
-        floors: rule.effects == Effects::Floors,
-        why: rule.why.to_owned(),
+        disables_destination: rule.effects == RuleEffect::DisableDestination,
+        floors: rule.effects == RuleEffect::MinimumDelay,
+        why: rule.explanation.to_owned(),
     }
 }
 
@@ -262,12 +262,12 @@ mod tests {
 
     #[test]
     fn a_kind_shows_every_rule_in_the_order_in_which_it_is_tried() {
-        let spec = registry::adapter("webhook").unwrap().spec();
+        let spec = registry::find_adapter("webhook").unwrap().spec();
 
         let kind = message(spec);
 
         let shown: Vec<&str> = kind.rules.iter().map(|rule| rule.on.as_str()).collect();
-        let tried: Vec<String> = spec.rules().map(|rule| rule.on.to_string()).collect();
+        let tried: Vec<String> = spec.rules().map(|rule| rule.condition.to_string()).collect();
         assert_eq!(shown, tried);
         let gone = kind.rules.iter().find(|rule| rule.on == "status 410").unwrap();
         assert_eq!(gone.class(), RuleClass::Permanent);

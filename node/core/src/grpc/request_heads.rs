@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::collections::hash_map::Entry;
 
 use prost::Message as _;
-use pushrail_adapters::webhooks::outline::{About, Outline};
+use pushrail_adapters::webhooks::request_template::{EventHeaderValues, RequestTemplate};
 use pushrail_api::v1::RequestHead;
 use pushrail_api::v1::request_head::Gap;
 use pushrail_machine::query::delivery;
@@ -35,7 +35,7 @@ pub(super) struct RequestHeads<'v> {
 
 /// Where one version of a destination sends its requests.
 enum Target {
-    Webhook(Box<Outline>),
+    Webhook(Box<RequestTemplate>),
     /// The `url` setting of another destination type.
     Url(String),
 }
@@ -132,7 +132,7 @@ impl<'v> RequestHeads<'v> {
 impl Target {
     fn of(kind: &str, settings: &[u8]) -> Option<Self> {
         if kind == WEBHOOK {
-            return Outline::of_settings(settings).map(|outline| Self::Webhook(Box::new(outline)));
+            return RequestTemplate::from_settings(settings).map(|outline| Self::Webhook(Box::new(outline)));
         }
         let settings = pushrail_model::json::parse(settings).ok()?;
         Some(Self::Url(settings["url"].as_str()?.to_owned()))
@@ -141,13 +141,13 @@ impl Target {
 
 /// Builds a webhook's request. `transformed` is the result of its transform, or why that result cannot be read.
 fn webhook(
-    outline: &Outline,
+    outline: &RequestTemplate,
     sent: RequestProvenance,
     transformed: Option<&Result<Request, Gap>>,
     event: Option<&Event>,
 ) -> RequestHead {
     let overrides = transformed.and_then(|result| result.as_ref().ok()?.overrides(WEBHOOK).ok()?);
-    let (method, url) = outline.target(overrides.as_ref());
+    let (method, url) = outline.method_and_url(overrides.as_ref());
     let mut head = RequestHead {
         url: url.to_string(),
         method: method.to_string(),
@@ -163,7 +163,7 @@ fn webhook(
             head.method.clear();
         }
     } else if let Some(event) = event {
-        let about = About {
+        let about = EventHeaderValues {
             id: &event.id.to_string(),
             event_type: event.new.event_type.as_str(),
             content_type: match transformed {
@@ -174,7 +174,7 @@ fn webhook(
             attributes: &event.new.details.attributes,
             trace: event.new.details.trace.as_deref(),
         };
-        head.headers = outline.shown_headers(about, overrides.as_ref());
+        head.headers = outline.preview_headers(about, overrides.as_ref());
     }
     head
 }

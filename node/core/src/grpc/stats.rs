@@ -155,7 +155,7 @@ impl Wanted {
         let minute = Span::from_secs(60).0;
         let since = Timestamp(since.max(kept).0 / minute * minute);
         let until = Timestamp(until.0.div_ceil(minute).saturating_mul(minute)).min(until.max(now));
-        if !request.kind.is_empty() && registry::adapter(&request.kind).is_none() {
+        if !request.kind.is_empty() && registry::find_adapter(&request.kind).is_none() {
             return Err(ApiError::NotFound {
                 object_type: ObjectType::Kind,
                 id: request.kind.clone(),

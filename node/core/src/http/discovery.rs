@@ -65,7 +65,7 @@ fn document(replica: &Replica, path: &str) -> Result<Option<Value>, ApiError> {
     if is_at(KEYS) {
         let published = issuer.published_keys(key_time(replica, &view)?);
         let keys: Vec<Value> = published
-            .map(|(key, _)| signing::public_key(&key.id, &key.modulus))
+            .map(|(key, _)| signing::public_jwk(&key.id, &key.modulus))
             .collect();
         return Ok(Some(json!({ "keys": keys })));
     }

@@ -7,7 +7,7 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Request};
 use bytes::{BufMut as _, Bytes, BytesMut};
 use http_body_util::BodyExt as _;
-use pushrail_adapters::forwarding::{TRACEPARENT, TRACESTATE};
+use pushrail_adapters::trace_forwarding::{TRACEPARENT, TRACESTATE};
 use pushrail_api::{ACTOR, ACTOR_BIN};
 use tonic::{Code, Status};
 use tower_service::Service as _;

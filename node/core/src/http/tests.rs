@@ -4,7 +4,7 @@ use std::io::Write;
 
 use flate2::Compression;
 use flate2::write::GzEncoder;
-use pushrail_adapters::shares::Shares;
+use pushrail_adapters::fair_share::FairShareLimiter;
 
 use super::*;
 
@@ -54,7 +54,7 @@ fn a_compressed_body_is_taken_as_what_it_was() {
     let bomb = Bytes::from(bomb.finish().unwrap());
     let body = |coding: &'static str, body: &Bytes| {
         let headers = [(CONTENT_ENCODING, HeaderValue::from_static(coding))];
-        let mut share = Shares::new(usize::MAX).take("acme", 1).unwrap();
+        let mut share = FairShareLimiter::new(usize::MAX).try_acquire("acme", 1).unwrap();
         unpacked(
             &headers.into_iter().collect(),
             body.clone(),

@@ -76,7 +76,7 @@ impl Operations {
         tenant: &TenantId,
         search: Search,
     ) -> Result<Selection, ApiError> {
-        let slot = self.inner.previews.take(tenant.as_str(), 1);
+        let slot = self.inner.previews.try_acquire(tenant.as_str(), 1);
         let _slot = slot.ok_or(ApiError::Busy {
             with: "backfill counts, previews and route tests in progress (at most 8 for one tenant)",
         })?;
@@ -151,7 +151,7 @@ impl Operations {
             if obstacle.is_some() || filters.is_empty() {
                 continue;
             }
-            let Ok(payload) = payload::open(&event.new.payload) else {
+            let Ok(payload) = payload::decompress(&event.new.payload) else {
                 results[place] = vec![Err("the payload cannot be read".to_owned()); filters.len()];
                 continue;
             };

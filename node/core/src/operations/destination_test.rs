@@ -10,11 +10,11 @@ mod draft;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use pushrail_adapters::adapter::{Dispatch, Fault, Reply, TEST_ID_PREFIX};
-use pushrail_adapters::http::shown::ShownRequest;
+use pushrail_adapters::adapter::{OutgoingEvent, SendFault, SendResult, TEST_ID_PREFIX};
+use pushrail_adapters::fair_share::FairShareLimiter;
+use pushrail_adapters::http::preview::RequestPreview;
 use pushrail_adapters::send::{GRACE, send};
-use pushrail_adapters::shares::Shares;
-use pushrail_adapters::spec::Family;
+use pushrail_adapters::spec::DestinationFamily;
 use pushrail_adapters::{registry, retry_statuses, rules};
 use pushrail_machine::command::{Command, RewrapCredentials, RewrappedCredential};
 use pushrail_machine::query::{attempts, config};
@@ -66,7 +66,7 @@ impl TestSender {
 /// Limits tests on this node.
 pub(crate) struct DestinationTester {
     attempt_timeout: Duration,
-    places: Shares,
+    places: FairShareLimiter,
 }
 
 impl DestinationTester {
@@ -74,7 +74,7 @@ impl DestinationTester {
     pub(crate) fn new(attempt_timeout: Duration) -> Self {
         Self {
             attempt_timeout,
-            places: Shares::new(TESTS_MAX),
+            places: FairShareLimiter::new(TESTS_MAX),
         }
     }
 }
@@ -91,9 +91,9 @@ pub(crate) struct TestResult {
     pub(crate) event_id: String,
     /// The request that was sent. It is `None` if the destination type cannot show its requests, or if the adapter
     /// rejected the settings.
-    pub(crate) request: Option<ShownRequest>,
+    pub(crate) request: Option<RequestPreview>,
     /// The response.
-    pub(crate) reply: Reply,
+    pub(crate) reply: SendResult,
     /// The outcome that an attempt would have had.
     pub(crate) outcome: Outcome,
     /// How long the request took.
@@ -116,7 +116,7 @@ impl Operations {
         let _slot = self
             .tester()
             .places
-            .take(tenant.as_str(), 1)
+            .try_acquire(tenant.as_str(), 1)
             .ok_or_else(too_many)?;
         let wanted = id.clone();
         let query = move |view: &dyn StoreReader, tenant: &Tenant| {
@@ -196,21 +196,21 @@ impl Operations {
         (tenant, number): (&TenantId, TenantNo),
         event: TestEvent<'_>,
         now: Timestamp,
-    ) -> (Option<ShownRequest>, Reply, Span) {
-        let adapter = registry::adapter(&spec.kind);
-        let signs = adapter.is_some_and(|adapter| adapter.spec().family == Family::Webhooks);
+    ) -> (Option<RequestPreview>, SendResult, Span) {
+        let adapter = registry::find_adapter(&spec.kind);
+        let signs = adapter.is_some_and(|adapter| adapter.spec().family == DestinationFamily::Webhooks);
         // Pass previous credentials only to webhooks, which use them for signing. Other destination types would fall
         // back to a previous credential, so the test could succeed even though the receiver rejects the current
         // credential.
         let previous = if signs { previous } else { Vec::new() };
         let of = (Partition::for_tenant(tenant), number);
         let net = issuer::net_for(self.net(), self.replica(), &self.inner.keyring, of);
-        let link = match registry::open_with(&spec, &previous, &net) {
+        let link = match registry::open_with_previous_credentials(&spec, &previous, &net) {
             Ok(link) => link,
-            Err(invalid) => return (None, Reply::unopened(&invalid), Span::ZERO),
+            Err(invalid) => return (None, SendResult::for_invalid_config(&invalid), Span::ZERO),
         };
         let details = EventDetails::default();
-        let dispatch = Dispatch {
+        let dispatch = OutgoingEvent {
             event_id: event.id.to_owned(),
             // This delivery id is a placeholder. No destination type sends it to the receiver.
             delivery: DeliveryId {
@@ -231,13 +231,13 @@ impl Operations {
             is_transformed: false,
             overrides: None,
         };
-        let request = link.show(std::slice::from_ref(&dispatch));
+        let request = link.preview_request(std::slice::from_ref(&dispatch));
         let began = Instant::now();
         let within: Duration = self.tester().attempt_timeout + GRACE;
-        let mut reply = Reply::default();
+        let mut reply = SendResult::default();
         for _ in 0..TRIES_MAX {
             reply = send(link.as_ref(), std::slice::from_ref(&dispatch), within).await;
-            if reply.fault != Some(Fault::Interrupted) {
+            if reply.fault != Some(SendFault::Interrupted) {
                 break;
             }
         }
@@ -252,17 +252,17 @@ fn too_many() -> ApiError {
 }
 
 /// Returns the reply for the test event, and the outcome that an attempt with this reply would have had.
-fn classified(spec: &DestinationSpec, reply: &Reply) -> Result<(Reply, Outcome), ApiError> {
-    if reply.fault == Some(Fault::Interrupted) {
+fn classified(spec: &DestinationSpec, reply: &SendResult) -> Result<(SendResult, Outcome), ApiError> {
+    if reply.fault == Some(SendFault::Interrupted) {
         return Err(ApiError::Busy {
             with: "isolated driver processes in use",
         });
     }
     // Some destination types report a separate result for each event.
-    let reply = reply.of(0);
-    let outcome = match registry::adapter(&spec.kind) {
+    let reply = reply.for_event(0);
+    let outcome = match registry::find_adapter(&spec.kind) {
         Some(adapter) => retry_statuses::classify(adapter.spec(), &spec.settings, &reply),
-        None => Outcome::Failed(rules::unknown_kind()),
+        None => Outcome::Failed(rules::unknown_kind_failure()),
     };
     Ok((reply, outcome))
 }

@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use pushrail_adapters::shares::Share;
+use pushrail_adapters::fair_share::FairSharePermit;
 use pushrail_model::ids::{LogIndex, TenantId};
 use pushrail_raft::error::ReadError;
 use tokio::time::{Instant, sleep_until};
@@ -27,8 +27,8 @@ const AGE_MAX: Duration = Duration::from_secs(3);
 
 impl Operations {
     /// Reserves a slot for a long poll.
-    pub(crate) fn follower(&self, tenant: &TenantId) -> Result<Share, ApiError> {
-        let place = self.inner.followers.take(tenant.as_str(), 1);
+    pub(crate) fn follower(&self, tenant: &TenantId) -> Result<FairSharePermit, ApiError> {
+        let place = self.inner.followers.try_acquire(tenant.as_str(), 1);
         place.ok_or(ApiError::Busy {
             with: "calls waiting for events or attempts (at most 256 for one tenant)",
         })

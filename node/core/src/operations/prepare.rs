@@ -215,7 +215,7 @@ mod tests {
         ] {
             let payload = ready(incoming(bytes), 1).unwrap().payload;
             assert_eq!(payload.encoding, encoding);
-            assert_eq!(payload::open(&payload).unwrap(), bytes);
+            assert_eq!(payload::decompress(&payload).unwrap(), bytes);
         }
     }
 

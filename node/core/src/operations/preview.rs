@@ -4,8 +4,8 @@ mod samples;
 
 use std::sync::Arc;
 
-use pushrail_adapters::shares::Share;
-use pushrail_adapters::webhooks::outline::{About, Outline};
+use pushrail_adapters::fair_share::FairSharePermit;
+use pushrail_adapters::webhooks::request_template::{EventHeaderValues, RequestTemplate};
 use pushrail_api::v1::{
     PreviewTransformRequest, PreviewTransformResponse, RecentEvents, RequestHead, TestRouteRequest,
     TestRouteResponse, TransformResult,
@@ -30,8 +30,8 @@ use crate::transform;
 pub(super) const PREVIEWS_MAX: usize = 16;
 
 impl Operations {
-    fn preview_slot(&self, tenant: &TenantId) -> Result<Share, ApiError> {
-        let slot = self.inner.previews.take(tenant.as_str(), 1);
+    fn preview_slot(&self, tenant: &TenantId) -> Result<FairSharePermit, ApiError> {
+        let slot = self.inner.previews.try_acquire(tenant.as_str(), 1);
         slot.ok_or(ApiError::Busy {
             with: "previews and route tests in progress (at most 8 for one tenant)",
         })
@@ -312,10 +312,10 @@ fn request_head(spec: &DestinationSpec, event: &ScriptEvent, output: &Output) ->
     if spec.kind != transform::WEBHOOK || output.cancel {
         return None;
     }
-    let outline = Outline::of_settings(&spec.settings)?;
+    let outline = RequestTemplate::from_settings(&spec.settings)?;
     let overrides = transform::Request::of(output).overrides(&spec.kind).ok()?;
-    let (method, url) = outline.target(overrides.as_ref());
-    let about = About {
+    let (method, url) = outline.method_and_url(overrides.as_ref());
+    let about = EventHeaderValues {
         id: &event.id,
         event_type: &event.event_type,
         content_type: &output.content_type,
@@ -325,7 +325,7 @@ fn request_head(spec: &DestinationSpec, event: &ScriptEvent, output: &Output) ->
     Some(RequestHead {
         url: url.to_string(),
         method: method.to_string(),
-        headers: outline.shown_headers(about, overrides.as_ref()),
+        headers: outline.preview_headers(about, overrides.as_ref()),
         ..RequestHead::default()
     })
 }

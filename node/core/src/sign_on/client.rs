@@ -37,7 +37,7 @@ impl Client {
     pub(super) fn new(config: &SignOnConfig) -> Result<Self, SetupError> {
         let roots = config.ca_file.as_deref().map(certificates).transpose()?;
         let mut builder = reqwest::Client::builder()
-            .tls_backend_preconfigured(trust::tls(roots.unwrap_or_default())?)
+            .tls_backend_preconfigured(trust::tls_config(roots.unwrap_or_default())?)
             .user_agent("pushrail")
             .redirect(Policy::none())
             // Sign-ins are rare, so a kept connection would often be dead by its next use.
@@ -104,6 +104,8 @@ fn certificates(path: &Path) -> Result<Vec<Vec<u8>>, SetupError> {
         why,
     };
     let pem = text_file::read(path).map_err(|error| unusable(error.to_string()))?;
-    let found = trust::certificates(&pem).ok().filter(|found| !found.is_empty());
+    let found = trust::parse_certificates(&pem)
+        .ok()
+        .filter(|found| !found.is_empty());
     found.ok_or_else(|| unusable("expected certificates in PEM format".to_owned()))
 }

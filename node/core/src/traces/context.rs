@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use axum::http::HeaderMap;
-use pushrail_adapters::forwarding::{TRACEPARENT, TRACESTATE};
+use pushrail_adapters::trace_forwarding::{TRACEPARENT, TRACESTATE};
 use pushrail_model::trace::TraceContext;
 
 /// The length of a `traceparent` of version `00`.

@@ -150,7 +150,7 @@ fn over_grpc(settings: &Settings) -> Result<SpanExporter, SetupError> {
 }
 
 fn over_http(settings: &Settings, latest_error: LatestError) -> Result<SpanExporter, SetupError> {
-    let mut tls = trust::tls(trust::certificates(&settings.authorities)?)?;
+    let mut tls = trust::tls_config(trust::parse_certificates(&settings.authorities)?)?;
     if let Some(client) = &settings.client_certificate {
         tls.client_auth_cert_resolver = Arc::new(SingleCertAndKey::from(client.key.clone()));
     }

@@ -359,7 +359,7 @@ impl Variable<'_> {
             return Ok(String::new());
         }
         let pem = self.file()?;
-        match trust::certificates(&pem) {
+        match trust::parse_certificates(&pem) {
             Ok(found) if !found.is_empty() => Ok(pem),
             Ok(_) | Err(_) => Err(self.must_be("the path of a file with certificates in PEM format")),
         }

@@ -263,7 +263,7 @@ fn room(
 /// Estimates how many events a destination handles per second, from its rate limit and its recent attempts. A request
 /// that takes longer than a second is treated as if it took one second.
 fn in_a_second(spec: &DestinationSpec, recent: AttemptCounters) -> usize {
-    let together = registry::adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
+    let together = registry::find_adapter(&spec.kind).map_or(1, |adapter| adapter.spec().batch.events_max);
     let at_once = u64::from(convert::destination::concurrency(spec)) * together as u64;
     let mean = recent.total_duration.0 / (recent.delivered + recent.failed).max(1);
     let by_speed = at_once * (Span::from_secs(1).0 / mean.max(1)).max(1);

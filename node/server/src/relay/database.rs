@@ -97,16 +97,24 @@ impl Database {
         let roots = match &root {
             Some(path) if path != "system" => std::fs::read_to_string(path)
                 .map_err(|error| error.to_string())
-                .and_then(|pem| trust::certificates(&pem))
+                .and_then(|pem| trust::parse_certificates(&pem))
                 .map_err(|why| format!("sslrootcert {path}: {why}"))?,
             Some(_) | None => Vec::new(),
         };
         let (ssl_mode, tls) = match (mode.as_str(), root.is_some()) {
-            ("disable", _) => (SslMode::Disable, trust::tls(roots)),
-            ("prefer", false) => (SslMode::Prefer, trust::tls(roots).map(trust::unchecked)),
-            ("require", false) => (SslMode::Require, trust::tls(roots).map(trust::unchecked)),
-            ("prefer" | "require" | "verify-ca", _) => (SslMode::Require, trust::any_name(roots)),
-            ("verify-full", _) => (SslMode::Require, trust::tls(roots)),
+            ("disable", _) => (SslMode::Disable, trust::tls_config(roots)),
+            ("prefer", false) => (
+                SslMode::Prefer,
+                trust::tls_config(roots).map(trust::disable_verification),
+            ),
+            ("require", false) => (
+                SslMode::Require,
+                trust::tls_config(roots).map(trust::disable_verification),
+            ),
+            ("prefer" | "require" | "verify-ca", _) => {
+                (SslMode::Require, trust::tls_config_for_any_name(roots))
+            }
+            ("verify-full", _) => (SslMode::Require, trust::tls_config(roots)),
             _ => {
                 return Err(format!(
                     "sslmode (or PGSSLMODE) must be disable, prefer, require, verify-ca or verify-full, got `{mode}`"

@@ -6,66 +6,76 @@ use super::*;
 use crate::net::NetConfig;
 use crate::net::trust::CA_CERTIFICATE;
 use crate::settings::values;
-use crate::spec::Field;
+use crate::spec::FieldSpec;
 
 /// An issuer whose tokens consist of their audience.
-struct Audience;
+struct AudienceEchoIssuer;
 
-impl Identity for Audience {
-    fn token(&self, audience: &str) -> Result<String, String> {
+impl TenantTokenIssuer for AudienceEchoIssuer {
+    fn issue_token(&self, audience: &str) -> Result<String, String> {
         Ok(audience.to_owned())
     }
 }
 
-fn net() -> Net {
-    Net::new(NetConfig::default()).unwrap()
+fn test_network() -> OutboundNetwork {
+    OutboundNetwork::new(NetConfig::default()).unwrap()
 }
 
-fn given(settings: &Value, credential: &Value) -> Given {
-    const SETTINGS: &[Field] = &[aws::AUTHENTICATION, ROLE, EXTERNAL_ID, CA_CERTIFICATE];
-    const CREDENTIAL: &[Field] = &[aws::access_key_id(""), aws::SECRET_ACCESS_KEY];
-    Given {
-        settings: values::read("settings", SETTINGS, settings.as_object().unwrap()).unwrap(),
-        credential: values::read("credential", CREDENTIAL, credential.as_object().unwrap()).unwrap(),
+fn test_config(settings: &Value, credential: &Value) -> ValidatedConfig {
+    const SETTINGS: &[FieldSpec] = &[aws::AUTHENTICATION, ROLE, EXTERNAL_ID, CA_CERTIFICATE];
+    const CREDENTIAL: &[FieldSpec] = &[aws::access_key_id_field(""), aws::SECRET_ACCESS_KEY];
+    ValidatedConfig {
+        settings: values::validate("settings", SETTINGS, settings.as_object().unwrap()).unwrap(),
+        credential: values::validate("credential", CREDENTIAL, credential.as_object().unwrap()).unwrap(),
         previous: Vec::new(),
     }
 }
 
-fn keyless() -> Given {
+fn keyless_config() -> ValidatedConfig {
     let settings = json!({ "authentication": "web_identity", "role": ROLE.example });
-    given(&settings, &json!({}))
+    test_config(&settings, &json!({}))
 }
 
 /// Builds the request for STS. An empty `endpoint` is Amazon's default one.
-fn sts_request(given: &Given, region: &str, endpoint: &str, net: &Net) -> Result<Request, Failed> {
+fn sts_request(
+    config: &ValidatedConfig,
+    region: &str,
+    endpoint: &str,
+    net: &OutboundNetwork,
+) -> Result<HttpRequest, SendError> {
     let endpoint = endpoint::parse(endpoint).ok();
-    let signer = Signer::of(given, region, endpoint.as_ref(), net).unwrap();
-    let Source::Role(role) = signer.source else {
+    let signer = AwsSigner::from_config(config, region, endpoint.as_ref(), net).unwrap();
+    let KeySource::Role(role) = signer.source else {
         panic!("the destination has no role");
     };
-    role.request(region, Timestamp(1_700_000_000_000_000))
+    role.build_sts_request(region, Timestamp(1_700_000_000_000_000))
 }
 
 /// Returns the URL to which the token is sent, and the token's audience.
 fn token_target(region: &str, endpoint: &str) -> (String, String) {
-    let net = net().with_identity(Arc::new(Audience));
-    let request = sts_request(&keyless(), region, endpoint, &net).unwrap();
+    let net = test_network().with_identity(Arc::new(AudienceEchoIssuer));
+    let request = sts_request(&keyless_config(), region, endpoint, &net).unwrap();
     let mut form = url::form_urlencoded::parse(&request.body);
     let (_, token) = form.find(|(name, _)| name == "WebIdentityToken").unwrap();
     (request.url.to_string(), token.into_owned())
 }
 
-fn invalid_fields(given: &Given, region: &str) -> Vec<String> {
-    let invalid = Signer::of(given, region, None, &net()).err().unwrap_or_default();
-    invalid.into_iter().map(|one| one.field).collect()
+fn invalid_fields(config: &ValidatedConfig, region: &str) -> Vec<String> {
+    let invalid = AwsSigner::from_config(config, region, None, &test_network())
+        .err()
+        .unwrap_or_default();
+    invalid.into_iter().map(|error| error.field).collect()
 }
 
 #[test]
-fn a_role_is_assumed_at_amazons_sts_unless_the_endpoint_is_another_service() {
+fn uses_aws_sts_unless_endpoint_is_custom() {
     let key = json!({ "access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI" });
-    let (given, net) = (given(&json!({ "role": ROLE.example }), &key), net());
+    let (config, net) = (
+        test_config(&json!({ "role": ROLE.example }), &key),
+        test_network(),
+    );
     let sts = |host: &str, region| {
-        let request = sts_request(&given, region, &format!("https://{host}/"), &net);
+        let request = sts_request(&config, region, &format!("https://{host}/"), &net);
         request.unwrap().url.host_str().unwrap().to_owned()
     };
 
@@ -100,7 +110,7 @@ fn a_role_is_assumed_at_amazons_sts_unless_the_endpoint_is_another_service() {
 }
 
 #[test]
-fn amazons_audience_goes_to_the_regions_sts_in_every_partition() {
+fn uses_regional_sts_in_every_partition() {
     for (region, domain) in [
         ("ap-southeast-7", "amazonaws.com"),
         ("us-gov-west-1", "amazonaws.com"),
@@ -126,7 +136,7 @@ fn amazons_audience_goes_to_the_regions_sts_in_every_partition() {
 }
 
 #[test]
-fn any_other_server_gets_a_token_for_its_own_origin() {
+fn custom_endpoint_is_its_own_audience() {
     for (origin, path) in [
         ("https://minio.example.com", "/"),
         ("http://minio.example.com:9000", "/sts.amazonaws.com"),
@@ -145,7 +155,7 @@ fn any_other_server_gets_a_token_for_its_own_origin() {
 }
 
 #[test]
-fn a_region_cannot_name_a_host_that_a_customer_controls() {
+fn region_cannot_select_customer_host() {
     for region in [
         "s3",
         "S3",
@@ -161,7 +171,7 @@ fn a_region_cannot_name_a_host_that_a_customer_controls() {
         "",
     ] {
         assert_eq!(
-            invalid_fields(&keyless(), region),
+            invalid_fields(&keyless_config(), region),
             ["settings.region"],
             "{region}"
         );
@@ -169,7 +179,7 @@ fn a_region_cannot_name_a_host_that_a_customer_controls() {
 }
 
 #[test]
-fn settings_that_do_not_fit_the_authentication_are_rejected() {
+fn rejects_settings_of_other_auth_method() {
     let certificate = include_str!("../../../../tests/keys/certificate.pem");
     let (authentication, role) = ("web_identity", ROLE.example);
     for (settings, fields) in [
@@ -188,16 +198,16 @@ fn settings_that_do_not_fit_the_authentication_are_rejected() {
             "settings.ca_certificate",
         ),
     ] {
-        let invalid = invalid_fields(&given(&settings, &json!({})), "us-east-1");
+        let invalid = invalid_fields(&test_config(&settings, &json!({})), "us-east-1");
 
         assert_eq!(invalid.join(" "), fields, "{settings}");
     }
 }
 
 #[test]
-fn signing_again_leaves_nothing_of_the_earlier_signature() {
+fn signing_again_replaces_old_signature() {
     let url = endpoint::parse("https://store.example/").unwrap();
-    let unsigned = sts::request(&url, "Action", "role", ("", ""));
+    let unsigned = sts::build_request(&url, "Action", "role", ("", ""));
     let with = |request, name: &str| {
         let keys = Credentials::new(name, name, Some(name.to_owned()), None, "test");
         sign(
@@ -216,8 +226,8 @@ fn signing_again_leaves_nothing_of_the_earlier_signature() {
 }
 
 #[test]
-fn without_an_issuer_no_request_is_built() {
-    let failed = sts_request(&keyless(), "us-east-1", "", &net()).unwrap_err();
+fn web_identity_fails_without_issuer() {
+    let failed = sts_request(&keyless_config(), "us-east-1", "", &test_network()).unwrap_err();
 
-    assert_eq!(failed.fault, Fault::NoToken);
+    assert_eq!(failed.fault, SendFault::NoToken);
 }

@@ -3,33 +3,40 @@
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Client, Error};
 
-use super::{Insert, Shape, Stored, quoted_list};
-use crate::adapter::Dispatch;
-use crate::databases::postgres::parameter::{Encoding, typed};
+use super::{BatchInsert, RowOutcome, TableSchema, quoted_list};
+use crate::adapter::OutgoingEvent;
+use crate::databases::postgres::parameter::{ParameterEncoding, with_declared_types};
 use crate::databases::upsert::EVENT_ID_PREFIX;
-use crate::quote::postgres as quoted;
+use crate::quote::postgres_identifier as quoted;
 use crate::settings::upsert_key::UpsertKey;
 
-impl Insert<'_> {
+impl BatchInsert<'_> {
     /// Upserts the rows, and returns what became of each.
-    pub(super) async fn upsert(&self, client: &Client, shape: &Shape) -> Result<Vec<Stored>, Error> {
+    pub(super) async fn upsert(
+        &self,
+        client: &Client,
+        schema: &TableSchema,
+    ) -> Result<Vec<RowOutcome>, Error> {
         let count = self.rows.len();
-        let mut stored = vec![Stored::Superseded; count];
+        let mut stored = vec![RowOutcome::Superseded; count];
         // `EXPLAIN` checks the columns, the values, the index and the privileges, but writes nothing.
-        let is_test = self.batch.iter().any(Dispatch::is_test);
+        let is_test = self.batch.iter().any(OutgoingEvent::is_test);
         let mut pending = vec![(0, count)];
         let mut may_repeat = true;
         while let Some((start, end)) = pending.pop() {
             let skipped: Vec<bool> = (0..count).map(|row| !(start..end).contains(&row)).collect();
-            let parameters = self.parameters(shape, &skipped);
+            let parameters = self.parameters(schema, &skipped);
             let explain = if is_test { "EXPLAIN " } else { "" };
-            let statement = format!("{explain}{}", self.statement(end - start, shape));
-            match client.query_typed(&statement, &typed(&parameters)).await {
+            let statement = format!("{explain}{}", self.build_statement(end - start, schema));
+            match client
+                .query_typed(&statement, &with_declared_types(&parameters))
+                .await
+            {
                 Ok(_) if is_test => {}
                 Ok(rows) => {
-                    for (row, is_returned) in stored.iter_mut().zip(self.among(&rows)?) {
+                    for (row, is_returned) in stored.iter_mut().zip(self.match_event_ids(&rows)?) {
                         if is_returned {
-                            *row = Stored::Inserted;
+                            *row = RowOutcome::Inserted;
                         }
                     }
                 }
@@ -52,15 +59,15 @@ impl Insert<'_> {
     }
 
     /// Returns the statement that upserts `rows`, which are lists of placeholders.
-    pub(super) fn upsert_statement(&self, rows: &str, key: &UpsertKey, shape: &Shape) -> String {
-        let changed = self.columns.keys().filter(|column| !key.has(column));
+    pub(super) fn upsert_statement(&self, rows: &str, key: &UpsertKey, schema: &TableSchema) -> String {
+        let changed = self.columns.keys().filter(|column| !key.has_column(column));
         let assignments: Vec<String> = changed
             .map(|column| format!("{0} = excluded.{0}", quoted(column)))
             .collect();
         // Compare bytes, because some collations order digits as numbers, or `aa` after `z`.
         let [old, new] = ["stored", "excluded"].map(|row| {
             let id = format!("{row}.{}", quoted(&key.id_column));
-            match shape.encoding(&key.id_column) == Encoding::Bytes {
+            match schema.encoding(&key.id_column) == ParameterEncoding::Bytes {
                 true => id,
                 false => format!("convert_to({id}::text, 'UTF8')"),
             }
@@ -73,7 +80,7 @@ impl Insert<'_> {
             quoted_list(&key.columns),
             assignments.join(", "),
             EVENT_ID_PREFIX.len(),
-            shape.as_text(&key.id_column),
+            schema.text_expression(&key.id_column),
         )
     }
 }

@@ -11,20 +11,25 @@ use super::*;
 
 const GREETING: &str = "INFO {\"max_payload\":1024,\"nonce\":\"abc\",\"connect_urls\":[\"a\"]}\r\nPING\r\nPONG\r\nINFO {\"max_payload\":512}\r\nPONG\r\n";
 const STORED: &str = r#"{"stream":"events","seq":1}"#;
-const REFUSED: &str = r#"{"error":{"code":400,"err_code":10054,"description":"too large"}}"#;
+const REJECTED: &str = r#"{"error":{"code":400,"err_code":10054,"description":"too large"}}"#;
 
-fn response(number: usize, body: &str) -> String {
+fn response_frame(number: usize, body: &str) -> String {
     format!("MSG _INBOX.a.{number} 1 {}\r\n{body}\r\n", body.len())
 }
 
 /// Logs in and publishes two messages. `server` contains the bytes that the mock server sends.
-fn publish(server: &[u8]) -> Result<Vec<Response>, String> {
-    let message = Message::new(&crate::samples::dispatch("evt_1", b"{}"), "orders", false).unwrap();
+fn publish(server: &[u8]) -> Result<Vec<PublishResponse>, String> {
+    let message = NatsMessage::new(&crate::samples::sample_event("evt_1", b"{}"), "orders", false).unwrap();
     let mut io = tokio::io::join(Cursor::new(server.to_vec()), tokio::io::sink());
     let exchange = async {
-        let info = greeting(&mut io).await.map_err(|error| broken("", &error))?;
-        let mut connection = Connection::log_in(Box::new(io), String::new(), info, &Login::None).await?;
-        let mut responses = connection.publish(&[&message, &message], Id::Event).await?;
+        let info = read_server_info(&mut io)
+            .await
+            .map_err(|error| connection_error("", &error))?;
+        let mut connection =
+            NatsConnection::log_in(Box::new(io), String::new(), info, &NatsCredential::None).await?;
+        let mut responses = connection
+            .publish(&[&message, &message], MessageIdFormat::Event)
+            .await?;
         if responses[0].has_code(&[NO_RESPONDERS]) {
             responses[0] = connection.find_stream("orders").await?;
         }
@@ -33,25 +38,30 @@ fn publish(server: &[u8]) -> Result<Vec<Response>, String> {
     exchange
         .now_or_never()
         .unwrap()
-        .map_err(|failed: Failed| failed.detail)
+        .map_err(|failed: SendError| failed.detail)
 }
 
 /// Asserts that a rejection's detail is short, because a response is kept for each message of a batch.
-fn check(response: &Response) {
-    if let Response::Rejected { detail, .. } = response {
+fn assert_detail_is_short(response: &PublishResponse) {
+    if let PublishResponse::Rejected { detail, .. } = response {
         assert!(detail.len() <= limits::DETAIL_BYTES_MAX);
     }
 }
 
 #[test]
-fn any_exchange_is_parsed_within_limits() {
+fn parses_any_server_output_within_limits() {
     let no_responders = |number| format!("HMSG _INBOX.a.{number} 1 16 16\r\nNATS/1.0 503\r\n\r\n\r\n");
     let samples = [
-        [response(1, STORED), "+OK\r\n".to_owned(), response(0, REFUSED)].concat(),
+        [
+            response_frame(1, STORED),
+            "+OK\r\n".to_owned(),
+            response_frame(0, REJECTED),
+        ]
+        .concat(),
         [
             no_responders(0),
             no_responders(1),
-            response(2, r#"{"total":1,"streams":["a"]}"#),
+            response_frame(2, r#"{"total":1,"streams":["a"]}"#),
         ]
         .concat(),
         "-ERR 'Permissions Violation for Publish to \"orders\"'\r\n".to_owned(),
@@ -62,14 +72,14 @@ fn any_exchange_is_parsed_within_limits() {
     Fuzzer::new(samples).memory(2 * 1024 * 1024, 2).run(|server| {
         if let Ok(responses) = publish(server) {
             assert_eq!(responses.len(), 2);
-            responses.iter().for_each(check);
+            responses.iter().for_each(assert_detail_is_short);
         }
     });
 }
 
 #[test]
-fn a_server_that_sends_without_acknowledging_is_disconnected() {
-    for noise in ["\n", "PING\r\n", &response(7, &"x".repeat(50_000))] {
+fn disconnects_server_flooding_without_acks() {
+    for noise in ["\n", "PING\r\n", &response_frame(7, &"x".repeat(50_000))] {
         let flood = noise.repeat(2 * 1024 * 1024 / noise.len().max(100));
 
         let error = publish(format!("{GREETING}{flood}").as_bytes()).unwrap_err();
@@ -79,21 +89,21 @@ fn a_server_that_sends_without_acknowledging_is_disconnected() {
 }
 
 #[test]
-fn any_acknowledgement_is_parsed_within_limits() {
+fn parses_any_ack_within_limits() {
     let deep = json_within_strings(200);
-    let samples = [STORED, REFUSED, r#"{"total":1,"streams":["events"]}"#, &deep];
+    let samples = [STORED, REJECTED, r#"{"total":1,"streams":["events"]}"#, &deep];
 
     Fuzzer::new(samples)
         .cases(300)
         .memory(1024 * 1024, 160)
         .run(|body| {
-            check(&acknowledgement(0, body));
-            check(&stream_names(0, body));
+            assert_detail_is_short(&parse_ack(0, body));
+            assert_detail_is_short(&parse_stream_names(0, body));
         });
 }
 
 #[test]
-fn any_creds_file_is_parsed_within_limits() {
+fn parses_any_creds_file_within_limits() {
     let seed = KeyPair::new_from_raw(nkeys::KeyPairType::User, [7; 32])
         .unwrap()
         .seed()
@@ -105,9 +115,12 @@ fn any_creds_file_is_parsed_within_limits() {
 
     let fuzzer = Fuzzer::new([&file, &seed]).bytes_max(limits::CREDENTIAL_BYTES_MAX);
     fuzzer.run_text(|text| {
-        for error in [Login::creds(text).err(), Login::seed(text).err()]
-            .iter()
-            .flatten()
+        for error in [
+            NatsCredential::from_creds_file(text).err(),
+            NatsCredential::from_seed(text).err(),
+        ]
+        .iter()
+        .flatten()
         {
             assert!(!error.contains(&seed));
         }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use percent_encoding::percent_decode_str;
-use pushrail_adapters::net::{Net, NetConfig};
+use pushrail_adapters::net::{NetConfig, OutboundNetwork};
 use pushrail_adapters::registry;
 use pushrail_api::v1::{
     CreateDestinationRequest, CreateEventTypeRequest, CreateRouteRequest, CreateTenantRequest, Labels,
@@ -32,7 +32,7 @@ const PLACEHOLDER_SECRET: &str = "plain:placeholder";
 /// Converts endpoints, and validates the result with the webhook adapter.
 pub(super) struct Planner {
     header_prefix: String,
-    net: Net,
+    net: OutboundNetwork,
 }
 
 /// The requests that import one endpoint.
@@ -112,7 +112,7 @@ pub(super) fn id<'a>(uid: Option<&'a str>, svix_id: &'a str) -> &'a str {
 impl Planner {
     /// Creates a planner. Fails if the header prefix is invalid.
     pub(super) fn new(header_prefix: &str) -> Result<Self, CliError> {
-        let net = Net::new(NetConfig::default())
+        let net = OutboundNetwork::new(NetConfig::default())
             .map_err(|error| CliError::failed("import from Svix", error.to_string()))?;
         let planner = Self {
             header_prefix: header_prefix.to_owned(),
@@ -243,7 +243,7 @@ impl Planner {
             ..DestinationSpec::default()
         };
         let invalid = registry::open(&spec, &self.net).err()?;
-        invalid.into_iter().next().map(|first| first.why)
+        invalid.into_iter().next().map(|first| first.reason)
     }
 }
 

@@ -153,7 +153,7 @@ fn the_responses_of_rejected_batches_count_towards_the_size() {
             start: Timestamp::ZERO,
             duration: Span::ZERO,
             events: 8,
-            failure: pushrail_adapters::rules::unknown_kind(),
+            failure: pushrail_adapters::rules::unknown_kind_failure(),
             observed: completed_attempt(index, 16 * 1024).attempt.observed,
         });
         completed

@@ -42,7 +42,7 @@ impl Operations {
             &mut request.credential,
             &mut validator,
         );
-        if registry::adapter(&spec.kind).is_some() {
+        if registry::find_adapter(&spec.kind).is_some() {
             validator.adapter_result(registry::open(&spec, self.net()).map(|_| ()));
         }
         let ((tenant, id), event_type) = validator.finish(tenant.zip(id).zip(event_type))?;
@@ -53,7 +53,7 @@ impl Operations {
         let _slot = self
             .tester()
             .places
-            .take(tenant.as_str(), 1)
+            .try_acquire(tenant.as_str(), 1)
             .ok_or_else(too_many)?;
         // The read is linearizable because the tenant may be new.
         let number = |_: &dyn StoreReader, tenant: &Tenant| Ok(tenant.number);

@@ -96,6 +96,6 @@ pub(super) fn recent(
 }
 
 fn readable(event: &Event) -> Option<ScriptEvent> {
-    let payload = payload::open(&event.new.payload).ok()?;
+    let payload = payload::decompress(&event.new.payload).ok()?;
     Some(transform::script_event(event, payload))
 }

@@ -93,7 +93,7 @@ impl Operations {
         credential: &[u8],
         stored: Option<Timestamp>,
     ) -> Result<Option<Timestamp>, ApiError> {
-        match client_certificate::expiry(credential) {
+        match client_certificate::expiry_time(credential) {
             Some(expires) if Some(expires) != stored && expires < self.replica().lease().wall_now() => {
                 let time = convert::rfc3339(expires);
                 let why = format!("the certificate or one in its chain expired at {time}");
@@ -128,11 +128,11 @@ impl Operations {
         // change was applied.
         let kept = self.open_credential(tenant, destination).map_err(applied_but)?;
         let mut validator = Validator::default();
-        let shown = registry::brought_credential(&destination.spec.kind, given.credential, &kept);
+        let shown = registry::credential_visible_to_caller(&destination.spec.kind, given.credential, &kept);
         let shown = validator.adapter_result(shown);
         let shown = validator.finish(shown)?;
         let same = shown.filter(|shown| !given.complete || *shown == kept);
-        same.map(client_certificate::removed_from)
+        same.map(client_certificate::remove_from_credential)
             .ok_or_else(|| ApiError::AlreadyExists {
                 object_type: "request".to_owned(),
                 id: given.request_id.to_owned(),

@@ -66,7 +66,7 @@ impl Operations {
         );
         let plain = DestinationFields::from(&request).over(plain, &mut validator);
         // Skip this check for an unknown destination type, which was already reported above.
-        if registry::adapter(&plain.kind).is_some() {
+        if registry::find_adapter(&plain.kind).is_some() {
             validator.adapter_result(registry::open(&plain, &self.inner.net).map(|_| ()));
         }
         let (tenant, id) = validator.finish(tenant.zip(id))?;
@@ -224,7 +224,7 @@ impl Operations {
         let mut spec = DestinationFields::from(request).over(present.spec.clone(), &mut validator);
         if let Some(settings) = &request.settings {
             let patched = Settings::parse(&spec.settings)
-                .and_then(|present| Ok(present.patched(Settings::parse(settings.as_bytes())?)))
+                .and_then(|present| Ok(present.apply_patch(Settings::parse(settings.as_bytes())?)))
                 .map(|patched| normalized(&spec.kind, patched));
             if let Some(patched) = validator.adapter_result(patched.map_err(|invalid| vec![invalid])) {
                 // Validate the settings with their null values still in them, so that an unknown field is rejected even
@@ -346,7 +346,7 @@ pub(crate) fn given_spec(
     credential: &mut String,
     validator: &mut Validator,
 ) -> DestinationSpec {
-    let settings = match registry::separate(kind, settings, credential) {
+    let settings = match registry::move_url_credentials(kind, settings, credential) {
         Some((settings, separated)) => {
             *credential = separated;
             as_kept(&settings)
@@ -357,7 +357,7 @@ pub(crate) fn given_spec(
         Settings::parse(settings.as_bytes()).map_or(settings, |parsed| normalized(kind, parsed).to_json());
     validator.size("settings", &settings, limits::SETTINGS_BYTES_MAX);
     validator.size("credential", credential, limits::CREDENTIAL_BYTES_MAX);
-    validator.adapter_result(registry::check_separated(kind, &settings));
+    validator.adapter_result(registry::check_url_has_no_password(kind, &settings));
     DestinationSpec {
         credential: validator
             .adapter_result(registry::fill_credential(kind, credential.as_bytes()))
@@ -376,8 +376,8 @@ fn as_kept(settings: &str) -> String {
 
 /// Returns the settings as they are stored: each choice in its declared letter case, and no private keys.
 fn normalized(kind: &str, settings: Settings) -> Settings {
-    match registry::adapter(kind) {
-        Some(adapter) => settings.respelled(adapter.spec()).without_private_keys(),
+    match registry::find_adapter(kind) {
+        Some(adapter) => settings.normalize_case(adapter.spec()).without_private_keys(),
         None => settings,
     }
 }

@@ -2,7 +2,7 @@
 
 mod public_url;
 
-use pushrail_adapters::identity::signing::{self, NewKey};
+use pushrail_adapters::identity::signing::{self, GeneratedKey};
 use pushrail_api::v1::{self, IssuerKeyState, RotateIssuerKeyRequest, SetIssuerRequest};
 use pushrail_machine::command::{Command, RotateIssuerKey, SetIssuer};
 use pushrail_machine::query;
@@ -29,11 +29,11 @@ use crate::{convert, keyring};
 /// retries succeed even on a slow machine.
 #[derive(Default)]
 pub(crate) struct KeyGenerator {
-    running: Mutex<Option<JoinHandle<Result<NewKey, String>>>>,
+    running: Mutex<Option<JoinHandle<Result<GeneratedKey, String>>>>,
 }
 
 impl KeyGenerator {
-    async fn next(&self) -> Result<NewKey, String> {
+    async fn next(&self) -> Result<GeneratedKey, String> {
         let mut running = self.running.lock().await;
         let generated = running
             .get_or_insert_with(|| tokio::task::spawn_blocking(signing::generate))

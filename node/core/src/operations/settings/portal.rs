@@ -150,10 +150,13 @@ fn accent(text: &str) -> Result<String, String> {
 fn kinds(mut kinds: Vec<String>) -> Result<Vec<String>, String> {
     kinds.sort_unstable();
     kinds.dedup();
-    let Some(unknown) = kinds.iter().find(|kind| registry::adapter(kind).is_none()) else {
+    let Some(unknown) = kinds.iter().find(|kind| registry::find_adapter(kind).is_none()) else {
         return Ok(kinds);
     };
-    let known: Vec<&str> = registry::all().iter().map(|one| one.spec().kind).collect();
+    let known: Vec<&str> = registry::all_adapters()
+        .iter()
+        .map(|one| one.spec().kind)
+        .collect();
     Err(format!(
         "{unknown:?} is not a destination type; the types are {}",
         known.join(", ")

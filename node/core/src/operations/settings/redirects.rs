@@ -4,10 +4,10 @@
 //! Invariant: the new settings and the new credential are applied in one log entry, and previous credentials expire
 //! with that entry. No attempt or test therefore combines the old secret with the new address.
 
-use pushrail_adapters::redirect::Redirect;
 use pushrail_adapters::registry;
+use pushrail_adapters::secret_exposure::SecretExposure;
 use pushrail_adapters::settings::Credential;
-use pushrail_adapters::spec::Family;
+use pushrail_adapters::spec::DestinationFamily;
 use pushrail_api::v1::UpdateDestinationRequest;
 use pushrail_machine::command::{Command, RotateCredential, UpdateDestination};
 use pushrail_model::destination::{Destination, DestinationSpec};
@@ -37,12 +37,14 @@ impl FromConsole {
         kind: &str,
         request: &mut UpdateDestinationRequest,
     ) -> Result<(), ApiError> {
-        if let Some((settings, credential)) = registry::separate(kind, request.settings(), &self.credential) {
+        if let Some((settings, credential)) =
+            registry::move_url_credentials(kind, request.settings(), &self.credential)
+        {
             (request.settings, self.credential) = (Some(settings), credential);
         }
         let mut validator = Validator::default();
         validator.size("credential", &self.credential, limits::CREDENTIAL_BYTES_MAX);
-        validator.adapter_result(registry::check_separated(kind, request.settings()));
+        validator.adapter_result(registry::check_url_has_no_password(kind, request.settings()));
         validator.finish(Some(()))
     }
 }
@@ -68,7 +70,7 @@ impl Operations {
         let stored = || parse(&self.open_credential(tenant, present)?);
         let mut candidate = present.clone();
         if !entered.is_empty() {
-            let plain = entered.clone().over(stored()?).to_json();
+            let plain = entered.clone().inherit_missing_from(stored()?).to_json();
             candidate.spec.credential = self.seal(tenant, &present.id, plain.as_bytes())?;
             candidate.spec.certificate_expires =
                 self.certificate_expiry(plain.as_bytes(), present.spec.certificate_expires)?;
@@ -77,13 +79,13 @@ impl Operations {
         if !entered.is_empty() {
             self.check_settings(tenant, &candidate, &spec)?;
         }
-        let redirect = Redirect::between(&present.spec, &spec);
+        let redirect = SecretExposure::from_change(&present.spec, &spec);
         if let Some(redirect) = &redirect {
             check_entered(redirect, &stored()?, &entered)?;
         }
         // Webhooks use previous credentials only to sign requests. Other destination types send them to the receiver.
-        let only_signs =
-            registry::adapter(&spec.kind).is_some_and(|one| one.spec().family == Family::Webhooks);
+        let only_signs = registry::find_adapter(&spec.kind)
+            .is_some_and(|one| one.spec().family == DestinationFamily::Webhooks);
         let ends_previous = redirect.is_some() && !only_signs && !present.previous.is_empty();
         // If a webhook has previous signing secrets, keep them by rotating with the smallest nonzero overlap. An
         // overlap of zero would expire them. The exception is a destination that already has the maximum number of
@@ -139,10 +141,14 @@ impl Operations {
     }
 }
 
-fn check_entered(redirect: &Redirect, stored: &Credential, entered: &Credential) -> Result<(), ApiError> {
+fn check_entered(
+    redirect: &SecretExposure,
+    stored: &Credential,
+    entered: &Credential,
+) -> Result<(), ApiError> {
     let mut validator = Validator::default();
-    for name in redirect.secrets(stored) {
-        if !entered.has(name) {
+    for name in redirect.exposed_secrets(stored) {
+        if !entered.has_field(name) {
             let causes = redirect.causes.join(" and ");
             let why = format!("changing {causes} affects where or how this secret is sent. Enter it again");
             validator.reject(&format!("credential.{name}"), why);
@@ -152,5 +158,5 @@ fn check_entered(redirect: &Redirect, stored: &Credential, entered: &Credential)
 }
 
 fn parse(credential: &[u8]) -> Result<Credential, ApiError> {
-    Credential::parse(credential).map_err(|invalid| ApiError::invalid(&invalid.field, invalid.why))
+    Credential::parse(credential).map_err(|invalid| ApiError::invalid(&invalid.field, invalid.reason))
 }

@@ -124,10 +124,10 @@ impl Operations {
         let kind = &present.spec.kind;
         let mut validator = Validator::default();
         let next_credential = match self.open_credential(tenant, present) {
-            Ok(before) => registry::follow_credential(kind, given, &before),
+            Ok(before) => registry::rotate_credential(kind, given, &before),
             // This node cannot decrypt the current credential. The rotation can still proceed if it needs no field of
             // that credential. This lets a user replace a credential whose encryption key was lost.
-            Err(locked) => match validator.adapter_result(registry::kept_fields(kind, given)) {
+            Err(locked) => match validator.adapter_result(registry::fields_kept_by_rotation(kind, given)) {
                 Some(kept) if !kept.is_empty() => return Err(cannot_keep(locked, &kept)),
                 Some(_) | None => registry::fill_credential(kind, given),
             },

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::str::FromStr;
 
-use pushrail_adapters::settings::Invalid;
+use pushrail_adapters::settings::InvalidField;
 use pushrail_api::v1;
 use pushrail_model::ids::InvalidId;
 use pushrail_model::limits;
@@ -230,11 +230,11 @@ impl Validator {
     }
 
     /// Adds the errors that the destination type's adapter found.
-    pub(crate) fn adapter_result<T>(&mut self, checked: Result<T, Vec<Invalid>>) -> Option<T> {
+    pub(crate) fn adapter_result<T>(&mut self, checked: Result<T, Vec<InvalidField>>) -> Option<T> {
         match checked {
             Ok(value) => Some(value),
             Err(invalid) => {
-                for Invalid { field, why } in invalid {
+                for InvalidField { field, reason: why } in invalid {
                     let errors = FieldError { field, why };
                     // Skip duplicates, because parsing a credential and building the adapter's client from it can
                     // report the same error.

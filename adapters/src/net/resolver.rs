@@ -5,17 +5,17 @@ use std::fmt;
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use crate::net::guard::{Guard, Refused};
-use crate::net::lookups::{LookupResult, Lookups};
+use crate::net::guard::{AddressGuard, BlockedAddress};
+use crate::net::lookups::{DnsLookups, LookupResult};
 
 /// The source of addresses.
 #[derive(Clone, Debug, Default)]
-pub enum Names {
+pub enum NameSource {
     /// The system's resolver.
     #[default]
     System,
     /// A fixed table of names and their addresses, for tests. Names that are not in the table do not resolve.
-    Only(BTreeMap<String, Vec<IpAddr>>),
+    Static(BTreeMap<String, Vec<IpAddr>>),
     /// A source that the caller provides. The guard checks its addresses like any others.
     Custom(Arc<dyn AddressSource>),
 }
@@ -28,81 +28,81 @@ pub trait AddressSource: fmt::Debug + Send + Sync {
 
 /// Resolves names and filters the addresses through the guard.
 #[derive(Clone)]
-pub(crate) struct Resolver {
-    names: Names,
-    guard: Guard,
-    lookups: Lookups,
+pub(crate) struct GuardedResolver {
+    names: NameSource,
+    guard: AddressGuard,
+    lookups: DnsLookups,
     /// Separate lookups for the operator's own names, so that customers' names cannot delay them.
-    own: Lookups,
+    operator_lookups: DnsLookups,
 }
 
 /// A host has no allowed address.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(crate) enum NoAddress {
+pub(crate) enum ResolveError {
     /// The guard refused all addresses.
     #[error(transparent)]
-    Refused(#[from] Refused),
+    Blocked(#[from] BlockedAddress),
     /// The name could not be resolved.
     #[error("{0}")]
     Unresolved(Arc<str>),
 }
 
-impl Resolver {
-    pub(crate) fn new(names: Names, guard: Guard) -> Self {
+impl GuardedResolver {
+    pub(crate) fn new(names: NameSource, guard: AddressGuard) -> Self {
         Self {
             names,
             guard,
-            lookups: Lookups::of_the_system(),
-            own: Lookups::of_the_system(),
+            lookups: DnsLookups::with_system_resolver(),
+            operator_lookups: DnsLookups::with_system_resolver(),
         }
     }
 
     /// Resolves a host to the addresses that the guard allows. If the host is an IP address, in any notation, the guard
     /// checks it in the same way.
-    pub(crate) async fn admitted(&self, host: &str) -> Result<Vec<IpAddr>, NoAddress> {
+    pub(crate) async fn resolve_allowed(&self, host: &str) -> Result<Vec<IpAddr>, ResolveError> {
         let found = self
-            .find(&self.lookups, host)
+            .resolve(&self.lookups, host)
             .await
-            .map_err(NoAddress::Unresolved)?;
-        admitted(&self.guard, &found)
+            .map_err(ResolveError::Unresolved)?;
+        filter_allowed(&self.guard, &found)
     }
 
     /// Resolves one of the operator's own hosts without the guard. Must not be used for customers' hosts.
-    pub(crate) async fn all(&self, host: &str) -> LookupResult {
-        self.find(&self.own, host).await
+    pub(crate) async fn resolve_unguarded(&self, host: &str) -> LookupResult {
+        self.resolve(&self.operator_lookups, host).await
     }
 
-    async fn find(&self, lookups: &Lookups, host: &str) -> LookupResult {
+    async fn resolve(&self, lookups: &DnsLookups, host: &str) -> LookupResult {
         let bare = host.trim_start_matches('[').trim_end_matches(']');
         if let Ok(address) = bare.parse::<IpAddr>() {
             return Ok([address].into());
         }
         match &self.names {
-            Names::System => lookups.find(host).await,
-            Names::Only(known) => match known.get(host) {
+            NameSource::System => lookups.resolve(host).await,
+            NameSource::Static(known) => match known.get(host) {
                 Some(addresses) => Ok(addresses.as_slice().into()),
                 None => Err("host name not found".into()),
             },
-            Names::Custom(source) => Ok(source.addresses(host).into()),
+            NameSource::Custom(source) => Ok(source.addresses(host).into()),
         }
     }
 }
 
 /// Returns the addresses that the guard allows. If the guard allows none, returns the reason why it refused the first
 /// address.
-fn admitted(guard: &Guard, found: &[IpAddr]) -> Result<Vec<IpAddr>, NoAddress> {
-    let mut refused: Option<Refused> = None;
+fn filter_allowed(guard: &AddressGuard, found: &[IpAddr]) -> Result<Vec<IpAddr>, ResolveError> {
+    let mut rejected: Option<BlockedAddress> = None;
     let mut addresses = Vec::new();
     for &address in found {
         match guard.check(address) {
             Ok(()) => addresses.push(address),
-            Err(no) => refused = refused.or(Some(no)),
+            Err(error) => rejected = rejected.or(Some(error)),
         }
     }
-    match (addresses.is_empty(), refused) {
+    match (addresses.is_empty(), rejected) {
         (false, _) => Ok(addresses),
-        (true, Some(refused)) => Err(NoAddress::Refused(refused)),
-        (true, None) => Err(NoAddress::Unresolved("the host name has no address".into())),
+        (true, Some(rejected)) => Err(ResolveError::Blocked(rejected)),
+        (true, None) => Err(ResolveError::Unresolved("the host name has no address".into())),
     }
 }
 
@@ -111,11 +111,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_public_addresses_of_a_name_are_dialled() {
+    fn keeps_only_public_addresses() {
         let mixed: Vec<IpAddr> = ["10.0.0.1", "1.1.1.1", "::1"].map(|a| a.parse().unwrap()).into();
 
-        let admitted = admitted(&Guard::default(), &mixed).unwrap();
+        let allowed = filter_allowed(&AddressGuard::default(), &mixed).unwrap();
 
-        assert_eq!(admitted, ["1.1.1.1".parse::<IpAddr>().unwrap()]);
+        assert_eq!(allowed, ["1.1.1.1".parse::<IpAddr>().unwrap()]);
     }
 }

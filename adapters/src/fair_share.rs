@@ -8,26 +8,26 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A limited resource that tenants share. Clones refer to the same resource.
 #[derive(Clone, Debug)]
-pub struct Shares(Arc<Mutex<State>>);
+pub struct FairShareLimiter(Arc<Mutex<LimiterState>>);
 
 #[derive(Debug)]
-struct State {
+struct LimiterState {
     free: usize,
     held: HashMap<Arc<str>, usize>,
 }
 
 /// A part of the resource, which is returned when this is dropped.
 #[derive(Debug)]
-pub struct Share {
-    shares: Shares,
+pub struct FairSharePermit {
+    limiter: FairShareLimiter,
     holder: Arc<str>,
     amount: usize,
 }
 
-impl Shares {
+impl FairShareLimiter {
     /// Creates a resource of this size.
     pub fn new(capacity: usize) -> Self {
-        Self(Arc::new(Mutex::new(State {
+        Self(Arc::new(Mutex::new(LimiterState {
             free: capacity,
             held: HashMap::new(),
         })))
@@ -35,25 +35,25 @@ impl Shares {
 
     /// Takes `amount` of the resource for `holder`. Returns `None` if less than `amount` is free. Also returns `None`
     /// if `holder` already has a share, and its new total would exceed the amount left free.
-    pub fn take(&self, holder: &str, amount: usize) -> Option<Share> {
-        let mut share = Share {
-            shares: self.clone(),
+    pub fn try_acquire(&self, holder: &str, amount: usize) -> Option<FairSharePermit> {
+        let mut permit = FairSharePermit {
+            limiter: self.clone(),
             holder: holder.into(),
             amount: 0,
         };
-        share.grow(amount).then_some(share)
+        permit.try_grow(amount).then_some(permit)
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, LimiterState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Share {
-    /// Adds `amount` to this share, within the same limits as [`Shares::take`]. Returns whether the share grew.
+impl FairSharePermit {
+    /// Adds `amount` to this share, within the same limits as [`FairShareLimiter::try_acquire`]. Returns whether the share grew.
     #[must_use]
-    pub fn grow(&mut self, amount: usize) -> bool {
-        let mut state = self.shares.lock();
+    pub fn try_grow(&mut self, amount: usize) -> bool {
+        let mut state = self.limiter.lock();
         let Some(left) = state.free.checked_sub(amount) else {
             return false;
         };
@@ -70,9 +70,9 @@ impl Share {
     }
 }
 
-impl Drop for Share {
+impl Drop for FairSharePermit {
     fn drop(&mut self) {
-        let mut state = self.shares.lock();
+        let mut state = self.limiter.lock();
         state.free += self.amount;
         if let Some(held) = state.held.get_mut(&self.holder) {
             *held -= self.amount;
@@ -88,26 +88,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_holder_gets_half_of_what_the_others_leave() {
-        let shares = Shares::new(16);
-        let all = |holder| std::iter::from_fn(|| shares.take(holder, 1)).collect::<Vec<_>>();
+    fn each_holder_gets_half_of_remaining_capacity() {
+        let limiter = FairShareLimiter::new(16);
+        let all = |holder| std::iter::from_fn(|| limiter.try_acquire(holder, 1)).collect::<Vec<_>>();
 
         let taken = ["a", "b", "c", "d", "e", "f"].map(all);
 
         assert_eq!(taken.each_ref().map(Vec::len), [8, 4, 2, 1, 1, 0]);
         drop(taken);
         assert_eq!(all("f").len(), 8);
-        assert!(shares.lock().held.is_empty());
+        assert!(limiter.lock().held.is_empty());
     }
 
     #[test]
-    fn a_share_that_cannot_grow_keeps_its_size() {
-        let shares = Shares::new(100);
-        let mut share = shares.take("a", 10).unwrap();
+    fn failed_growth_keeps_permit_size() {
+        let limiter = FairShareLimiter::new(100);
+        let mut permit = limiter.try_acquire("a", 10).unwrap();
 
-        assert!(share.grow(40));
-        assert!(!share.grow(1) && !share.grow(usize::MAX));
+        assert!(permit.try_grow(40));
+        assert!(!permit.try_grow(1) && !permit.try_grow(usize::MAX));
 
-        assert_eq!(shares.lock().free, 50);
+        assert_eq!(limiter.lock().free, 50);
     }
 }

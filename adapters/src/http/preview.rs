@@ -5,7 +5,7 @@ use bytes::Bytes;
 use http::{HeaderMap, Version};
 use url::Url;
 
-use crate::net::Request;
+use crate::net::HttpRequest;
 
 /// The maximum total size of the response headers that a destination test shows.
 const HEADER_BYTES_MAX: usize = 16 * 1024;
@@ -14,7 +14,7 @@ const HIDDEN: &str = "(hidden)";
 
 /// A request as it is sent.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ShownRequest {
+pub struct RequestPreview {
     /// The HTTP method, such as `POST`.
     pub method: String,
     /// The URL.
@@ -25,10 +25,10 @@ pub struct ShownRequest {
     pub body: Bytes,
 }
 
-impl ShownRequest {
-    pub(crate) fn of(request: &Request) -> Self {
-        let mut headers = vec![("host".to_owned(), host(&request.url))];
-        headers.extend(lines(&request.headers));
+impl RequestPreview {
+    pub(crate) fn from_request(request: &HttpRequest) -> Self {
+        let mut headers = vec![("host".to_owned(), host_header(&request.url))];
+        headers.extend(redacted_headers(&request.headers));
         headers.push(("content-length".to_owned(), request.body.len().to_string()));
         Self {
             method: request.method.to_string(),
@@ -41,12 +41,12 @@ impl ShownRequest {
 
 /// The head of a response.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Head {
+pub struct ResponseHead {
     pub(crate) version: Version,
     pub(crate) headers: HeaderMap,
 }
 
-impl Head {
+impl ResponseHead {
     /// The protocol: `HTTP/1.1` or `HTTP/2`.
     pub fn protocol(&self) -> String {
         match self.version {
@@ -58,7 +58,7 @@ impl Head {
     /// The headers, up to the size limit.
     pub fn headers(&self) -> Vec<(String, String)> {
         let mut bytes = 0;
-        lines(&self.headers)
+        redacted_headers(&self.headers)
             .take_while(|(name, value)| {
                 bytes += name.len() + value.len();
                 bytes <= HEADER_BYTES_MAX
@@ -67,7 +67,7 @@ impl Head {
     }
 }
 
-fn lines(headers: &HeaderMap) -> impl Iterator<Item = (String, String)> {
+fn redacted_headers(headers: &HeaderMap) -> impl Iterator<Item = (String, String)> {
     headers.iter().map(|(name, value)| {
         let value = if value.is_sensitive() {
             HIDDEN.into()
@@ -78,7 +78,7 @@ fn lines(headers: &HeaderMap) -> impl Iterator<Item = (String, String)> {
     })
 }
 
-fn host(url: &Url) -> String {
+fn host_header(url: &Url) -> String {
     let host = url.host_str().unwrap_or_default();
     match url.port() {
         Some(port) => format!("{host}:{port}"),

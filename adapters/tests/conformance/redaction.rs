@@ -2,54 +2,66 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use pushrail_adapters::adapter::Reply;
+use pushrail_adapters::adapter::SendResult;
 use pushrail_adapters::registry;
-use pushrail_adapters::settings::form::Form;
+use pushrail_adapters::settings::value_type::ValueType;
 use serde_json::json;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 
-use crate::kinds::{configured, speaks_http};
-use crate::support::{Answer, Receiver, destination, listen, net, response, send};
+use crate::kinds::{open_client, uses_http};
+use crate::support::{
+    MockReceiver, ScriptedResponse, destination, listen, response_bytes, send_sample_event, test_network,
+};
 
 /// Returns every part of a reply that is recorded or shown.
-fn shown(reply: &Reply) -> String {
+fn visible_text(reply: &SendResult) -> String {
     format!(
         "{:?} {:?} {:?} {:?}",
         reply.observed,
         reply.fault,
         reply.events,
-        reply.shown_head()
+        reply.protocol_and_headers()
     )
 }
 
 /// Starts a server that rejects each request. The response has the result of `text` in its body and in its error codes.
-async fn repeating(text: impl Fn(&crate::support::Seen) -> String + Send + Sync + 'static) -> Receiver {
-    Receiver::start(move |seen| {
+async fn start_echoing_receiver(
+    text: impl Fn(&crate::support::RecordedRequest) -> String + Send + Sync + 'static,
+) -> MockReceiver {
+    MockReceiver::start(move |seen| {
         let text = text(seen);
         let headers = format!("x-ms-error-code: {text}\r\nx-clickhouse-exception-code: {text}\r\n");
         let body = format!(r#"{{"error":"{text}","code":"{text}"}}"#);
-        Answer::Whole(response(400, &headers, body.as_bytes()))
+        ScriptedResponse::Complete(response_bytes(400, &headers, body.as_bytes()))
     })
     .await
 }
 
-async fn reply_of(kind: &str, settings: serde_json::Value, credential: serde_json::Value) -> String {
+async fn send_and_render_result(
+    kind: &str,
+    settings: serde_json::Value,
+    credential: serde_json::Value,
+) -> String {
     let spec = destination(kind, &settings.to_string(), &credential.to_string());
-    shown(&send(&*registry::open(&spec, &net()).unwrap()).await)
+    visible_text(&send_sample_event(&*registry::open(&spec, &test_network()).unwrap()).await)
 }
 
 #[tokio::test]
-async fn no_http_type_shows_a_secret_of_its_credential() {
-    for adapter in registry::all().iter().filter(|adapter| speaks_http(**adapter)) {
+async fn http_adapters_redact_echoed_secrets() {
+    for adapter in registry::all_adapters()
+        .iter()
+        .filter(|adapter| uses_http(**adapter))
+    {
         let secrets = adapter.spec().credential.iter().filter(|field| {
             let is_pem = field.example.starts_with("-----");
             let is_sent = !is_pem && !["secret", "connection_string"].contains(&field.name);
-            matches!(field.form, Form::Secret(_)) && is_sent && adapter.spec().kind != "webhook"
+            matches!(field.form, ValueType::Secret(_)) && is_sent && adapter.spec().kind != "webhook"
         });
         for secret in secrets.map(|field| field.example) {
-            let receiver = repeating(move |_| secret.to_owned()).await;
+            let receiver = start_echoing_receiver(move |_| secret.to_owned()).await;
 
-            let reply = shown(&send(&*configured(*adapter, &receiver, net())).await);
+            let reply =
+                visible_text(&send_sample_event(&*open_client(*adapter, &receiver, test_network())).await);
 
             assert!(!reply.contains(secret), "{}: {reply}", adapter.spec().kind);
         }
@@ -58,7 +70,7 @@ async fn no_http_type_shows_a_secret_of_its_credential() {
 
 #[cfg(feature = "storage")]
 #[tokio::test]
-async fn a_signature_in_the_query_is_masked_in_every_encoding() {
+async fn masks_query_signature_in_every_encoding() {
     let encodings: [fn(&str) -> String; 6] = [
         str::to_owned,
         |line| line.replace("%2B", "+").replace("%3D", "="),
@@ -68,13 +80,13 @@ async fn a_signature_in_the_query_is_masked_in_every_encoding() {
         |line| line.replace('&', "&amp;").replace("%2B", "&#43;"),
     ];
     for encode in encodings {
-        let receiver = repeating(move |seen| encode(seen.line.split_once('?').unwrap().1)).await;
+        let receiver = start_echoing_receiver(move |seen| encode(seen.line.split_once('?').unwrap().1)).await;
         let text = format!(
             "BlobEndpoint={};SharedAccessSignature=sv=1&sig=first%2Bsecond%3D",
             receiver.url()
         );
 
-        let reply = reply_of(
+        let reply = send_and_render_result(
             "azure_blob",
             json!({ "container": "events" }),
             json!({ "connection_string": text }),
@@ -89,22 +101,22 @@ async fn a_signature_in_the_query_is_masked_in_every_encoding() {
 }
 
 #[tokio::test]
-async fn a_token_server_cannot_show_the_client_secret() {
-    let provider = repeating(|seen| {
+async fn redacts_client_secret_in_token_errors() {
+    let provider = start_echoing_receiver(|seen| {
         let proof = seen.header("authorization").unwrap_or_default();
         let pair = STANDARD.decode(proof.trim_start_matches("Basic ")).unwrap();
         format!("{proof} {}", String::from_utf8(pair).unwrap())
     })
     .await;
 
-    let reply = reply_of(
+    let reply = send_and_render_result(
         "cloudevents",
         json!({ "url": provider.url(), "token_url": provider.url() }),
         json!({ "client_id": "id", "client_secret": "first/second third" }),
     )
     .await;
 
-    let proof = provider.seen()[0].header("authorization").unwrap().to_owned();
+    let proof = provider.requests()[0].header("authorization").unwrap().to_owned();
     assert!(
         reply.contains("***") && !reply.contains("second") && !reply.contains(&proof),
         "{reply}"
@@ -113,7 +125,7 @@ async fn a_token_server_cannot_show_the_client_secret() {
 
 #[cfg(feature = "queues")]
 #[tokio::test]
-async fn a_server_of_another_protocol_cannot_show_the_password() {
+async fn redacts_password_echoed_by_nats_server() {
     let listener = listen().await;
     let url = format!("nats://{}", listener.local_addr().unwrap());
     let server = async {
@@ -131,7 +143,10 @@ async fn a_server_of_another_protocol_cannot_show_the_password() {
     };
 
     let credential = json!({ "user": "ann", "password": "first second" });
-    let (reply, (_stream, plain)) = tokio::join!(reply_of("nats", json!({ "url": url }), credential), server);
+    let (reply, (_stream, plain)) = tokio::join!(
+        send_and_render_result("nats", json!({ "url": url }), credential),
+        server
+    );
 
     assert!(
         reply.contains("***") && !reply.contains("second") && !reply.contains(&plain),

@@ -5,13 +5,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use pushrail_adapters::adapter::{Fault, Reply};
+use pushrail_adapters::adapter::{SendFault, SendResult};
 use pushrail_adapters::registry;
-use pushrail_adapters::rules::{BASE, Effects, On, Rule, cause_name, classify};
-use pushrail_adapters::spec::{Field, Presence, Spec};
+use pushrail_adapters::rules::{BASE, Condition, OutcomeRule, RuleEffect, cause_name, classify};
+use pushrail_adapters::spec::{AdapterSpec, FieldPresence, FieldSpec};
 use pushrail_model::outcome::{Failure, FailureClass, Outcome};
 
-use crate::golden;
+use crate::assert_golden;
 
 const BEGIN: &str = "<!-- made from the code: -->\n";
 const END: &str = "<!-- end -->\n";
@@ -23,76 +23,79 @@ const SHARED_PAGE: &str = "../node/docs/shared-fields.md";
     not(feature = "default"),
     ignore = "the shared rows depend on all destination types"
 )]
-fn every_page_shows_the_tables_that_the_code_runs_on() {
-    for adapter in registry::all() {
+fn doc_tables_match_adapter_specs() {
+    for adapter in registry::all_adapters() {
         let spec = adapter.spec();
-        check_generated(&format!("pages/{}.md", spec.kind), &tables(spec));
+        check_generated(&format!("pages/{}.md", spec.kind), &render_spec_tables(spec));
     }
     check_generated(SHARED_PAGE, &shared_tables());
     check_generated(
         "../node/docs/response-rules.md",
-        &format!("\n{}", rules(BASE.iter())),
+        &format!("\n{}", render_rule_table(BASE.iter())),
     );
 }
 
 #[test]
-fn every_page_says_what_is_stored_and_what_it_was_tested_against() {
-    let summary = read("../node/docs/destination-servers.md");
-    for adapter in registry::all() {
+fn doc_pages_have_required_sections() {
+    let summary = read_file("../node/docs/destination-servers.md");
+    for adapter in registry::all_adapters() {
         let kind = adapter.spec().kind;
-        let page = read(&format!("pages/{kind}.md")).replace('\n', " ");
-        for words in [
+        let page = read_file(&format!("pages/{kind}.md")).replace('\n', " ");
+        for heading in [
             "## Repeats",
             " cannot store",
             "## Tested against",
             "No vendor's hosted service",
         ] {
-            assert!(page.contains(words), "{kind}.md lacks `{words}`");
+            assert!(page.contains(heading), "{kind}.md lacks `{heading}`");
         }
         assert!(summary.contains(&format!("| [`{kind}`]")), "{kind}");
     }
 }
 
 #[test]
-fn every_status_and_fault_means_what_the_golden_file_says() {
-    for adapter in registry::all() {
+fn classification_matches_golden_file() {
+    for adapter in registry::all_adapters() {
         let spec = adapter.spec();
-        golden(&format!("golden/{}/replies.txt", spec.kind), &replies(spec));
+        assert_golden(
+            &format!("golden/{}/replies.txt", spec.kind),
+            &render_classifications(spec),
+        );
     }
 }
 
-fn read(path: &str) -> String {
+fn read_file(path: &str) -> String {
     std::fs::read_to_string(std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join(path)).unwrap()
 }
 
 fn check_generated(path: &str, generated: &str) {
-    check_between(path, (BEGIN, END), generated);
+    check_between_markers(path, (BEGIN, END), generated);
 }
 
 /// Checks that the part of a page between two markers is the generated text.
-pub(crate) fn check_between(path: &str, (begin, end): (&str, &str), generated: &str) {
-    let page = read(path);
+pub(crate) fn check_between_markers(path: &str, (begin, end): (&str, &str), generated: &str) {
+    let page = read_file(path);
     let (before, rest) = page.split_once(begin).unwrap();
     let (_, after) = rest.split_once(end).unwrap();
-    golden(path, &format!("{before}{begin}{generated}{end}{after}"));
+    assert_golden(path, &format!("{before}{begin}{generated}{end}{after}"));
 }
 
-fn specs() -> impl Iterator<Item = &'static Spec> {
-    registry::all().iter().map(|adapter| adapter.spec())
+fn specs() -> impl Iterator<Item = &'static AdapterSpec> {
+    registry::all_adapters().iter().map(|adapter| adapter.spec())
 }
 
-fn field_groups(spec: &Spec) -> [(&'static str, &'static [Field]); 2] {
+fn field_groups(spec: &AdapterSpec) -> [(&'static str, &'static [FieldSpec]); 2] {
     [("Settings", spec.settings), ("Credential", spec.credential)]
 }
 
-fn own_rules(spec: &Spec) -> impl Iterator<Item = &'static Rule> {
+fn own_rules(spec: &AdapterSpec) -> impl Iterator<Item = &'static OutcomeRule> {
     spec.own_rules.iter().copied().flatten()
 }
 
 /// Returns the destination types that have this field, with any default.
-fn types_with_field(field: &Field) -> Vec<&'static str> {
-    let key = |field: &Field| (field.name, field.docs, field.form.to_string());
-    let has_field = |spec: &&Spec| {
+fn types_with_field(field: &FieldSpec) -> Vec<&'static str> {
+    let key = |field: &FieldSpec| (field.name, field.docs, field.form.to_string());
+    let has_field = |spec: &&AdapterSpec| {
         spec.settings
             .iter()
             .chain(spec.credential)
@@ -102,30 +105,32 @@ fn types_with_field(field: &Field) -> Vec<&'static str> {
 }
 
 /// Whether the shared page describes this field. Fields that most destinations need stay on the type's page.
-fn is_shared_field(field: &Field) -> bool {
-    matches!(field.presence, Presence::Default(_))
+fn is_shared_field(field: &FieldSpec) -> bool {
+    matches!(field.presence, FieldPresence::Default(_))
         && !["password", "secret_access_key"].contains(&field.name)
         && types_with_field(field).len() > 1
 }
 
 /// Whether the shared page describes this rule. Only exact codes qualify, because the position of a wider rule matters.
-fn is_shared_code(rule: &Rule) -> bool {
-    let has_rule =
-        |spec: &&Spec| own_rules(spec).any(|other| other.on == rule.on && same_outcome(other, rule));
-    matches!(rule.on, On::Code(_)) && specs().filter(has_rule).count() > 2
+fn is_shared_code(rule: &OutcomeRule) -> bool {
+    let has_rule = |spec: &&AdapterSpec| {
+        own_rules(spec).any(|other| other.condition == rule.condition && same_outcome(other, rule))
+    };
+    matches!(rule.condition, Condition::Code(_)) && specs().filter(has_rule).count() > 2
 }
 
-fn same_outcome(a: &Rule, b: &Rule) -> bool {
-    (a.class, a.why, a.effects) == (b.class, b.why, b.effects)
+fn same_outcome(a: &OutcomeRule, b: &OutcomeRule) -> bool {
+    (a.class, a.explanation, a.effects) == (b.class, b.explanation, b.effects)
 }
 
-fn tables(spec: &Spec) -> String {
+fn render_spec_tables(spec: &AdapterSpec) -> String {
     let mut out = String::new();
     for (title, fields) in field_groups(spec) {
         out += &field_section(title, fields);
     }
     out += "\n## Responses\n\n";
-    let (shared, own): (Vec<&Rule>, Vec<&Rule>) = own_rules(spec).partition(|rule| is_shared_code(rule));
+    let (shared, own): (Vec<&OutcomeRule>, Vec<&OutcomeRule>) =
+        own_rules(spec).partition(|rule| is_shared_code(rule));
     if !shared.is_empty() {
         writeln!(
             out,
@@ -140,23 +145,23 @@ fn tables(spec: &Spec) -> String {
     }
     format!(
         "{out}The first matching row applies. If no row matches, the {base} apply.\n\n{}",
-        rules(own.into_iter())
+        render_rule_table(own.into_iter())
     )
 }
 
-fn field_section(title: &str, fields: &[Field]) -> String {
+fn field_section(title: &str, fields: &[FieldSpec]) -> String {
     let (mut rows, mut shared) = (String::new(), Vec::new());
     for field in fields {
-        let Field { name, form, docs, .. } = field;
+        let FieldSpec { name, form, docs, .. } = field;
         let default = match field.presence {
-            Presence::Required => "required".to_owned(),
-            Presence::Made => "generated".to_owned(),
-            Presence::Default("") => "optional".to_owned(),
-            Presence::Default(value) => format!("`{value}`"),
+            FieldPresence::Required => "required".to_owned(),
+            FieldPresence::Generated => "generated".to_owned(),
+            FieldPresence::Default("") => "optional".to_owned(),
+            FieldPresence::Default(value) => format!("`{value}`"),
         };
         if !is_shared_field(field) {
             writeln!(rows, "| `{name}` | {form} | {default} | {docs} |").unwrap();
-        } else if matches!(field.presence, Presence::Default("" | "{}")) {
+        } else if matches!(field.presence, FieldPresence::Default("" | "{}")) {
             shared.push(format!("`{name}`"));
         } else {
             shared.push(format!("`{name}` (default {default})"));
@@ -189,8 +194,8 @@ fn shared_tables() -> String {
         let fields = groups
             .flat_map(|group| group.1)
             .filter(|field| is_shared_field(field));
-        let row = |field: &Field| {
-            let Field { name, form, docs, .. } = field;
+        let row = |field: &FieldSpec| {
+            let FieldSpec { name, form, docs, .. } = field;
             format!(
                 "| `{name}` | {} | {form} | {docs} |\n",
                 types_with_field(field).join(", ")
@@ -206,44 +211,51 @@ fn shared_tables() -> String {
     let mut seen = BTreeSet::new();
     let codes = specs()
         .flat_map(own_rules)
-        .filter(|rule| is_shared_code(rule) && seen.insert((rule.on.to_string(), rule.why)));
-    format!("{out}\n## Codes\n\n{}", rules(codes))
+        .filter(|rule| is_shared_code(rule) && seen.insert((rule.condition.to_string(), rule.explanation)));
+    format!("{out}\n## Codes\n\n{}", render_rule_table(codes))
 }
 
 /// Returns a table of rules. Adjacent codes with the same outcome share a row.
-fn rules<'a>(rules: impl Iterator<Item = &'a Rule>) -> String {
+fn render_rule_table<'a>(rules: impl Iterator<Item = &'a OutcomeRule>) -> String {
     let mut out = "| response | class | cause | explanation | effect |\n|---|---|---|---|---|\n".to_owned();
-    let rules: Vec<&Rule> = rules.collect();
-    for group in
-        rules.chunk_by(|a, b| matches!((a.on, b.on), (On::Code(_), On::Code(_))) && same_outcome(a, b))
-    {
+    let rules: Vec<&OutcomeRule> = rules.collect();
+    for group in rules.chunk_by(|a, b| {
+        matches!(
+            (a.condition, b.condition),
+            (Condition::Code(_), Condition::Code(_))
+        ) && same_outcome(a, b)
+    }) {
         let rule = group[0];
         let cause = rule.class.cause().map_or("", cause_name);
         let effect = match rule.effects {
-            Effects::None => "",
-            Effects::Disables => "disables the destination",
-            Effects::Floors => "minimum delay",
+            RuleEffect::None => "",
+            RuleEffect::DisableDestination => "disables the destination",
+            RuleEffect::MinimumDelay => "minimum delay",
         };
-        let Rule { class, why, .. } = rule;
+        let OutcomeRule {
+            class,
+            explanation: reason,
+            ..
+        } = rule;
         let on = conditions(group);
-        writeln!(out, "| {on} | {} | {cause} | {why} | {effect} |", class.name()).unwrap();
+        writeln!(out, "| {on} | {} | {cause} | {reason} | {effect} |", class.name()).unwrap();
     }
     out + "\n"
 }
 
 /// Joins the conditions of rules, as in `code 91, 189`.
-fn conditions(rules: &[&Rule]) -> String {
-    let conditions: Vec<String> = rules.iter().map(|rule| rule.on.to_string()).collect();
+fn conditions(rules: &[&OutcomeRule]) -> String {
+    let conditions: Vec<String> = rules.iter().map(|rule| rule.condition.to_string()).collect();
     conditions.join(", ").replace(", code ", ", ")
 }
 
 /// Lists the outcome of every status and then of every fault. Adjacent statuses with the same outcome share a line.
-fn replies(spec: &Spec) -> String {
+fn render_classifications(spec: &AdapterSpec) -> String {
     let mut lines: Vec<(u16, u16, String)> = Vec::new();
     for status in 100..=999 {
-        let mut reply = Reply::default();
+        let mut reply = SendResult::default();
         reply.observed.status = Some(status);
-        let meaning = meaning(&classify(spec, &reply));
+        let meaning = describe_outcome(&classify(spec, &reply));
         match lines.last_mut() {
             Some((_, last, same)) if *same == meaning => *last = status,
             Some(_) | None => lines.push((status, status, meaning)),
@@ -254,26 +266,26 @@ fn replies(spec: &Spec) -> String {
         writeln!(out, "status {first}-{last}: {meaning}").unwrap();
     }
     for fault in [
-        Fault::Code("unheard of".to_owned()),
-        Fault::Unsendable,
-        Fault::AddressRefused,
-        Fault::Dns,
-        Fault::Connect,
-        Fault::ConnectTimeout,
-        Fault::Tls,
-        Fault::Timeout,
-        Fault::Broken,
-        Fault::Unopened,
-        Fault::NoToken,
-        Fault::Panicked,
+        SendFault::Code("unheard of".to_owned()),
+        SendFault::Unsendable,
+        SendFault::AddressRefused,
+        SendFault::Dns,
+        SendFault::Connect,
+        SendFault::ConnectTimeout,
+        SendFault::Tls,
+        SendFault::Timeout,
+        SendFault::Broken,
+        SendFault::Unopened,
+        SendFault::NoToken,
+        SendFault::Panicked,
     ] {
-        let meaning = meaning(&classify(spec, &Reply::failed(fault.clone(), "")));
+        let meaning = describe_outcome(&classify(spec, &SendResult::from_fault(fault.clone(), "")));
         writeln!(out, "{fault:?}: {meaning}").unwrap();
     }
     out
 }
 
-fn meaning(outcome: &Outcome) -> String {
+fn describe_outcome(outcome: &Outcome) -> String {
     match outcome {
         Outcome::Delivered => "delivered".to_owned(),
         Outcome::Failed(Failure {
@@ -281,7 +293,7 @@ fn meaning(outcome: &Outcome) -> String {
             cause,
             disables,
             slow_down,
-            why,
+            why: reason,
         }) => {
             let class = match class {
                 FailureClass::Transient => "transient",
@@ -289,7 +301,7 @@ fn meaning(outcome: &Outcome) -> String {
             };
             let disables = if *disables { ", disables" } else { "" };
             let slow_down = if *slow_down { ", floors" } else { "" };
-            format!("{class}, {}{disables}{slow_down} ({why})", cause_name(*cause))
+            format!("{class}, {}{disables}{slow_down} ({reason})", cause_name(*cause))
         }
     }
 }

@@ -8,17 +8,17 @@ use http::{HeaderMap, HeaderName, HeaderValue, Method};
 use pushrail_model::trace::TraceContext;
 use url::Url;
 
-use crate::adapter::Fault;
-use crate::forwarding::Forwarding;
-use crate::settings::values::{self, Given};
-use crate::settings::{Invalid, Settings};
-use crate::webhooks::headers::{self, Visibility};
-use crate::webhooks::overrides::Overrides;
+use crate::adapter::SendFault;
+use crate::settings::values::{self, ValidatedConfig};
+use crate::settings::{InvalidField, Settings};
+use crate::trace_forwarding::TraceForwarding;
+use crate::webhooks::headers::{self, HeaderVisibility};
+use crate::webhooks::overrides::RequestOverrides;
 use crate::webhooks::signatures;
 use crate::webhooks::webhook::SPEC;
 
 /// The parts of a request that come from the webhook's configuration.
-pub struct Outline {
+pub struct RequestTemplate {
     pub(super) url: Url,
     method: Method,
     /// The custom headers for every request.
@@ -28,12 +28,12 @@ pub struct Outline {
     id_name: HeaderName,
     /// The header that carries the event's type. `None` if the destination uses that name for an attribute.
     type_name: Option<HeaderName>,
-    forwarding: Forwarding,
+    forwarding: TraceForwarding,
 }
 
 /// The details of an event that are sent in a request's headers.
 #[derive(Clone, Copy)]
-pub struct About<'a> {
+pub struct EventHeaderValues<'a> {
     /// The event's id, or empty if it has none yet.
     pub id: &'a str,
     /// The event's type.
@@ -46,53 +46,60 @@ pub struct About<'a> {
     pub trace: Option<&'a TraceContext>,
 }
 
-impl Outline {
+impl RequestTemplate {
     /// Reads a webhook's stored settings, without its secret headers. Returns `None` if they are invalid.
-    pub fn of_settings(settings: &[u8]) -> Option<Self> {
+    pub fn from_settings(settings: &[u8]) -> Option<Self> {
         let settings = Settings::parse(settings).ok()?;
-        let given = Given {
-            settings: values::read("settings", SPEC.settings, settings.object()).ok()?,
-            ..Given::default()
+        let config = ValidatedConfig {
+            settings: values::validate("settings", SPEC.settings, settings.as_object()).ok()?,
+            ..ValidatedConfig::default()
         };
-        Self::of(&given).ok()
+        Self::from_config(&config).ok()
     }
 
-    pub(super) fn of(given: &Given) -> Result<Self, Vec<Invalid>> {
-        let mut headers = headers::read(&given.settings.map("headers"), Visibility::Public)?;
-        headers.extend(headers::read(
-            &given.credential.map("headers"),
-            Visibility::Secret,
+    pub(super) fn from_config(config: &ValidatedConfig) -> Result<Self, Vec<InvalidField>> {
+        let mut headers = headers::parse(&config.settings.map("headers"), HeaderVisibility::Public)?;
+        headers.extend(headers::parse(
+            &config.credential.map("headers"),
+            HeaderVisibility::Secret,
         )?);
         // Some receivers reject a request without `accept`.
         headers.entry(ACCEPT).or_insert(HeaderValue::from_static("*/*"));
-        let url = given.settings.url("url");
-        let url = url.ok_or_else(|| vec![Invalid::new("settings.url", "required")])?;
-        let attributes = headers::read(&given.settings.map("attribute_headers"), Visibility::Public)?;
-        let type_name = signatures::prefixed(given, "event-type")?;
+        let url = config.settings.url("url");
+        let url = url.ok_or_else(|| vec![InvalidField::new("settings.url", "required")])?;
+        let attributes = headers::parse(
+            &config.settings.map("attribute_headers"),
+            HeaderVisibility::Public,
+        )?;
+        let type_name = signatures::prefixed_header_name(config, "event-type")?;
         Ok(Self {
             url: url.clone(),
-            method: match given.settings.text("method") {
+            method: match config.settings.text("method") {
                 "PUT" => Method::PUT,
                 "PATCH" => Method::PATCH,
                 _ => Method::POST,
             },
             headers,
-            id_name: signatures::prefixed(given, "id")?,
+            id_name: signatures::prefixed_header_name(config, "id")?,
             type_name: Some(type_name).filter(|name| !attributes.contains_key(name)),
             attributes,
-            forwarding: Forwarding::of(&given.settings),
+            forwarding: TraceForwarding::from_settings(&config.settings),
         })
     }
 
     /// Returns the method and the URL of a request.
-    pub fn target<'a>(&'a self, overrides: Option<&'a Overrides>) -> (&'a Method, &'a Url) {
+    pub fn method_and_url<'a>(&'a self, overrides: Option<&'a RequestOverrides>) -> (&'a Method, &'a Url) {
         let method = overrides.and_then(|overrides| overrides.method.as_ref());
         let url = overrides.and_then(|overrides| overrides.url.as_ref());
         (method.unwrap_or(&self.method), url.unwrap_or(&self.url))
     }
 
     /// Returns the headers of a request as text, without the timestamp, the signatures and `user-agent`.
-    pub fn shown_headers(&self, event: About<'_>, overrides: Option<&Overrides>) -> BTreeMap<String, String> {
+    pub fn preview_headers(
+        &self,
+        event: EventHeaderValues<'_>,
+        overrides: Option<&RequestOverrides>,
+    ) -> BTreeMap<String, String> {
         let headers = self.unsigned_headers(event, overrides).unwrap_or_default();
         let text = |value: &HeaderValue| String::from_utf8_lossy(value.as_bytes()).into_owned();
         let mut shown: BTreeMap<String, String> = headers
@@ -110,14 +117,14 @@ impl Outline {
 
     pub(super) fn unsigned_headers(
         &self,
-        event: About<'_>,
-        overrides: Option<&Overrides>,
-    ) -> Result<HeaderMap, Fault> {
-        let header = |text: &str| HeaderValue::from_str(text).map_err(|_| Fault::Unsendable);
+        event: EventHeaderValues<'_>,
+        overrides: Option<&RequestOverrides>,
+    ) -> Result<HeaderMap, SendFault> {
+        let header = |text: &str| HeaderValue::from_str(text).map_err(|_| SendFault::Unsendable);
         let mut headers = self.headers.clone();
         for (name, attribute) in &self.attributes {
             if let Some(value) = event.attributes.get(attribute.to_str().unwrap_or_default()) {
-                headers.insert(name, header(&headers::encoded(value))?);
+                headers.insert(name, header(&headers::percent_encode_value(value))?);
             }
         }
         if let Some(overrides) = overrides {
@@ -138,26 +145,29 @@ impl Outline {
 mod tests {
     use super::*;
 
-    fn shown(settings: &str, overrides: &[(&str, &str)]) -> BTreeMap<String, String> {
+    fn preview_headers(settings: &str, overrides: &[(&str, &str)]) -> BTreeMap<String, String> {
         let settings = format!(r#"{{"url":"https://example.com/"{settings}}}"#);
         let overrides = overrides
             .iter()
             .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-        let overrides = Overrides::parse("", "", &overrides.collect()).unwrap();
-        let event = About {
+        let overrides = RequestOverrides::parse("", "", &overrides.collect()).unwrap();
+        let event = EventHeaderValues {
             id: "evt_1",
             event_type: "Order_v-2.paid",
             content_type: "text/plain",
             attributes: &BTreeMap::new(),
             trace: None,
         };
-        let outline = Outline::of_settings(settings.as_bytes()).unwrap();
-        outline.shown_headers(event, Some(&overrides))
+        let template = RequestTemplate::from_settings(settings.as_bytes()).unwrap();
+        template.preview_headers(event, Some(&overrides))
     }
 
     #[test]
-    fn the_event_type_header_follows_the_prefix() {
-        let (plain, svix) = (shown("", &[]), shown(r#","header_prefix":"Svix-""#, &[]));
+    fn event_type_header_uses_prefix() {
+        let (plain, svix) = (
+            preview_headers("", &[]),
+            preview_headers(r#","header_prefix":"Svix-""#, &[]),
+        );
 
         assert_eq!(plain["webhook-event-type"], "Order_v-2.paid");
         assert_eq!(svix["svix-event-type"], "Order_v-2.paid");
@@ -166,9 +176,9 @@ mod tests {
     }
 
     #[test]
-    fn a_custom_header_with_the_name_of_the_event_type_header_is_unchanged() {
+    fn custom_header_overrides_event_type_header() {
         let with = |settings: &str, overrides: &[(&str, &str)]| {
-            shown(&format!(r#","header_prefix":"x-"{settings}"#), overrides).remove("x-event-type")
+            preview_headers(&format!(r#","header_prefix":"x-"{settings}"#), overrides).remove("x-event-type")
         };
 
         assert_eq!(with(r#","headers":{"X-Event-Type":"own"}"#, &[]).unwrap(), "own");

@@ -7,16 +7,16 @@ use std::time::Duration;
 use pushrail_model::units::{format_duration, format_size};
 use serde_json::{Map, Value};
 
-use crate::settings::Invalid;
-use crate::spec::Field;
+use crate::settings::InvalidField;
+use crate::spec::FieldSpec;
 
 /// A field's type, with its limits.
 #[derive(Clone, Copy, Debug)]
-pub enum Form {
+pub enum ValueType {
     /// A string.
-    Text(Text),
+    Text(TextFormat),
     /// A string that is never shown.
-    Secret(Text),
+    Secret(TextFormat),
     /// An http or https URL.
     Url,
     /// A server's URL in the format of its own clients, such as `postgres://host:5432/database`. The user and password
@@ -56,72 +56,72 @@ pub enum Form {
         max: usize,
     },
     /// An object with arbitrary keys.
-    Map(Members),
+    Map(MapFormat),
     /// An object of declared fields.
-    Group(&'static [Field]),
+    Group(&'static [FieldSpec]),
 }
 
 /// The constraints on a string field.
 #[derive(Clone, Copy, Debug)]
-pub struct Text {
+pub struct TextFormat {
     /// A description of the valid values, for users.
-    pub words: &'static str,
+    pub description: &'static str,
     /// Validates a value. The error never contains the value.
     pub check: fn(&str) -> Result<(), String>,
 }
 
 /// The constraints on the entries of a map field.
 #[derive(Clone, Copy, Debug)]
-pub struct Members {
+pub struct MapFormat {
     /// A description of the valid entries, for users.
-    pub words: &'static str,
+    pub description: &'static str,
     /// Validates the entries.
-    pub check: MembersCheck,
+    pub check: MapValidator,
 }
 
 /// A function that validates a map, and returns an error for each invalid entry.
-pub type MembersCheck = fn(&Map<String, Value>) -> Result<(), Vec<Invalid>>;
+pub type MapValidator = fn(&Map<String, Value>) -> Result<(), Vec<InvalidField>>;
 
-impl Form {
+impl ValueType {
     /// The format of identifiers and tokens: visible ASCII without spaces.
-    pub const WORD: Text = Text {
-        words: "1 to 256 visible ASCII characters, without spaces",
-        check: word,
+    pub const TOKEN: TextFormat = TextFormat {
+        description: "1 to 256 visible ASCII characters, without spaces",
+        check: validate_token,
     };
     /// The format of user names, passwords and other free text: up to 1,024 bytes without control characters.
-    pub const PHRASE: Text = Text {
-        words: "a string of up to 1,024 bytes, without control characters",
-        check: phrase,
+    pub const FREE_TEXT: TextFormat = TextFormat {
+        description: "a string of up to 1,024 bytes, without control characters",
+        check: validate_free_text,
     };
     /// The format of the name of a database, table or similar object.
-    pub const NAME: Text = Text {
-        words: "a name of at most 200 bytes",
-        check: name,
+    pub const NAME: TextFormat = TextFormat {
+        description: "a name of at most 200 bytes",
+        check: validate_name,
     };
 }
 
-fn word(text: &str) -> Result<(), String> {
-    let fits = (1..=256).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
-    let wrong = || "must be 1 to 256 visible ASCII characters, without spaces".to_owned();
-    fits.then_some(()).ok_or_else(wrong)
+fn validate_token(text: &str) -> Result<(), String> {
+    let is_valid = (1..=256).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic());
+    let error = || "must be 1 to 256 visible ASCII characters, without spaces".to_owned();
+    is_valid.then_some(()).ok_or_else(error)
 }
 
-fn phrase(text: &str) -> Result<(), String> {
-    let fits = text.len() <= 1024 && !text.chars().any(char::is_control);
-    let wrong = || "must have at most 1,024 bytes and no control characters".to_owned();
-    fits.then_some(()).ok_or_else(wrong)
+fn validate_free_text(text: &str) -> Result<(), String> {
+    let is_valid = text.len() <= 1024 && !text.chars().any(char::is_control);
+    let error = || "must have at most 1,024 bytes and no control characters".to_owned();
+    is_valid.then_some(()).ok_or_else(error)
 }
 
-fn name(text: &str) -> Result<(), String> {
-    let fits = (1..=200).contains(&text.len()) && !text.chars().any(char::is_control);
-    let wrong = || "must be a name of 1 to 200 bytes, without control characters".to_owned();
-    fits.then_some(()).ok_or_else(wrong)
+fn validate_name(text: &str) -> Result<(), String> {
+    let is_valid = (1..=200).contains(&text.len()) && !text.chars().any(char::is_control);
+    let error = || "must be a name of 1 to 200 bytes, without control characters".to_owned();
+    is_valid.then_some(()).ok_or_else(error)
 }
 
-impl fmt::Display for Form {
+impl fmt::Display for ValueType {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Text(text) | Self::Secret(text) => f.write_str(text.words),
+            Self::Text(text) | Self::Secret(text) => f.write_str(text.description),
             Self::Url => f.write_str(
                 "an http or https URL of up to 2,048 bytes, without a user name, password or fragment",
             ),
@@ -144,7 +144,7 @@ impl fmt::Display for Form {
                 )
             }
             Self::Size { max } => write!(f, "a size such as 512KiB or 4MiB, up to {}", format_size(*max)),
-            Self::Map(members) => f.write_str(members.words),
+            Self::Map(members) => f.write_str(members.description),
             Self::Group(fields) => {
                 let names: Vec<String> = fields
                     .iter()

@@ -18,9 +18,9 @@ use rustix::net::sockopt;
 use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep, timeout, timeout_at};
 
-use crate::net::names::{NoAddress, Resolver};
-use crate::net::proxy::{Proxy, TunnelError};
-use crate::net::silent::{SilentAddresses, Tcp};
+use crate::net::proxy::{EgressProxy, TunnelError};
+use crate::net::resolver::{GuardedResolver, ResolveError};
+use crate::net::silent::{SilentAddresses, TrackedTcpStream};
 
 /// The maximum number of addresses that are tried for one name. They include both IPv4 and IPv6 if the name has both.
 const ADDRESSES_MAX: usize = 8;
@@ -29,15 +29,15 @@ const HEAD_START: Duration = Duration::from_millis(250);
 /// How long a TLS handshake may stall before the next address is tried as well. It needs more round trips than TCP.
 const HANDSHAKE_HEAD_START: Duration = Duration::from_secs(1);
 /// How long a connection is idle before TCP probes it, and how long TCP then waits for a response.
-const PROBE_AFTER: Duration = Duration::from_secs(30);
-const PROBE_AGAIN_AFTER: Duration = Duration::from_secs(10);
+const KEEPALIVE_IDLE: Duration = Duration::from_secs(30);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A connection could not be opened.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum DialError {
+pub(crate) enum ConnectError {
     /// The host has no allowed address.
     #[error(transparent)]
-    NoAddress(#[from] NoAddress),
+    NoAddress(#[from] ResolveError),
     /// The address did not accept the connection.
     #[error("{address}: {source}")]
     Connect {
@@ -46,11 +46,11 @@ pub(crate) enum DialError {
         source: io::Error,
     },
     /// The proxy cannot be reached.
-    #[error("the proxy {proxy} cannot be reached: {why}")]
-    NoProxy { proxy: String, why: String },
+    #[error("the proxy {proxy} cannot be reached: {reason}")]
+    ProxyUnreachable { proxy: String, reason: String },
     /// The proxy did not open a tunnel.
     #[error(transparent)]
-    NoTunnel(#[from] TunnelError),
+    TunnelFailed(#[from] TunnelError),
     /// Name resolution, connecting and the TLS handshake together exceeded the time limit.
     #[error("could not connect within {0:?}")]
     TimedOut(Duration),
@@ -58,17 +58,17 @@ pub(crate) enum DialError {
 
 /// Opens TCP connections, directly or through the proxy.
 #[derive(Clone)]
-pub(crate) struct Dialler {
-    pub(crate) resolver: Resolver,
-    pub(crate) proxy: Option<Proxy>,
+pub(crate) struct TcpConnector {
+    pub(crate) resolver: GuardedResolver,
+    pub(crate) proxy: Option<EgressProxy>,
     /// The time limit for name resolution, connecting and TLS together. [`crate::net::connector`] enforces it for HTTP.
     pub(crate) limit: Duration,
     /// A connection is closed if its peer accepts no data for this long.
-    pub(crate) stuck_max: Duration,
+    pub(crate) tcp_user_timeout: Duration,
     pub(crate) silent: SilentAddresses,
 }
 
-impl Dialler {
+impl TcpConnector {
     /// Connects to a host before `deadline`, and then calls `handshake` with the connection and a description of its
     /// peer. If a handshake stalls, the host's next address is tried concurrently. The caller must limit the time for
     /// handshakes.
@@ -77,12 +77,12 @@ impl Dialler {
         host: &str,
         port: u16,
         deadline: Instant,
-        handshake: impl Fn(Tcp, String) -> F,
-    ) -> Result<Result<T, E>, DialError> {
-        let timed_out = |_| DialError::TimedOut(self.limit);
-        let found = timeout_at(deadline, self.resolver.admitted(host)).await;
-        let mut left = in_order(&found.map_err(timed_out)??, port);
-        self.silent.sort(&mut left);
+        handshake: impl Fn(TrackedTcpStream, String) -> F,
+    ) -> Result<Result<T, E>, ConnectError> {
+        let timed_out = |_| ConnectError::TimedOut(self.limit);
+        let found = timeout_at(deadline, self.resolver.resolve_allowed(host)).await;
+        let mut left = interleave_address_families(&found.map_err(timed_out)??, port);
+        self.silent.sort_silent_last(&mut left);
         let silent = (left.len() > 1).then_some(&self.silent);
         let first = timeout_at(deadline, self.connect(&mut left, silent, deadline)).await;
         let (tcp, remote) = first.map_err(timed_out)??;
@@ -109,40 +109,43 @@ impl Dialler {
         addresses: &mut Vec<SocketAddr>,
         silent: Option<&SilentAddresses>,
         deadline: Instant,
-    ) -> Result<(Tcp, String), DialError> {
+    ) -> Result<(TrackedTcpStream, String), ConnectError> {
         let ((stream, address), through) = match &self.proxy {
-            None => (first_to_connect(addresses).await?, String::new()),
+            None => (race_connections(addresses).await?, String::new()),
             Some(proxy) => {
-                let proxies = self.proxies(proxy).await?;
-                let tunnel = first_tunnel(proxy, &proxies, addresses, deadline).await?;
+                let proxies = self.resolve_proxy(proxy).await?;
+                let tunnel = tunnel_to_first_reachable(proxy, &proxies, addresses, deadline).await?;
                 (tunnel, format!(" through {proxy}"))
             }
         };
         addresses.retain(|other| *other != address);
         stream.set_nodelay(true).ok();
-        end_when_stuck(&stream, self.stuck_max);
-        probe_when_idle(&stream).ok();
-        Ok((Tcp::new(stream, address, silent), format!("{address}{through}")))
+        set_tcp_user_timeout(&stream, self.tcp_user_timeout);
+        enable_keepalive(&stream).ok();
+        Ok((
+            TrackedTcpStream::new(stream, address, silent),
+            format!("{address}{through}"),
+        ))
     }
 
     /// Resolves the proxy's addresses, once per connection and with the usual lookup limits. The address guard does not
     /// apply, because the proxy belongs to the operator and is usually on a private network.
-    async fn proxies(&self, proxy: &Proxy) -> Result<Vec<SocketAddr>, DialError> {
-        let (host, port) = proxy.host();
-        let found = self.resolver.all(host).await;
-        let found = found.map_err(|why| no_proxy(proxy, why.to_string()))?;
-        Ok(in_order(&found, port))
+    async fn resolve_proxy(&self, proxy: &EgressProxy) -> Result<Vec<SocketAddr>, ConnectError> {
+        let (host, port) = proxy.host_and_port();
+        let found = self.resolver.resolve_unguarded(host).await;
+        let found = found.map_err(|reason| proxy_unreachable_error(proxy, reason.to_string()))?;
+        Ok(interleave_address_families(&found, port))
     }
 }
 
 /// Returns the addresses in the order in which they are tried. IPv6 and IPv4 alternate, starting with the family of the
 /// first address (RFC 8305), so that a broken route for one family does not block the other.
-fn in_order(addresses: &[IpAddr], port: u16) -> Vec<SocketAddr> {
+fn interleave_address_families(addresses: &[IpAddr], port: u16) -> Vec<SocketAddr> {
     let ipv6_first = addresses.first().is_some_and(IpAddr::is_ipv6);
-    let of = |ipv6: bool| addresses.iter().filter(move |address| address.is_ipv6() == ipv6);
-    let (mut first, mut second) = (of(ipv6_first), of(!ipv6_first));
-    let turns = std::iter::repeat_with(|| [first.next(), second.next()]).take(addresses.len());
-    let alternating = turns.flatten().flatten().take(ADDRESSES_MAX);
+    let by_family = |ipv6: bool| addresses.iter().filter(move |address| address.is_ipv6() == ipv6);
+    let (mut first, mut second) = (by_family(ipv6_first), by_family(!ipv6_first));
+    let pairs = std::iter::repeat_with(|| [first.next(), second.next()]).take(addresses.len());
+    let alternating = pairs.flatten().flatten().take(ADDRESSES_MAX);
     alternating
         .map(|&address| SocketAddr::new(address, port))
         .collect()
@@ -150,7 +153,7 @@ fn in_order(addresses: &[IpAddr], port: u16) -> Vec<SocketAddr> {
 
 /// Makes the kernel close a connection whose peer accepts no data (`TCP_USER_TIMEOUT`, RFC 5482). Data can still be
 /// queued when an attempt times out, so a receiver that never reads could otherwise keep the socket open indefinitely.
-fn end_when_stuck(stream: &TcpStream, after: Duration) {
+fn set_tcp_user_timeout(stream: &TcpStream, after: Duration) {
     let millis = u32::try_from(after.as_millis()).unwrap_or(u32::MAX);
     #[cfg(target_os = "linux")]
     sockopt::set_tcp_user_timeout(stream, millis).ok();
@@ -160,28 +163,28 @@ fn end_when_stuck(stream: &TcpStream, after: Duration) {
 
 /// Turns on TCP keepalive. Firewalls and NAT gateways can forget an idle connection without telling either side, and
 /// the next request on it would time out. The probes prevent that, and close a connection that is already lost.
-fn probe_when_idle(stream: &TcpStream) -> rustix::io::Result<()> {
-    sockopt::set_tcp_keepidle(stream, PROBE_AFTER)?;
-    sockopt::set_tcp_keepintvl(stream, PROBE_AGAIN_AFTER)?;
+fn enable_keepalive(stream: &TcpStream) -> rustix::io::Result<()> {
+    sockopt::set_tcp_keepidle(stream, KEEPALIVE_IDLE)?;
+    sockopt::set_tcp_keepintvl(stream, KEEPALIVE_INTERVAL)?;
     sockopt::set_socket_keepalive(stream, true)
 }
 
 /// Tries the addresses in order, and returns the first connection that succeeds. If an address has not responded within
 /// `HEAD_START`, the next address is tried concurrently.
-async fn first_to_connect(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), DialError> {
+async fn race_connections(addresses: &[SocketAddr]) -> Result<(TcpStream, SocketAddr), ConnectError> {
     let mut waiting = addresses.iter().copied();
-    let mut under_way = FuturesUnordered::new();
+    let mut in_flight = FuturesUnordered::new();
     let mut failed = None;
     loop {
         match waiting.next() {
-            Some(address) => under_way.push(connect(address)),
-            None if under_way.is_empty() => {
-                return Err(failed.unwrap_or_else(|| NoAddress::Unresolved("no address".into()).into()));
+            Some(address) => in_flight.push(connect(address)),
+            None if in_flight.is_empty() => {
+                return Err(failed.unwrap_or_else(|| ResolveError::Unresolved("no address".into()).into()));
             }
             None => {}
         }
         tokio::select! {
-            Some(connected) = under_way.next() => match connected {
+            Some(connected) = in_flight.next() => match connected {
                 Ok(stream) => return Ok(stream),
                 Err(error) => failed = Some(error),
             },
@@ -190,73 +193,77 @@ async fn first_to_connect(addresses: &[SocketAddr]) -> Result<(TcpStream, Socket
     }
 }
 
-async fn connect(address: SocketAddr) -> Result<(TcpStream, SocketAddr), DialError> {
+async fn connect(address: SocketAddr) -> Result<(TcpStream, SocketAddr), ConnectError> {
     TcpStream::connect(address)
         .await
         .map(|stream| (stream, address))
-        .map_err(|source| DialError::Connect { address, source })
+        .map_err(|source| ConnectError::Connect { address, source })
 }
 
 /// Requests a tunnel to each address in turn, because concurrent requests would make the proxy open several tunnels.
 /// Each try gets an equal share of the remaining time, so that an unreachable address leaves time for the others. The
 /// last try is limited only by the caller's timeout.
-async fn first_tunnel(
-    proxy: &Proxy,
+async fn tunnel_to_first_reachable(
+    proxy: &EgressProxy,
     proxies: &[SocketAddr],
     addresses: &[SocketAddr],
     deadline: Instant,
-) -> Result<(TcpStream, SocketAddr), DialError> {
+) -> Result<(TcpStream, SocketAddr), ConnectError> {
     let mut failed = None;
     for (tried, &address) in addresses.iter().enumerate() {
-        let trying = tunnel(proxy, proxies, address);
+        let trying = open_tunnel(proxy, proxies, address);
         let share = match u32::try_from(addresses.len() - tried) {
             Ok(1) | Err(_) => None,
             Ok(left) => Some((deadline - Instant::now()) / left),
         };
-        let made = match share {
+        let result = match share {
             None => trying.await,
             Some(share) => timeout(share, trying)
                 .await
-                .unwrap_or_else(|_| Err(TunnelError::Silent { to: address }.into())),
+                .unwrap_or_else(|_| Err(TunnelError::TimedOut { to: address }.into())),
         };
-        match made {
+        match result {
             Ok(stream) => return Ok((stream, address)),
             Err(error) => failed = Some(error),
         }
     }
-    Err(failed.unwrap_or_else(|| NoAddress::Unresolved("no address".into()).into()))
+    Err(failed.unwrap_or_else(|| ResolveError::Unresolved("no address".into()).into()))
 }
 
-async fn tunnel(proxy: &Proxy, proxies: &[SocketAddr], to: SocketAddr) -> Result<TcpStream, DialError> {
-    let (mut stream, _) = first_to_connect(proxies)
+async fn open_tunnel(
+    proxy: &EgressProxy,
+    proxies: &[SocketAddr],
+    to: SocketAddr,
+) -> Result<TcpStream, ConnectError> {
+    let (mut stream, _) = race_connections(proxies)
         .await
-        .map_err(|error| no_proxy(proxy, error.to_string()))?;
-    proxy.tunnel(&mut stream, to).await?;
+        .map_err(|error| proxy_unreachable_error(proxy, error.to_string()))?;
+    proxy.open_tunnel(&mut stream, to).await?;
     Ok(stream)
 }
 
-fn no_proxy(proxy: &Proxy, why: String) -> DialError {
-    DialError::NoProxy {
+fn proxy_unreachable_error(proxy: &EgressProxy, reason: String) -> ConnectError {
+    ConnectError::ProxyUnreachable {
         proxy: proxy.to_string(),
-        why,
+        reason,
     }
 }
 
 /// The peer's address, for the attempt log.
 #[derive(Clone, Debug)]
-pub(crate) struct Remote(pub(crate) String);
+pub(crate) struct RemoteAddress(pub(crate) String);
 
 /// An open connection.
 pub(crate) struct TcpConnection {
-    io: TokioIo<Tcp>,
-    remote: Remote,
+    io: TokioIo<TrackedTcpStream>,
+    remote: RemoteAddress,
 }
 
 impl TcpConnection {
-    pub(crate) fn new(tcp: Tcp, remote: String) -> Self {
+    pub(crate) fn new(tcp: TrackedTcpStream, remote: String) -> Self {
         Self {
             io: TokioIo::new(tcp),
-            remote: Remote(remote),
+            remote: RemoteAddress(remote),
         }
     }
 }
@@ -308,7 +315,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn address_families_alternate_and_keep_their_own_order() {
+    fn interleaves_address_families_in_order() {
         for (found, tried) in [
             (
                 "fd00::1 fd00::2 fd00::3 10.0.0.1 10.0.0.2",
@@ -323,7 +330,7 @@ mod tests {
         ] {
             let found: Vec<IpAddr> = found.split_whitespace().map(|a| a.parse().unwrap()).collect();
 
-            let order = in_order(&found, 443);
+            let order = interleave_address_families(&found, 443);
 
             let order: Vec<String> = order.iter().map(|address| address.ip().to_string()).collect();
             assert_eq!(order.join(" "), tried);

@@ -6,9 +6,9 @@ use http::{HeaderMap, HeaderValue};
 use pushrail_model::event::EventDetails;
 use pushrail_model::trace::TraceContext;
 
-use crate::settings::form::Form;
-use crate::settings::values::Values;
-use crate::spec::{Field, Presence};
+use crate::settings::value_type::ValueType;
+use crate::settings::values::FieldValues;
+use crate::spec::{FieldPresence, FieldSpec};
 
 /// The name of the header that identifies the trace and the span.
 pub const TRACEPARENT: &str = "traceparent";
@@ -16,10 +16,10 @@ pub const TRACEPARENT: &str = "traceparent";
 pub const TRACESTATE: &str = "tracestate";
 
 /// The setting that turns forwarding on.
-pub(crate) const FIELD: Field = Field {
+pub(crate) const FIELD: FieldSpec = FieldSpec {
     name: "forward_trace_context",
-    form: Form::Flag,
-    presence: Presence::Default("false"),
+    form: ValueType::Flag,
+    presence: FieldPresence::Default("false"),
     docs: "Whether to send the W3C trace context of each event as `traceparent` and `tracestate`, so that the \
            receiver can continue the trace in which the event was published.",
     example: "true",
@@ -27,10 +27,10 @@ pub(crate) const FIELD: Field = Field {
 
 /// Whether a destination receives trace contexts.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Forwarding(bool);
+pub(crate) struct TraceForwarding(bool);
 
-impl Forwarding {
-    pub(crate) fn of(settings: &Values) -> Self {
+impl TraceForwarding {
+    pub(crate) fn from_settings(settings: &FieldValues) -> Self {
         Self(settings.flag(FIELD.name))
     }
 
@@ -42,19 +42,19 @@ impl Forwarding {
                 .keys()
                 .any(|own| own.eq_ignore_ascii_case(name))
         };
-        self.fields(details.trace.as_deref(), is_free)
+        self.trace_fields(details.trace.as_deref(), is_free)
     }
 
     /// Adds the trace context to the headers of an HTTP request.
     pub(crate) fn add_headers(self, trace: Option<&TraceContext>, headers: &mut HeaderMap) {
-        for (name, value) in self.fields(trace, |name| !headers.contains_key(name)) {
+        for (name, value) in self.trace_fields(trace, |name| !headers.contains_key(name)) {
             if let Ok(value) = HeaderValue::try_from(value) {
                 headers.insert(name, value);
             }
         }
     }
 
-    fn fields(
+    fn trace_fields(
         self,
         trace: Option<&TraceContext>,
         is_free: impl Fn(&str) -> bool,
@@ -78,15 +78,15 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::*;
-    use crate::adapter::Dispatch;
-    use crate::net::{Net, NetConfig};
+    use crate::adapter::OutgoingEvent;
+    use crate::net::{NetConfig, OutboundNetwork};
     use crate::registry;
-    use crate::samples::dispatch;
+    use crate::samples::sample_event;
 
     const PARENT: &str = "00-0000000000000000000000000000000a-000000000000000b-01";
 
     /// Returns the headers and the body that a destination sends for an event with a trace context.
-    fn sent(kind: &str, settings: &Value, attributes: &[(&str, &str)]) -> String {
+    fn render_request(kind: &str, settings: &Value, attributes: &[(&str, &str)]) -> String {
         let credential = match kind {
             "webhook" => json!({"secret": "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw"}),
             "sqs" => json!({"access_key_id": "AKIA", "secret_access_key": "wJalrXUtnFEMI"}),
@@ -111,17 +111,17 @@ mod tests {
             })),
             ..EventDetails::default()
         };
-        let event = Dispatch {
+        let event = OutgoingEvent {
             details: &details,
-            ..dispatch("evt_1", b"{}")
+            ..sample_event("evt_1", b"{}")
         };
-        let link = registry::open(&spec, &Net::new(NetConfig::default()).unwrap()).unwrap();
-        let shown = link.show(&[event]).unwrap();
+        let link = registry::open(&spec, &OutboundNetwork::new(NetConfig::default()).unwrap()).unwrap();
+        let shown = link.preview_request(&[event]).unwrap();
         format!("{:?} {}", shown.headers, String::from_utf8_lossy(&shown.body))
     }
 
     #[tokio::test]
-    async fn a_destination_gets_the_trace_context_only_if_it_asks() {
+    async fn forwards_trace_context_only_if_enabled() {
         let url = "https://example.com/";
         for (kind, mut settings) in [
             ("webhook", json!({"url": url})),
@@ -137,9 +137,9 @@ mod tests {
                 json!({"url": "https://sqs.us-east-2.amazonaws.com/1/events"}),
             ),
         ] {
-            let without = sent(kind, &settings, &[]);
+            let without = render_request(kind, &settings, &[]);
             settings[FIELD.name] = json!(true);
-            let with = sent(kind, &settings, &[]);
+            let with = render_request(kind, &settings, &[]);
 
             assert!(
                 !without.contains(TRACEPARENT) && !without.contains(TRACESTATE),
@@ -153,7 +153,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_traceparent_that_is_set_in_another_way_is_kept() {
+    async fn keeps_existing_traceparent() {
         let kafka = json!({"brokers": "kafka.example.com", "topic": "events", FIELD.name: true});
         let webhook = json!({
             "url": "https://example.com/",
@@ -162,7 +162,7 @@ mod tests {
         });
 
         for (kind, settings) in [("kafka", kafka), ("webhook", webhook)] {
-            let sent = sent(kind, &settings, &[(TRACEPARENT, "my-own")]);
+            let sent = render_request(kind, &settings, &[(TRACEPARENT, "my-own")]);
 
             assert!(sent.contains("my-own"), "{sent}");
             assert!(!sent.contains(PARENT) && !sent.contains(TRACESTATE), "{sent}");

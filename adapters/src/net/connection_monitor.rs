@@ -16,50 +16,50 @@ use hyper_util::rt::TokioIo;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// How much of a response is buffered until the client has parsed its headers.
-const ANSWER_BYTES_MAX: usize = 4 * 1024;
+const RESPONSE_BYTES_MAX: usize = 4 * 1024;
 
 /// The observed state of one open connection. Clones share this state, and the pool attaches a clone to every response.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Wire(Arc<Known>);
+pub(crate) struct ConnectionMonitor(Arc<ConnectionActivity>);
 
 #[derive(Debug)]
-struct Known {
+struct ConnectionActivity {
     opened: Instant,
-    answered: AtomicBool,
+    has_responded: AtomicBool,
     bytes_read: AtomicU64,
     /// The start of the pending HTTP/1 response.
     ///
     /// Invariant: this is `None` from when the client has parsed the headers until the next request, so that the rest
     /// of one response is never mistaken for the next.
-    answer: Mutex<Option<Vec<u8>>>,
+    response: Mutex<Option<Vec<u8>>>,
 }
 
-impl Default for Known {
+impl Default for ConnectionActivity {
     fn default() -> Self {
         Self {
             opened: Instant::now(),
-            answered: AtomicBool::default(),
+            has_responded: AtomicBool::default(),
             bytes_read: AtomicU64::default(),
-            answer: Mutex::default(),
+            response: Mutex::default(),
         }
     }
 }
 
-impl Wire {
-    fn answer(&self) -> MutexGuard<'_, Option<Vec<u8>>> {
-        self.0.answer.lock().unwrap_or_else(PoisonError::into_inner)
+impl ConnectionMonitor {
+    fn lock_response(&self) -> MutexGuard<'_, Option<Vec<u8>>> {
+        self.0.response.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn came(&self, bytes: &[u8]) {
+    fn record_received(&self, bytes: &[u8]) {
         let count = u64::try_from(bytes.len()).unwrap_or(u64::MAX);
         self.0.bytes_read.fetch_add(count, Ordering::Relaxed);
-        if let Some(answer) = &mut *self.answer() {
-            let room = ANSWER_BYTES_MAX - answer.len();
-            answer.extend(bytes.iter().take(room));
+        if let Some(response) = &mut *self.lock_response() {
+            let room = RESPONSE_BYTES_MAX - response.len();
+            response.extend(bytes.iter().take(room));
         }
     }
 
-    fn of(connected: &Connected) -> Option<Self> {
+    fn for_connection(connected: &Connected) -> Option<Self> {
         let mut extras = Extensions::new();
         connected.get_extras(&mut extras);
         extras.remove()
@@ -68,60 +68,61 @@ impl Wire {
 
 /// One exchange's use of a connection, starting when the pool hands the connection out.
 #[derive(Debug)]
-pub(crate) struct Turn {
-    wire: Wire,
+pub(crate) struct ConnectionUsage {
+    monitor: ConnectionMonitor,
     http2: bool,
     /// Whether the connection had already carried a response, or was opened before this exchange began.
     reused: bool,
     bytes_read_before: u64,
 }
 
-impl Turn {
-    /// Starts tracking an exchange on this connection. `began` is the exchange's start time.
-    pub(crate) fn begin(connected: &Connected, began: Instant) -> Option<Self> {
-        let wire = Wire::of(connected)?;
+impl ConnectionUsage {
+    /// Starts tracking an exchange on this connection. `started_at` is the exchange's start time.
+    pub(crate) fn begin(connected: &Connected, started_at: Instant) -> Option<Self> {
+        let monitor = ConnectionMonitor::for_connection(connected)?;
         let http2 = connected.is_negotiated_h2();
-        *wire.answer() = (!http2).then(Vec::new);
+        *monitor.lock_response() = (!http2).then(Vec::new);
         Some(Self {
             http2,
-            reused: wire.0.answered.load(Ordering::Relaxed) || wire.0.opened < began,
-            bytes_read_before: wire.0.bytes_read.load(Ordering::Relaxed),
-            wire,
+            reused: monitor.0.has_responded.load(Ordering::Relaxed) || monitor.0.opened < started_at,
+            bytes_read_before: monitor.0.bytes_read.load(Ordering::Relaxed),
+            monitor,
         })
     }
 
-    pub(crate) fn is_on(&self, connected: &Connected) -> bool {
-        Wire::of(connected).is_some_and(|wire| Arc::ptr_eq(&wire.0, &self.wire.0))
+    pub(crate) fn is_on_connection(&self, connected: &Connected) -> bool {
+        ConnectionMonitor::for_connection(connected)
+            .is_some_and(|monitor| Arc::ptr_eq(&monitor.0, &self.monitor.0))
     }
 
     /// Returns whether other exchanges may be using this connection concurrently.
-    pub(crate) fn shares(&self) -> bool {
+    pub(crate) fn is_multiplexed(&self) -> bool {
         self.http2
     }
 
     /// Records that the response headers have arrived.
-    pub(crate) fn answered(&self) {
-        self.wire.0.answered.store(true, Ordering::Relaxed);
-        *self.wire.answer() = None;
+    pub(crate) fn mark_responded(&self) {
+        self.monitor.0.has_responded.store(true, Ordering::Relaxed);
+        *self.monitor.lock_response() = None;
     }
 
     /// Returns the start of a response whose headers the client has not parsed. It is empty over HTTP/2.
-    pub(crate) fn answer(&self) -> Vec<u8> {
-        self.wire.answer().clone().unwrap_or_default()
+    pub(crate) fn unparsed_response(&self) -> Vec<u8> {
+        self.monitor.lock_response().clone().unwrap_or_default()
     }
 
     /// Returns the number of bytes received since this exchange got the connection.
     pub(crate) fn bytes_read(&self) -> u64 {
-        self.wire.0.bytes_read.load(Ordering::Relaxed) - self.bytes_read_before
+        self.monitor.0.bytes_read.load(Ordering::Relaxed) - self.bytes_read_before
     }
 
     /// Returns whether the connection was a reused one, and no part of this exchange's response arrived on it.
-    pub(crate) fn was_on_a_used_connection_in_vain(&self) -> bool {
+    pub(crate) fn is_reused_without_response(&self) -> bool {
         if self.http2 {
             // Over HTTP/2, ignore the byte count, because it includes other streams and control frames. This exchange
             // failed, so it is known to have received no response headers. It only remains to check whether the
             // connection was reused, that is, whether another request has received a response on it.
-            return self.wire.0.answered.load(Ordering::Relaxed);
+            return self.monitor.0.has_responded.load(Ordering::Relaxed);
         }
         self.reused && self.bytes_read() == 0
     }
@@ -132,12 +133,12 @@ impl Turn {
 /// With TLS 1.3, a receiver rejects a client certificate only after the client has finished its handshake. If the alert
 /// arrives before the request is written, the HTTP client reports only that the connection was closed.
 #[derive(Default)]
-pub(crate) struct LastAlert(Mutex<Option<(Instant, rustls::AlertDescription)>>);
+pub(crate) struct LastTlsAlert(Mutex<Option<(Instant, rustls::AlertDescription)>>);
 
-impl LastAlert {
-    pub(crate) fn since(&self, began: Instant) -> Option<rustls::Error> {
+impl LastTlsAlert {
+    pub(crate) fn received_since(&self, started_at: Instant) -> Option<rustls::Error> {
         let (arrived, alert) = (*self.0.lock().unwrap_or_else(PoisonError::into_inner))?;
-        (arrived >= began).then_some(rustls::Error::AlertReceived(alert))
+        (arrived >= started_at).then_some(rustls::Error::AlertReceived(alert))
     }
 
     fn record(&self, error: &io::Error) {
@@ -152,58 +153,58 @@ impl LastAlert {
 
 /// Whether a connection may be reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Life {
+pub(crate) enum ReuseState {
     /// The connection is pooled and reused.
-    Kept,
+    Pooled,
     /// The connection is used only for its first exchange.
-    Once,
+    SingleUse,
 }
 
 /// A connection that records the bytes it receives.
 ///
 /// It is read to the end even if the peer no longer accepts writes. A receiver may respond and close before it has read
 /// the whole request, and the client would otherwise report only the write error.
-pub(crate) struct Watched<S> {
+pub(crate) struct MonitoredStream<S> {
     io: TokioIo<S>,
-    wire: Wire,
-    life: Life,
-    last_alert: Arc<LastAlert>,
+    monitor: ConnectionMonitor,
+    reuse: ReuseState,
+    last_alert: Arc<LastTlsAlert>,
     /// References that keep this connection in the connection counts while it is open.
     _counted: Vec<Arc<()>>,
 }
 
-impl<S> Watched<S> {
+impl<S> MonitoredStream<S> {
     /// Wraps a hyper connection. The wrapper uses tokio's I/O traits internally, because hyper's buffers do not expose
     /// how many bytes were read.
-    pub(crate) fn over(
+    pub(crate) fn new(
         io: S,
-        life: Life,
+        reuse: ReuseState,
         counted: Vec<Arc<()>>,
-        last_alert: Arc<LastAlert>,
+        last_alert: Arc<LastTlsAlert>,
     ) -> TokioIo<Self> {
         TokioIo::new(Self {
             io: TokioIo::new(io),
-            wire: Wire::default(),
-            life,
+            monitor: ConnectionMonitor::default(),
+            reuse,
             last_alert,
             _counted: counted,
         })
     }
 }
 
-impl<S: Connection> Connection for Watched<S> {
+impl<S: Connection> Connection for MonitoredStream<S> {
     fn connected(&self) -> Connected {
-        let connected = self.io.inner().connected().extra(self.wire.clone());
+        let connected = self.io.inner().connected().extra(self.monitor.clone());
         // Poisoning a connection stops the pool from reusing it. Never poison an HTTP/2 connection. It is the
         // destination's only connection, so the client would fail the other requests that are waiting for it.
-        if self.life == Life::Once && !connected.is_negotiated_h2() {
+        if self.reuse == ReuseState::SingleUse && !connected.is_negotiated_h2() {
             connected.poison();
         }
         connected
     }
 }
 
-impl<S: Read + Unpin> AsyncRead for Watched<S> {
+impl<S: Read + Unpin> AsyncRead for MonitoredStream<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
@@ -211,7 +212,8 @@ impl<S: Read + Unpin> AsyncRead for Watched<S> {
     ) -> Poll<io::Result<()>> {
         let before = buffer.filled().len();
         let polled = Pin::new(&mut self.io).poll_read(cx, buffer);
-        self.wire.came(buffer.filled().get(before..).unwrap_or_default());
+        self.monitor
+            .record_received(buffer.filled().get(before..).unwrap_or_default());
         if let Poll::Ready(Err(error)) = &polled {
             self.last_alert.record(error);
         }
@@ -219,13 +221,13 @@ impl<S: Read + Unpin> AsyncRead for Watched<S> {
     }
 }
 
-impl<S: Write + Unpin> AsyncWrite for Watched<S> {
+impl<S: Write + Unpin> AsyncWrite for MonitoredStream<S> {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        sent(Pin::new(&mut self.io).poll_write(cx, bytes), bytes.len())
+        ignore_peer_closed(Pin::new(&mut self.io).poll_write(cx, bytes), bytes.len())
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        sent(Pin::new(&mut self.io).poll_flush(cx), ())
+        ignore_peer_closed(Pin::new(&mut self.io).poll_flush(cx), ())
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -242,14 +244,14 @@ impl<S: Write + Unpin> AsyncWrite for Watched<S> {
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         let all = slices.iter().map(|slice| slice.len()).sum();
-        sent(Pin::new(&mut self.io).poll_write_vectored(cx, slices), all)
+        ignore_peer_closed(Pin::new(&mut self.io).poll_write_vectored(cx, slices), all)
     }
 }
 
 /// Passes on the result of a write, unless the write failed because the peer closed the connection. In that case,
 /// returns `Ok(all)` as if everything had been written, so that the client still reads the response. The next read
 /// detects that the connection is closed.
-fn sent<T>(written: Poll<io::Result<T>>, all: T) -> Poll<io::Result<T>> {
+fn ignore_peer_closed<T>(written: Poll<io::Result<T>>, all: T) -> Poll<io::Result<T>> {
     let closed = |error: &io::Error| {
         matches!(
             error.kind(),

@@ -13,10 +13,10 @@ use http::HeaderMap;
 use http::header::ACCEPT;
 use memchr::{memchr3, memmem};
 
-use crate::net::Answer;
+use crate::net::HttpResponse;
 
 /// The text that replaces a secret. It is no longer than any masked secret, so masking never makes a response larger.
-const HIDDEN: &[u8] = b"***";
+const MASK: &[u8] = b"***";
 /// Shorter secrets are not masked, because they would match too much unrelated text.
 const LENGTH_MIN: usize = 6;
 /// How many layers of nested encoding are decoded when searching for a secret. For example, a percent-encoded URL
@@ -29,128 +29,138 @@ const ESCAPE_BYTES_MAX: usize = 10;
 const PIECE_BYTES: usize = 12;
 
 /// The secrets to mask, each in all the forms that are searched for in a response.
-pub(crate) struct Echo {
-    hidden: BTreeSet<Vec<u8>>,
+pub(crate) struct SecretRedactor {
+    patterns: BTreeSet<Vec<u8>>,
     /// Consecutive pieces of the secrets that are also masked if a response has only a part of them.
     pieces: HashSet<[u8; PIECE_BYTES]>,
 }
 
-impl Echo {
+impl SecretRedactor {
     /// Collects the secrets to mask from the request headers that are marked as sensitive.
-    pub(crate) fn of(headers: &HeaderMap) -> Self {
+    pub(crate) fn from_headers(headers: &HeaderMap) -> Self {
         // Never mask the value of `Accept`, because that content type appears in many responses.
         let sensitive = headers
             .iter()
             .filter(|(name, value)| value.is_sensitive() && *name != ACCEPT);
         let texts = sensitive.flat_map(|(_, value)| {
             let text = String::from_utf8_lossy(value.as_bytes()).into_owned();
-            [basic(&text), Some(text)]
+            [basic_auth_password(&text), Some(text)]
         });
         let texts: Vec<String> = texts.flatten().collect();
-        Self::of_secrets(texts.iter().flat_map(|text| secrets(text)))
+        Self::from_secrets(texts.iter().flat_map(|text| header_secrets(text)))
     }
 
     /// Masks these secrets.
-    pub(crate) fn of_secrets<'a>(secrets: impl Iterator<Item = &'a str>) -> Self {
-        let mut hidden = BTreeSet::new();
+    pub(crate) fn from_secrets<'a>(secrets: impl Iterator<Item = &'a str>) -> Self {
+        let mut patterns = BTreeSet::new();
         for secret in secrets.filter(|secret| secret.len() >= LENGTH_MIN) {
-            hidden.extend(in_base64(secret.as_bytes()));
+            patterns.extend(base64_patterns(secret.as_bytes()));
             // The secret may itself contain escapes, like the signature in a URL, so also search for its decoded forms.
-            for text in Text::layers(secret.as_bytes(), false) {
+            for text in DecodedText::decoding_layers(secret.as_bytes(), false) {
                 // Forms and queries write a space as a plus sign.
                 for (from, to) in [(b' ', b'+'), (b'+', b' ')] {
                     let bytes = text.bytes.iter();
-                    hidden.insert(bytes.map(|byte| if *byte == from { to } else { *byte }).collect());
+                    patterns.insert(bytes.map(|byte| if *byte == from { to } else { *byte }).collect());
                 }
-                hidden.insert(text.bytes.to_vec());
+                patterns.insert(text.bytes.to_vec());
             }
         }
-        hidden.retain(|secret| secret.len() >= LENGTH_MIN);
+        patterns.retain(|secret| secret.len() >= LENGTH_MIN);
         Self {
-            hidden,
+            patterns,
             pieces: HashSet::new(),
         }
     }
 
     /// Masks these tokens, also in hexadecimal, and also if a response has only a part of one. Servers often shorten a
     /// long token before they quote it. Less than `PIECE_BYTES` at each end of such a part can remain visible.
-    pub(crate) fn of_tokens<'a>(tokens: impl Iterator<Item = &'a str> + Clone) -> Self {
-        let mut echo = Self::of_secrets(tokens.clone());
+    pub(crate) fn from_tokens<'a>(tokens: impl Iterator<Item = &'a str> + Clone) -> Self {
+        let mut redactor = Self::from_secrets(tokens.clone());
         let hex = tokens.flat_map(|token| {
             let lower: String = token.bytes().flat_map(hex_digits).collect();
             [lower.to_uppercase().into_bytes(), lower.into_bytes()]
         });
-        for form in echo.hidden.iter().cloned().chain(hex) {
+        for form in redactor.patterns.iter().cloned().chain(hex) {
             let pieces = form.chunks(PIECE_BYTES).map(<[u8]>::first_chunk::<PIECE_BYTES>);
-            echo.pieces.extend(pieces.chain([form.last_chunk()]).flatten());
+            redactor
+                .pieces
+                .extend(pieces.chain([form.last_chunk()]).flatten());
         }
-        echo
+        redactor
     }
 
     /// Masks the secrets in a response's body and headers.
-    pub(crate) fn hide(&self, answer: &mut Answer) {
-        self.mark(&mut answer.headers);
-        answer.excerpt = self.without(&answer.excerpt, answer.excerpt_cut);
+    pub(crate) fn redact_response(&self, response: &mut HttpResponse) {
+        self.mark_sensitive_headers(&mut response.headers);
+        response.excerpt = self.redact_body(&response.excerpt, response.excerpt_cut);
     }
 
     /// Marks the headers that contain a secret as sensitive.
-    pub(crate) fn mark(&self, headers: &mut HeaderMap) {
+    pub(crate) fn mark_sensitive_headers(&self, headers: &mut HeaderMap) {
         for value in headers.values_mut() {
-            if !self.found(value.as_bytes(), false).is_empty() {
+            if !self.find_secrets(value.as_bytes(), false).is_empty() {
                 value.set_sensitive(true);
             }
         }
     }
 
-    /// Masks the secrets in a body. If the body was truncated (`cut`) in the middle of a secret, the start of that
+    /// Masks the secrets in a body. If the body was truncated (`truncated`) in the middle of a secret, the start of that
     /// secret at the end of the body is masked too.
-    pub(crate) fn without(&self, body: &Bytes, cut: bool) -> Bytes {
-        let found = self.found(body, cut);
+    pub(crate) fn redact_body(&self, body: &Bytes, truncated: bool) -> Bytes {
+        let found = self.find_secrets(body, truncated);
         if found.is_empty() {
             return body.clone();
         }
         let mut out = Vec::with_capacity(body.len());
         let mut from = 0;
-        for place in found {
-            if place.end <= from {
+        for range in found {
+            if range.end <= from {
                 continue;
             }
             // Overlapping secrets are masked as one.
-            if place.start > from || from == 0 {
-                out.extend_from_slice(body.get(from..place.start).unwrap_or_default());
-                out.extend_from_slice(HIDDEN);
+            if range.start > from || from == 0 {
+                out.extend_from_slice(body.get(from..range.start).unwrap_or_default());
+                out.extend_from_slice(MASK);
             }
-            from = place.end;
+            from = range.end;
         }
         out.extend_from_slice(body.get(from..).unwrap_or_default());
         out.into()
     }
 
     /// Returns the positions of all secrets, ordered by their start.
-    fn found(&self, body: &[u8], cut: bool) -> Vec<Range<usize>> {
+    fn find_secrets(&self, body: &[u8], truncated: bool) -> Vec<Range<usize>> {
         let mut found = Vec::new();
-        if self.hidden.is_empty() || body.is_empty() {
+        if self.patterns.is_empty() || body.is_empty() {
             return found;
         }
-        for text in Text::layers(body, cut) {
+        for text in DecodedText::decoding_layers(body, truncated) {
             if !self.pieces.is_empty() {
                 let windows = text.bytes.windows(PIECE_BYTES).enumerate();
                 let pieces = windows.filter(|(_, window)| self.pieces.contains(*window));
-                found.extend(pieces.map(|(at, _)| text.start(at)..text.start(at + PIECE_BYTES)));
+                found.extend(
+                    pieces.map(|(at, _)| text.original_offset(at)..text.original_offset(at + PIECE_BYTES)),
+                );
             }
-            for secret in &self.hidden {
+            for secret in &self.patterns {
                 // Most texts are short and have no secret. For those, `find` is much cheaper than `find_iter`.
                 if memmem::find(&text.bytes, secret).is_some() {
-                    let places = memmem::find_iter(&text.bytes, secret);
-                    found.extend(places.map(|at| text.start(at)..text.start(at + secret.len())));
+                    let offsets = memmem::find_iter(&text.bytes, secret);
+                    found.extend(
+                        offsets.map(|at| text.original_offset(at)..text.original_offset(at + secret.len())),
+                    );
                 }
-                let begun = if cut { text.begun(secret) } else { 0 };
-                if begun > 0 {
-                    found.push(text.start(text.bytes.len() - begun)..body.len());
+                let prefix_len = if truncated {
+                    text.trailing_secret_prefix_len(secret)
+                } else {
+                    0
+                };
+                if prefix_len > 0 {
+                    found.push(text.original_offset(text.bytes.len() - prefix_len)..body.len());
                 }
             }
         }
-        found.sort_by_key(|place| (place.start, place.end));
+        found.sort_by_key(|range| (range.start, range.end));
         found
     }
 }
@@ -158,7 +168,7 @@ impl Echo {
 /// Returns the search patterns that find a secret inside longer base64 text. Base64 encodes groups of three bytes, and
 /// the secret can start at any of the three, so there are three patterns. Each pattern omits the characters that also
 /// depend on the bytes before or after the secret.
-fn in_base64(secret: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+fn base64_patterns(secret: &[u8]) -> impl Iterator<Item = Vec<u8>> {
     (0..3_usize).map(move |offset| {
         let padded = [&vec![0; offset], secret].concat();
         let encoded = STANDARD_NO_PAD.encode(&padded);
@@ -174,41 +184,41 @@ fn hex_digits(byte: u8) -> impl Iterator<Item = char> {
 }
 
 /// A text whose escapes have been decoded, with the position of each of its bytes in the original text.
-struct Text<'a> {
+struct DecodedText<'a> {
     bytes: Cow<'a, [u8]>,
     /// The position of each decoded byte in the original text, with an extra entry for the end. The list is empty if
     /// this is the original text.
     starts: Vec<usize>,
 }
 
-impl<'a> Text<'a> {
+impl<'a> DecodedText<'a> {
     /// Returns the original text, followed by the text after each further layer of escapes has been decoded.
-    fn layers(original: &'a [u8], cut: bool) -> impl Iterator<Item = Self> {
+    fn decoding_layers(original: &'a [u8], truncated: bool) -> impl Iterator<Item = Self> {
         let first = Self {
             bytes: original.into(),
             starts: Vec::new(),
         };
-        successors(Some(first), move |text| text.decoded(cut)).take(1 + LAYERS_MAX)
+        successors(Some(first), move |text| text.decode_layer(truncated)).take(1 + LAYERS_MAX)
     }
 
     /// Decodes one layer of JSON, URL and HTML escapes. Returns `None` if there are none.
-    fn decoded(&self, cut: bool) -> Option<Self> {
+    fn decode_layer(&self, truncated: bool) -> Option<Self> {
         memchr3(b'\\', b'%', b'&', &self.bytes)?;
         let (mut bytes, mut starts) = (Vec::new(), Vec::new());
         let mut at = 0;
         while let Some(rest @ [first, ..]) = self.bytes.get(at..) {
             let length = match unescape(rest, &mut bytes) {
                 Some(length) => length,
-                None if cut && is_incomplete_escape(rest) => break,
+                None if truncated && is_incomplete_escape(rest) => break,
                 None => {
                     bytes.push(*first);
                     1
                 }
             };
-            starts.resize(bytes.len(), self.start(at));
+            starts.resize(bytes.len(), self.original_offset(at));
             at += length;
         }
-        starts.push(self.start(self.bytes.len()));
+        starts.push(self.original_offset(self.bytes.len()));
         (bytes.len() < self.bytes.len()).then(|| Self {
             bytes: bytes.into(),
             starts,
@@ -216,14 +226,14 @@ impl<'a> Text<'a> {
     }
 
     /// Returns the position in the original text of the decoded byte at index `at`.
-    fn start(&self, at: usize) -> usize {
+    fn original_offset(&self, at: usize) -> usize {
         self.starts.get(at).copied().unwrap_or(at)
     }
 
     /// Returns the length of the longest prefix of `secret` that this text ends with.
-    fn begun(&self, secret: &[u8]) -> usize {
-        let most = secret.len().saturating_sub(1).min(self.bytes.len());
-        let mut lengths = (HIDDEN.len()..=most).rev();
+    fn trailing_secret_prefix_len(&self, secret: &[u8]) -> usize {
+        let max_len = secret.len().saturating_sub(1).min(self.bytes.len());
+        let mut lengths = (MASK.len()..=max_len).rev();
         let begins = |length: &usize| {
             secret
                 .get(..*length)
@@ -278,7 +288,7 @@ fn is_incomplete_escape(end: &[u8]) -> bool {
 }
 
 /// Decodes the password from a Basic authentication header (RFC 7617), because receivers may echo it in decoded form.
-fn basic(value: &str) -> Option<String> {
+fn basic_auth_password(value: &str) -> Option<String> {
     let (scheme, encoded) = value.split_once(' ')?;
     let decoded = STANDARD.decode(encoded.trim()).ok()?;
     let pair = String::from_utf8(decoded).ok()?;
@@ -287,9 +297,9 @@ fn basic(value: &str) -> Option<String> {
 }
 
 /// Returns the secret parts of a header: the whole value, the part after a scheme (`Bearer …`), and the values in a
-/// list (`session=…; pin=…`). A scheme such as `Bearer` or a name such as `session` is not masked on its own, because
+/// list (`session=…; pin=…`). A scheme such as `BearerAuth` or a name such as `session` is not masked on its own, because
 /// many responses contain these words.
-fn secrets(value: &str) -> impl Iterator<Item = &str> {
+fn header_secrets(value: &str) -> impl Iterator<Item = &str> {
     let credentials = value.split_once(' ').map(|(_, rest)| rest.trim());
     let parts = value.split([';', ',']).filter_map(|part| part.split_once('='));
     // An `=` may be base64 padding instead of a separator. Trimming then leaves an empty value, which is ignored.
@@ -303,7 +313,7 @@ mod tests {
 
     use super::*;
 
-    fn echo() -> Echo {
+    fn test_redactor() -> SecretRedactor {
         let mut headers = HeaderMap::new();
         for (name, value) in [
             ("authorization", "Bearer 3f/0a9c1be7"),
@@ -319,12 +329,12 @@ mod tests {
             headers.insert(name, value);
         }
         headers.insert("x-open", HeaderValue::from_static("seen by all"));
-        Echo::of(&headers)
+        SecretRedactor::from_headers(&headers)
     }
 
     #[test]
-    fn what_a_receiver_repeats_of_the_credential_is_not_kept() {
-        for (said, kept) in [
+    fn redacts_echoed_credentials() {
+        for (input, kept) in [
             ("you sent Bearer 3f/0a9c1be7!", "you sent ***!"),
             ("token: 3f/0a9c1be7, 3f/0a9c1be7", "token: ***, ***"),
             (
@@ -361,30 +371,30 @@ mod tests {
                 "a Bearer token, a session and a pin",
             ),
         ] {
-            let kept_of = echo().without(&Bytes::from_static(said.as_bytes()), false);
+            let actual = test_redactor().redact_body(&Bytes::from_static(input.as_bytes()), false);
 
-            assert_eq!(kept_of, kept.as_bytes(), "{said}");
+            assert_eq!(actual, kept.as_bytes(), "{input}");
         }
     }
 
     #[test]
-    fn what_is_cut_in_the_middle_of_a_secret_shows_no_beginning_of_it() {
+    fn redacts_truncated_secret_prefix() {
         let body = Bytes::from_static(br#"session="5580a1c2"; pin=12345"#);
 
-        assert_eq!(echo().without(&body, true), b"***".as_slice());
+        assert_eq!(test_redactor().redact_body(&body, true), b"***".as_slice());
         assert_eq!(
-            echo().without(&body, false),
+            test_redactor().redact_body(&body, false),
             br#"session="***"; pin=12345"#.as_slice()
         );
         let within_an_escape = Bytes::from_static(br#"{"token":"q+8\u002"#);
         assert_eq!(
-            echo().without(&within_an_escape, true),
+            test_redactor().redact_body(&within_an_escape, true),
             br#"{"token":"***"#.as_slice()
         );
     }
 
     #[test]
-    fn a_part_of_a_token_is_masked_in_any_encoding() {
+    fn redacts_partial_token_in_any_encoding() {
         let token = "IQoJb3JpZ2lu/2VjEK3+fa8PzR7uWq1xN5cT0yLm4HsD9bGv";
         let part = &token.as_bytes()[..36];
         let hex: String = part.iter().copied().flat_map(hex_digits).collect();
@@ -394,16 +404,16 @@ mod tests {
         for quoted in [plain, escaped, STANDARD.encode(part), hex.to_uppercase(), hex] {
             let body = Bytes::from(format!("bad token {quoted}..."));
 
-            let kept = Echo::of_tokens([token].into_iter()).without(&body, false);
+            let kept = SecretRedactor::from_tokens([token].into_iter()).redact_body(&body, false);
 
             assert_eq!(kept, "bad token ***...", "{quoted}");
         }
     }
 
     #[test]
-    fn an_answer_never_grows() {
+    fn redaction_never_grows_response() {
         let body = Bytes::from("123456".repeat(2000));
 
-        assert!(echo().without(&body, true).len() <= body.len());
+        assert!(test_redactor().redact_body(&body, true).len() <= body.len());
     }
 }

@@ -12,31 +12,38 @@ use pushrail_model::outcome::Outcome;
 use pushrail_model::time::Span;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
-use crate::support::{Answer, Receiver, SECRET, destination, dispatch, listen, net, response, send, webhook};
-use crate::webhook::outcome;
+use crate::support::{
+    MockReceiver, SECRET, ScriptedResponse, destination, listen, open_webhook, response_bytes, sample_event,
+    send_sample_event, test_network,
+};
+use crate::webhook::classify_result;
 
 /// Sends two events to a receiver that gives this response, and asserts that each is delivered with one request.
 /// Returns the connection that each request used.
-async fn deliver_two(answer: Answer) -> Vec<usize> {
-    let receiver = Receiver::start({
-        let answer = answer.clone();
-        move |_| answer.clone()
+async fn deliver_two_events(response: ScriptedResponse) -> Vec<usize> {
+    let receiver = MockReceiver::start({
+        let response = response.clone();
+        move |_| response.clone()
     })
     .await;
-    let link = webhook(&receiver.url(), &net());
+    let link = open_webhook(&receiver.url(), &test_network());
     for _ in 0..2 {
-        let reply = send(&*link).await;
-        assert_eq!(outcome(&reply), Outcome::Delivered, "{answer:?}: {reply:?}");
-        assert_eq!(reply.observed.status, Some(200), "{answer:?}");
+        let reply = send_sample_event(&*link).await;
+        assert_eq!(
+            classify_result(&reply),
+            Outcome::Delivered,
+            "{response:?}: {reply:?}"
+        );
+        assert_eq!(reply.observed.status, Some(200), "{response:?}");
         assert_eq!(reply.observed.remote, receiver.address.to_string());
     }
-    let connections: Vec<usize> = receiver.seen().iter().map(|seen| seen.connection).collect();
-    assert_eq!(connections.len(), 2, "{answer:?}");
+    let connections: Vec<usize> = receiver.requests().iter().map(|seen| seen.connection).collect();
+    assert_eq!(connections.len(), 2, "{response:?}");
     connections
 }
 
 #[tokio::test]
-async fn odd_header_lines_are_passed_over_and_the_connection_is_used_again() {
+async fn skips_bad_headers_and_reuses_connection() {
     let many: String = (0..900).map(|number| format!("x-{number}: y\r\n")).collect();
     let long = format!("x-long: {}\r\n", "y".repeat(100 * 1024));
     for headers in [
@@ -53,16 +60,17 @@ async fn odd_header_lines_are_passed_over_and_the_connection_is_used_again() {
         &many,
         &long,
     ] {
-        let connections = deliver_two(Answer::Whole(response(200, headers, b""))).await;
+        let connections =
+            deliver_two_events(ScriptedResponse::Complete(response_bytes(200, headers, b""))).await;
 
         assert_eq!(connections, [0, 0], "{headers:.80}");
     }
 }
 
 #[tokio::test]
-async fn a_status_line_that_can_be_read_counts_whatever_is_odd_about_the_rest() {
+async fn uses_status_of_malformed_response() {
     let many: String = (0..5000).map(|number| format!("x-{number}: y\r\n")).collect();
-    for answer in [
+    for response in [
         &format!("HTTP/1.1 200 OK\r\n{many}\r\n"),
         "HTTP/1.1 200\r\ncontent-length: 0\r\n\r\n",
         "HTTP/1.1 200 été\ncontent-length: 0\n\n",
@@ -81,13 +89,13 @@ async fn a_status_line_that_can_be_read_counts_whatever_is_odd_about_the_rest() 
         "HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\nno chunk\r\n",
         "HTTP/1.1 100 Continue\r\n\r\nHTTP/1.1 102 Busy\r\nno header\r\n\r\nHTTP/1.1 200 OK\r\ncontent-length: 0\r\n\r\n",
     ] {
-        deliver_two(Answer::Whole(answer.into())).await;
+        deliver_two_events(ScriptedResponse::Complete(response.into())).await;
     }
 }
 
 #[tokio::test]
-async fn an_answer_that_ends_with_its_connection_counts_too() {
-    for answer in [
+async fn accepts_response_ended_by_close() {
+    for response in [
         "HTTP/1.0 200 OK\r\n\r\nok",
         "HTTP/1.1 200 OK\r\n\r\nok",
         "HTTP/1.1 200 OK\r\ntransfer-encoding: identity\r\n\r\nok",
@@ -95,16 +103,16 @@ async fn an_answer_that_ends_with_its_connection_counts_too() {
         "HTTP/1.1 200 OK\r\n",
         "HTTP/1.1 200 OK\r\ncontent-type: text/pl",
     ] {
-        deliver_two(Answer::Cut(answer)).await;
+        deliver_two_events(ScriptedResponse::Truncated(response)).await;
     }
 }
 
 #[tokio::test]
-async fn a_failure_that_is_oddly_written_keeps_its_wait_and_its_words() {
-    let answer = "HTTP/1.1 503 Busy\r\nretry-after : 7\r\ncontent-length: unknown\r\n\r\ncome back later";
-    let receiver = Receiver::start(move |_| Answer::Cut(answer)).await;
+async fn malformed_error_keeps_retry_after_and_body() {
+    let response = "HTTP/1.1 503 Busy\r\nretry-after : 7\r\ncontent-length: unknown\r\n\r\ncome back later";
+    let receiver = MockReceiver::start(move |_| ScriptedResponse::Truncated(response)).await;
 
-    let reply = send(&*webhook(&receiver.url(), &net())).await;
+    let reply = send_sample_event(&*open_webhook(&receiver.url(), &test_network())).await;
 
     assert_eq!(reply.observed.status, Some(503));
     assert_eq!(reply.observed.retry_after, Some(Span::from_secs(7)));
@@ -112,7 +120,7 @@ async fn a_failure_that_is_oddly_written_keeps_its_wait_and_its_words() {
 }
 
 #[tokio::test]
-async fn a_receiver_that_answers_before_it_has_read_the_whole_event_is_heard() {
+async fn accepts_response_sent_before_body_is_read() {
     let listener = listen().await;
     let url = format!("http://{}/", listener.local_addr().unwrap());
     let posted = Arc::<AtomicUsize>::default();
@@ -124,33 +132,38 @@ async fn a_receiver_that_answers_before_it_has_read_the_whole_event_is_heard() {
             stream.read_exact(&mut [0; 64]).await.unwrap();
             // The request has not been read completely, so closing the socket resets the connection right after the
             // response.
-            stream.write_all(&response(200, "", b"enough")).await.unwrap();
+            stream
+                .write_all(&response_bytes(200, "", b"enough"))
+                .await
+                .unwrap();
         }
     });
-    let link = webhook(&url, &net());
+    let link = open_webhook(&url, &test_network());
     // The body is larger than both socket buffers together.
     let body = vec![b'x'; 16 * 1024 * 1024].leak();
 
     for _ in 0..20 {
-        let reply = link.send(&[dispatch(body)]).await;
-        assert_eq!(outcome(&reply), Outcome::Delivered, "{reply:?}");
+        let reply = link.send(&[sample_event(body)]).await;
+        assert_eq!(classify_result(&reply), Outcome::Delivered, "{reply:?}");
     }
 
     assert_eq!(posted.load(Ordering::Relaxed), 20);
 }
 
 #[tokio::test]
-async fn a_compressed_answer_is_kept_as_text_and_without_the_credential() {
+async fn compressed_response_is_decoded_and_redacted() {
     let mut packed = GzEncoder::new(Vec::new(), Compression::default());
     packed.write_all(b"no order for Bearer 3f0a9c1be7").unwrap();
     let packed = packed.finish().unwrap();
-    let receiver =
-        Receiver::start(move |_| Answer::Whole(response(500, "content-encoding: gzip\r\n", &packed))).await;
+    let receiver = MockReceiver::start(move |_| {
+        ScriptedResponse::Complete(response_bytes(500, "content-encoding: gzip\r\n", &packed))
+    })
+    .await;
     let settings = format!(r#"{{"url":"{}"}}"#, receiver.url());
     let credential = format!(r#"{{"secret":"{SECRET}","headers":{{"authorization":"Bearer 3f0a9c1be7"}}}}"#);
-    let link = registry::open(&destination("webhook", &settings, &credential), &net()).unwrap();
+    let link = registry::open(&destination("webhook", &settings, &credential), &test_network()).unwrap();
 
-    let reply = send(&*link).await;
+    let reply = send_sample_event(&*link).await;
 
     assert_eq!(reply.observed.excerpt, b"no order for ***".as_slice());
 }
