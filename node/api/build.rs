@@ -48,7 +48,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     fs::write(out.join("descriptor.bin"), descriptor)?;
 
     let files = protox::compile(FILES, ["proto"])?;
-    fs::write(out.join("comments.txt"), comments(&files))?;
+    fs::write(out.join("comments.txt"), extract_comments(&files))?;
 
     let mut config = prost_build::Config::new();
     config.enable_type_names();
@@ -63,7 +63,7 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 }
 
 /// Returns one line for each commented element of the API: its full name, a tab, and its comment.
-fn comments(files: &FileDescriptorSet) -> String {
+fn extract_comments(files: &FileDescriptorSet) -> String {
     let own = files.file.iter().filter(|file| file.package() == "pushrail.v1");
     let located = own.flat_map(|file| {
         let locations = file.source_code_info.iter().flat_map(|info| &info.location);
@@ -72,7 +72,7 @@ fn comments(files: &FileDescriptorSet) -> String {
     let lines = located.filter_map(|(file, location)| {
         let comment = location.leading_comments.as_deref()?;
         let comment = comment.split_whitespace().collect::<Vec<_>>().join(" ");
-        let name = element(file, &location.path)?;
+        let name = element_name(file, &location.path)?;
         Some(format!("{}.{name}\t{comment}\n", file.package()))
     });
     lines.collect()
@@ -80,12 +80,12 @@ fn comments(files: &FileDescriptorSet) -> String {
 
 /// Returns the name of the `.proto` element, such as a message or a field, that `path` points to. `path` is a source
 /// location as defined in `descriptor.proto`: a list of field numbers and indexes.
-fn element(file: &FileDescriptorProto, path: &[i32]) -> Option<String> {
+fn element_name(file: &FileDescriptorProto, path: &[i32]) -> Option<String> {
     let (&[kind, at], rest) = path.split_first_chunk::<2>()?;
     let at = usize::try_from(at).ok()?;
     match (kind, rest) {
-        (4, rest) => in_message(file.message_type.get(at)?, rest),
-        (5, rest) => in_enum(file.enum_type.get(at)?, rest),
+        (4, rest) => name_in_message(file.message_type.get(at)?, rest),
+        (5, rest) => name_in_enum(file.enum_type.get(at)?, rest),
         (6, &[2, method]) => {
             let service = file.service.get(at)?;
             let method = service.method.get(usize::try_from(method).ok()?)?;
@@ -95,7 +95,7 @@ fn element(file: &FileDescriptorProto, path: &[i32]) -> Option<String> {
     }
 }
 
-fn in_message(message: &DescriptorProto, path: &[i32]) -> Option<String> {
+fn name_in_message(message: &DescriptorProto, path: &[i32]) -> Option<String> {
     let inside = match path {
         [] => return Some(message.name().to_owned()),
         [2, field] => message
@@ -103,19 +103,23 @@ fn in_message(message: &DescriptorProto, path: &[i32]) -> Option<String> {
             .get(usize::try_from(*field).ok()?)?
             .name()
             .to_owned(),
-        [3, nested, rest @ ..] => in_message(message.nested_type.get(usize::try_from(*nested).ok()?)?, rest)?,
-        [4, choice, rest @ ..] => in_enum(message.enum_type.get(usize::try_from(*choice).ok()?)?, rest)?,
+        [3, nested, rest @ ..] => {
+            name_in_message(message.nested_type.get(usize::try_from(*nested).ok()?)?, rest)?
+        }
+        [4, descriptor, rest @ ..] => {
+            name_in_enum(message.enum_type.get(usize::try_from(*descriptor).ok()?)?, rest)?
+        }
         _ => return None,
     };
     Some(format!("{}.{inside}", message.name()))
 }
 
-fn in_enum(choice: &EnumDescriptorProto, path: &[i32]) -> Option<String> {
+fn name_in_enum(descriptor: &EnumDescriptorProto, path: &[i32]) -> Option<String> {
     match path {
-        [] => Some(choice.name().to_owned()),
+        [] => Some(descriptor.name().to_owned()),
         [2, value] => {
-            let value = choice.value.get(usize::try_from(*value).ok()?)?;
-            Some(format!("{}.{}", choice.name(), value.name()))
+            let value = descriptor.value.get(usize::try_from(*value).ok()?)?;
+            Some(format!("{}.{}", descriptor.name(), value.name()))
         }
         _ => None,
     }

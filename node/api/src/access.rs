@@ -93,19 +93,23 @@ impl Method {
     /// request repeats a field.
     pub fn tenants(&self, request: &[u8]) -> Option<Vec<String>> {
         let mut tenants = BTreeSet::new();
-        if let Some(way) = &self.tenant {
-            collect(request, way, &mut tenants)?;
+        if let Some(field_path) = &self.tenant {
+            collect_tenants(request, field_path, &mut tenants)?;
         }
         let names = tenants.into_iter().map(String::from_utf8_lossy);
         Some(names.map(String::from).collect())
     }
 }
 
-fn collect<'a>(mut message: &'a [u8], way: &[u32], tenants: &mut BTreeSet<&'a [u8]>) -> Option<()> {
+fn collect_tenants<'a>(
+    mut message: &'a [u8],
+    field_path: &[u32],
+    tenants: &mut BTreeSet<&'a [u8]>,
+) -> Option<()> {
     let mut is_named = false;
     while !message.is_empty() {
         let (number, wire_type) = decode_key(&mut message).ok()?;
-        if way.first() != Some(&number) || wire_type != WireType::LengthDelimited {
+        if field_path.first() != Some(&number) || wire_type != WireType::LengthDelimited {
             skip_field(wire_type, number, &mut message, DecodeContext::default()).ok()?;
             continue;
         }
@@ -113,9 +117,9 @@ fn collect<'a>(mut message: &'a [u8], way: &[u32], tenants: &mut BTreeSet<&'a [u
         let (value, rest) = message.split_at_checked(length)?;
         message = rest;
         is_named = true;
-        match way.get(1..) {
+        match field_path.get(1..) {
             None | Some([]) => drop(tenants.insert(value)),
-            Some(deeper) => collect(value, deeper, tenants)?,
+            Some(deeper) => collect_tenants(value, deeper, tenants)?,
         }
     }
     if !is_named {
@@ -139,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn every_method_that_is_no_administrators_says_what_it_does() {
+    fn non_admin_methods_declare_access() {
         let open: Vec<&str> = METHODS
             .iter()
             .filter(|(_, method)| method.access == Access::Unspecified)
@@ -166,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn all_tenants_that_a_request_names_are_found() {
+    fn finds_all_tenants_in_request() {
         let event = |tenant: &str| v1::NewEvent {
             tenant: tenant.to_owned(),
             payload: bytes::Bytes::from_static(&[10, 3, 1]),

@@ -21,9 +21,9 @@ pub use error::{ClientError, Lost, Try};
 pub use trust::{TlsProblem, Trust};
 
 /// Interval of keepalive pings during a call.
-const PING: Duration = Duration::from_secs(1);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
 /// How long to wait for the response to a keepalive ping. The time is long enough for a busy node.
-const PONG: Duration = Duration::from_millis(1_500);
+const KEEPALIVE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 /// The URL schemes that select a connection without TLS.
 const PLAIN_SCHEMES: [&str; 4] = ["http", "grpc", "h2c", "tcp"];
@@ -31,7 +31,7 @@ const PLAIN_SCHEMES: [&str; 4] = ["http", "grpc", "h2c", "tcp"];
 const TLS_SCHEMES: [&str; 3] = ["https", "grpcs", "tls"];
 
 /// The TLS handshake timeout as a multiple of the connect timeout. It allows for several round trips to a busy node.
-const HANDSHAKE_SHARE: u32 = 3;
+const HANDSHAKE_TIMEOUT_FACTOR: u32 = 3;
 
 /// The time limits of a client.
 #[derive(Clone, Copy, Debug)]
@@ -71,33 +71,33 @@ pub enum Patience {
 /// A client of the cluster. Cheap to clone; clones share connections.
 #[derive(Clone, Debug)]
 pub struct Client {
-    nodes: Arc<[Node]>,
+    nodes: Arc<[NodeChannel]>,
     // The index of the node that responded last. The next call tries this node first.
     current: Arc<AtomicUsize>,
     options: ClientOptions,
-    actor: Option<Actor>,
+    actor: Option<ActorMetadata>,
     authorization: Option<AsciiMetadataValue>,
     // If true, a request to one node may use all the time until the deadline, which leaves no time to try other nodes.
     // This is meant for calls in which the called node has to wait for other nodes. If the called node fails, keepalive
     // pings still detect that.
-    full_answer_time: bool,
+    uses_full_response_timeout: bool,
 }
 
 /// The caller's name, which is sent as gRPC metadata and recorded in the change log.
 #[derive(Clone, Debug)]
-enum Actor {
+enum ActorMetadata {
     Ascii(AsciiMetadataValue),
     /// A name with non-ASCII characters, which gRPC can only send as binary metadata.
     Text(BinaryMetadataValue),
 }
 
 #[derive(Debug)]
-struct Node {
+struct NodeChannel {
     address: String,
     channel: Channel,
     // Whether the server at this address has ever responded to a call. If it has not and it closes the connection, it
     // is probably not a Pushrail node.
-    spoke: AtomicBool,
+    has_responded: AtomicBool,
 }
 
 impl Client {
@@ -124,7 +124,7 @@ impl Client {
     ) -> Result<Self, ClientError> {
         let nodes = addresses
             .into_iter()
-            .map(|address| Node::new(address.as_ref().trim(), &options, trust))
+            .map(|address| NodeChannel::new(address.as_ref().trim(), &options, trust))
             .collect::<Result<Vec<_>, _>>()?;
         if nodes.is_empty() {
             return Err(ClientError::NoAddress);
@@ -135,23 +135,23 @@ impl Client {
             options,
             actor: None,
             authorization: None,
-            full_answer_time: false,
+            uses_full_response_timeout: false,
         })
     }
 
     /// Returns a client with longer timeouts, for calls in which the called node has to wait for other nodes. The
-    /// timeout for one node's response is raised to at least `answer`. With [`Patience::Brief`], the deadline of the
-    /// whole call is also raised, to at least twice `answer`.
+    /// timeout for one node's response is raised to at least `response_timeout`. With [`Patience::Brief`], the deadline of the
+    /// whole call is also raised, to at least twice `response_timeout`.
     #[must_use]
-    pub fn waiting(&self, answer: Duration) -> Self {
+    pub fn waiting(&self, response_timeout: Duration) -> Self {
         let mut options = self.options;
-        options.answer = options.answer.max(answer);
+        options.answer = options.answer.max(response_timeout);
         if options.patience == Patience::Brief {
-            options.deadline = options.deadline.max(answer * 2);
+            options.deadline = options.deadline.max(response_timeout * 2);
         }
         Self {
             options,
-            full_answer_time: true,
+            uses_full_response_timeout: true,
             ..self.clone()
         }
     }
@@ -160,11 +160,11 @@ impl Client {
     /// name become `?`.
     #[must_use]
     pub fn named(mut self, actor: &str) -> Self {
-        let visible = |letter: char| if letter.is_control() { '?' } else { letter };
+        let visible = |character: char| if character.is_control() { '?' } else { character };
         let name: String = actor.trim().chars().map(visible).collect();
         self.actor = Some(match AsciiMetadataValue::try_from(&name) {
-            Ok(value) if name.is_ascii() => Actor::Ascii(value),
-            Ok(_) | Err(_) => Actor::Text(BinaryMetadataValue::from_bytes(name.as_bytes())),
+            Ok(value) if name.is_ascii() => ActorMetadata::Ascii(value),
+            Ok(_) | Err(_) => ActorMetadata::Text(BinaryMetadataValue::from_bytes(name.as_bytes())),
         });
         self
     }
@@ -195,15 +195,19 @@ impl Client {
     }
 }
 
-impl Node {
+impl NodeChannel {
     fn new(address: &str, options: &ClientOptions, trust: &Trust) -> Result<Self, ClientError> {
-        let bad = |why: &str| ClientError::BadAddress {
+        let bad = |reason: &str| ClientError::BadAddress {
             address: address.to_owned(),
-            why: why.to_owned(),
+            why: reason.to_owned(),
         };
         let (scheme, rest) = address.split_once("://").unwrap_or(("http", address));
-        let among = |schemes: &[&str]| schemes.iter().any(|one| scheme.eq_ignore_ascii_case(one));
-        let scheme = match (among(&PLAIN_SCHEMES), among(&TLS_SCHEMES)) {
+        let is_one_of = |schemes: &[&str]| {
+            schemes
+                .iter()
+                .any(|candidate| scheme.eq_ignore_ascii_case(candidate))
+        };
+        let scheme = match (is_one_of(&PLAIN_SCHEMES), is_one_of(&TLS_SCHEMES)) {
             (true, _) => "http",
             (_, true) => "https",
             (false, false) => {
@@ -224,7 +228,7 @@ impl Node {
         let connect = options.connect.min(options.deadline / 2);
         let endpoint = match scheme {
             "https" => endpoint
-                .tls_config(trust.config(connect * HANDSHAKE_SHARE))
+                .tls_config(trust.config(connect * HANDSHAKE_TIMEOUT_FACTOR))
                 .map_err(|error| bad(&format!("cannot configure TLS ({error})")))?,
             _ => endpoint,
         };
@@ -232,12 +236,12 @@ impl Node {
         let endpoint = endpoint
             .connect_timeout(connect)
             .tcp_nodelay(true)
-            .http2_keep_alive_interval(PING)
-            .keep_alive_timeout(PONG);
+            .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
+            .keep_alive_timeout(KEEPALIVE_TIMEOUT);
         Ok(Self {
             address: address.to_owned(),
             channel: endpoint.connect_lazy(),
-            spoke: AtomicBool::new(false),
+            has_responded: AtomicBool::new(false),
         })
     }
 }
@@ -247,7 +251,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn an_address_is_a_host_and_a_port() {
+    async fn address_requires_host_and_port() {
         for good in [
             "127.0.0.1:7400",
             "node-1.example.com:7400",
@@ -261,22 +265,22 @@ mod tests {
         ] {
             assert!(Client::new([good]).is_ok(), "{good}");
         }
-        for wrong in ["", "localhost", "127.0.0.1", ":7400", "a:0", "a b:1", "a:70000"] {
-            let error = Client::new([wrong]).unwrap_err();
+        for invalid in ["", "localhost", "127.0.0.1", ":7400", "a:0", "a b:1", "a:70000"] {
+            let error = Client::new([invalid]).unwrap_err();
             assert!(
                 matches!(error, ClientError::BadAddress { .. }),
-                "{wrong}: {error}"
+                "{invalid}: {error}"
             );
         }
     }
 
     #[tokio::test]
-    async fn an_unknown_scheme_is_refused_with_those_that_are_known() {
-        for wrong in ["grpc+tls://a:1", "ftp://a:1", "://a:1"] {
-            let error = Client::new(["b:1", wrong]).unwrap_err().to_string();
+    async fn unknown_scheme_error_lists_known_schemes() {
+        for invalid in ["grpc+tls://a:1", "ftp://a:1", "://a:1"] {
+            let error = Client::new(["b:1", invalid]).unwrap_err().to_string();
 
             assert!(
-                error.contains(wrong) && error.contains("https://host:port"),
+                error.contains(invalid) && error.contains("https://host:port"),
                 "{error}"
             );
         }

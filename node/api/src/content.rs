@@ -58,7 +58,7 @@ pub fn is_json(content_type: &str) -> bool {
 mod tests {
     use super::*;
 
-    fn of(content_type: &str, payload: &[u8]) -> Option<String> {
+    fn payload_error(content_type: &str, payload: &[u8]) -> Option<String> {
         fault(&NewEvent {
             content_type: content_type.to_owned(),
             payload: payload.to_vec().into(),
@@ -67,8 +67,8 @@ mod tests {
     }
 
     #[test]
-    fn a_payload_that_is_called_json_and_is_not_is_named_with_the_place() {
-        for (payload, said) in [
+    fn invalid_json_error_includes_position() {
+        for (payload, expected) in [
             (&b"{total:12}"[..], "line 1 column 2"),
             (b"{\"a\":1}\n{\"a\":2}", "line 2 column 1"),
             (b"{'a':1}", "line 1 column 2"),
@@ -77,15 +77,18 @@ mod tests {
             (b"\"\xe9\"", "byte offset 1"),
             (b"\xff\xfe{\0}\0", "byte offset 0"),
         ] {
-            let fault = of("application/json", payload).unwrap_or_default();
-            assert!(fault.contains(said), "{payload:?}: {fault}");
+            let fault = payload_error("application/json", payload).unwrap_or_default();
+            assert!(fault.contains(expected), "{payload:?}: {fault}");
         }
         for content_type in ["Application/JSON; charset=utf-8", "application/cloudevents+json"] {
-            assert!(of(content_type, b"{total:12}").is_some(), "{content_type}");
+            assert!(
+                payload_error(content_type, b"{total:12}").is_some(),
+                "{content_type}"
+            );
         }
-        assert_eq!(of("text/plain", b"{total:12}"), None);
+        assert_eq!(payload_error("text/plain", b"{total:12}"), None);
         for good in [&b"{\"total\":12}"[..], b"null", b" [1e400]\n", b"-5"] {
-            assert_eq!(of("application/json", good), None, "{good:?}");
+            assert_eq!(payload_error("application/json", good), None, "{good:?}");
         }
     }
 }

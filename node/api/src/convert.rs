@@ -22,9 +22,9 @@ pub fn rfc3339(at: time::Timestamp) -> String {
 }
 
 /// Converts a time from a request to its stored form. A time before 1970 becomes the start of 1970.
-pub fn moment_of(moment: &Timestamp) -> time::Timestamp {
-    let seconds = u64::try_from(moment.seconds).unwrap_or_default();
-    let nanos = u64::try_from(moment.nanos).unwrap_or_default();
+pub fn moment_of(timestamp: &Timestamp) -> time::Timestamp {
+    let seconds = u64::try_from(timestamp.seconds).unwrap_or_default();
+    let nanos = u64::try_from(timestamp.nanos).unwrap_or_default();
     time::Timestamp(seconds.saturating_mul(1_000_000).saturating_add(nanos / 1000))
 }
 
@@ -104,7 +104,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn moments_and_spans_come_back() {
+    fn timestamps_and_durations_round_trip() {
         let at = time::Timestamp(1_764_000_000_123_456);
 
         assert_eq!(moment_of(&moment(at).unwrap()), at);

@@ -10,7 +10,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Deserializer};
 use serde_json::value::RawValue;
 
-use crate::event_lines::objects::{Object, objects, without_place};
+use crate::event_lines::objects::{LocatedObject, find_objects, message_without_position};
 use crate::v1::NewEvent;
 
 mod objects;
@@ -64,7 +64,7 @@ pub struct Fault {
 /// The fields of one event, each as unparsed JSON.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Parts<'a> {
+struct RawEventFields<'a> {
     #[serde(rename = "type", alias = "event_type", borrow)]
     event_type: Option<&'a RawValue>,
     #[serde(borrow)]
@@ -74,7 +74,7 @@ struct Parts<'a> {
     #[serde(borrow)]
     idempotency_key: Option<&'a RawValue>,
     // `"data": null` means that the payload is JSON `null`, so it must not be read as a missing field.
-    #[serde(borrow, default, deserialize_with = "present")]
+    #[serde(borrow, default, deserialize_with = "deserialize_present")]
     data: Option<&'a RawValue>,
     #[serde(borrow)]
     text: Option<&'a RawValue>,
@@ -92,7 +92,7 @@ struct Parts<'a> {
     expires_at: Option<&'a RawValue>,
 }
 
-fn present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<&'de RawValue>, D::Error> {
+fn deserialize_present<'de, D: Deserializer<'de>>(json: D) -> Result<Option<&'de RawValue>, D::Error> {
     <&RawValue>::deserialize(json).map(Some)
 }
 
@@ -107,9 +107,9 @@ pub fn count(text: &str) -> usize {
 
 /// Parses all events of a file. If any line is invalid, the whole file is rejected, so the caller sends no event.
 pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
-    let objects = objects(text).map_err(|fault| Fault {
+    let objects = find_objects(text).map_err(|fault| Fault {
         place: Some(format!("line {}", fault.line)),
-        wrong: fault.wrong,
+        wrong: fault.message,
         is_form: true,
     })?;
     if objects.is_empty() {
@@ -120,13 +120,13 @@ pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
         });
     }
     let mut neighbours = objects.iter().zip(objects.iter().skip(1));
-    let shared = neighbours.any(|(one, next)| one.line == next.line);
+    let shared = neighbours.any(|(item, next)| item.line == next.line);
     let unit = if shared { "event" } else { "line" };
-    let read = |(index, object): (usize, &Object<'_>)| {
+    let read = |(index, object): (usize, &LocatedObject<'_>)| {
         let number = if shared { index + 1 } else { object.line };
-        let mut event = event(object.json, defaults).map_err(|wrong| Fault {
+        let mut event = parse_event(object.json, defaults).map_err(|message| Fault {
             place: Some(format!("{unit} {number}")),
-            wrong,
+            wrong: message,
             is_form: false,
         })?;
         if let (true, Some(key)) = (event.idempotency_key.is_empty(), defaults.key) {
@@ -149,22 +149,26 @@ pub fn read(text: &str, defaults: Defaults<'_>) -> Result<Batch, Fault> {
 /// Rejects a payload that is larger than any node can be configured to accept, so that the client does not send it in
 /// vain.
 pub fn fits(payload_bytes: usize) -> Result<(), String> {
-    let (most, usual) = (limits::PAYLOAD_BYTES_HARD_MAX, limits::PAYLOAD_BYTES_DEFAULT);
-    if payload_bytes <= most {
+    let (hard_max, default_max) = (limits::PAYLOAD_BYTES_HARD_MAX, limits::PAYLOAD_BYTES_DEFAULT);
+    if payload_bytes <= hard_max {
         return Ok(());
     }
     Err(format!(
-        "the payload is {payload_bytes} bytes, but the limit is {usual} bytes by default and can be raised to \
-         {most} at most; the event was not sent and not accepted"
+        "the payload is {payload_bytes} bytes, but the limit is {default_max} bytes by default and can be raised to \
+         {hard_max} at most; the event was not sent and not accepted"
     ))
 }
 
-fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
-    let parts: Parts<'_> = serde_json::from_str(json).map_err(|error| without_place(&error))?;
-    let (text, base64) = (string("text", parts.text)?, string("base64", parts.base64)?);
+fn parse_event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
+    let parts: RawEventFields<'_> =
+        serde_json::from_str(json).map_err(|error| message_without_position(&error))?;
+    let (text, base64) = (
+        parse_string("text", parts.text)?,
+        parse_string("base64", parts.base64)?,
+    );
     // Some programs write null for an absent field, so ignore `"data": null` if `text` or `base64` is set.
-    let left_out = |data: &&RawValue| data.get() == "null" && (text.is_some() || base64.is_some());
-    let payload = match (parts.data.filter(|data| !left_out(data)), text, base64) {
+    let is_omitted = |data: &&RawValue| data.get() == "null" && (text.is_some() || base64.is_some());
+    let payload = match (parts.data.filter(|data| !is_omitted(data)), text, base64) {
         (Some(data), None, None) => data.get().as_bytes().to_vec(),
         (None, Some(text), None) => text.into_bytes(),
         (None, None, Some(base64)) => STANDARD
@@ -173,27 +177,31 @@ fn event(json: &str, defaults: Defaults<'_>) -> Result<NewEvent, String> {
         _ => return Err("exactly one of data, text and base64 is required for the payload".to_owned()),
     };
     fits(payload.len())?;
-    let idempotency_key = identifier("idempotency_key", parts.idempotency_key)?;
+    let idempotency_key = parse_identifier("idempotency_key", parts.idempotency_key)?;
     if idempotency_key.as_deref() == Some("") {
         return Err("idempotency_key must not be empty; provide a key or omit the field".to_owned());
     }
-    let tenant = identifier("tenant", parts.tenant)?.or_else(|| defaults.tenant.map(str::to_owned));
+    let tenant = parse_identifier("tenant", parts.tenant)?.or_else(|| defaults.tenant.map(str::to_owned));
     Ok(NewEvent {
         tenant: tenant.ok_or("a tenant is required; set it in the event or with --tenant")?,
-        event_type: string("type", parts.event_type)?.ok_or("type is required, such as order.paid")?,
-        content_type: string("content_type", parts.content_type)?
+        event_type: parse_string("type", parts.event_type)?.ok_or("type is required, such as order.paid")?,
+        content_type: parse_string("content_type", parts.content_type)?
             .unwrap_or_else(|| defaults.content_type.to_owned()),
         payload: payload.into(),
         idempotency_key: idempotency_key.unwrap_or_default(),
-        attributes: parts.attributes.map(attributes).transpose()?.unwrap_or_default(),
-        ordering_key: identifier("ordering_key", parts.ordering_key)?.unwrap_or_default(),
-        time: moment("time", parts.time)?,
-        deliver_at: moment("deliver_at", parts.deliver_at)?,
-        expires_at: moment("expires_at", parts.expires_at)?,
+        attributes: parts
+            .attributes
+            .map(parse_attributes)
+            .transpose()?
+            .unwrap_or_default(),
+        ordering_key: parse_identifier("ordering_key", parts.ordering_key)?.unwrap_or_default(),
+        time: parse_timestamp("time", parts.time)?,
+        deliver_at: parse_timestamp("deliver_at", parts.deliver_at)?,
+        expires_at: parse_timestamp("expires_at", parts.expires_at)?,
     })
 }
 
-fn attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
+fn parse_attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
     let count = json::count_top_level_items(object.get().as_bytes());
     if count > limits::JSON_MEMBERS_MAX {
         return Err(format!(
@@ -206,7 +214,7 @@ fn attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
     let attribute = |(name, json): (String, &RawValue)| {
         let value = match json.get() {
             flag @ ("true" | "false") => Some(flag.to_owned()),
-            _ => identifier("", Some(json)).ok().flatten(),
+            _ => parse_identifier("", Some(json)).ok().flatten(),
         };
         match value {
             Some(value) => Ok((name, value)),
@@ -220,26 +228,26 @@ fn attributes(object: &RawValue) -> Result<BTreeMap<String, String>, String> {
     members.into_iter().map(attribute).collect()
 }
 
-/// Like [`string`], but also accepts a number, exactly as it is written, because many identifiers are numbers.
-fn identifier(key: &str, json: Option<&RawValue>) -> Result<Option<String>, String> {
+/// Like [`parse_string`], but also accepts a number, exactly as it is written, because many identifiers are numbers.
+fn parse_identifier(key: &str, json: Option<&RawValue>) -> Result<Option<String>, String> {
     let is_number = |text: &&str| text.starts_with(|first: char| first == '-' || first.is_ascii_digit());
     match json.map(RawValue::get).filter(is_number) {
         Some(number) => Ok(Some(number.to_owned())),
-        None => string(key, json),
+        None => parse_string(key, json),
     }
 }
 
 /// Parses the value of the field `key` as an RFC 3339 time.
-fn moment(key: &str, json: Option<&RawValue>) -> Result<Option<prost_types::Timestamp>, String> {
-    let Some(text) = string(key, json)? else {
+fn parse_timestamp(key: &str, json: Option<&RawValue>) -> Result<Option<prost_types::Timestamp>, String> {
+    let Some(text) = parse_string(key, json)? else {
         return Ok(None);
     };
-    let wrong = |_| format!("{key} must be an RFC 3339 time such as 2026-11-24T10:00:00Z, but is {text}");
-    text.parse().map(Some).map_err(wrong)
+    let invalid = |_| format!("{key} must be an RFC 3339 time such as 2026-11-24T10:00:00Z, but is {text}");
+    text.parse().map(Some).map_err(invalid)
 }
 
 /// Parses the value of the field `key` as a string. Returns `None` if the field is missing or null.
-fn string(key: &str, json: Option<&RawValue>) -> Result<Option<String>, String> {
+fn parse_string(key: &str, json: Option<&RawValue>) -> Result<Option<String>, String> {
     let Some(json) = json else {
         return Ok(None);
     };
@@ -259,20 +267,20 @@ mod tests {
         key: Some("cli-1"),
     };
 
-    fn given(text: &str) -> Result<Vec<Numbered>, Fault> {
+    fn parse_events(text: &str) -> Result<Vec<Numbered>, Fault> {
         read(text, DEFAULTS).map(|batch| batch.events)
     }
 
     #[test]
-    fn a_line_is_an_event_with_one_payload_a_key_and_its_number() {
+    fn parses_payload_key_and_line_number() {
         let text = "{\"type\":\"a\",\"data\":{\"n\": 1.10, \"a\":12345678901234567890123}}\n\n{\"type\":\"b\",\"tenant\":\"globex\",\"text\":\"x\",\
                     \"content_type\":\"text/plain\",\"idempotency_key\":\"k\"}\n{\"type\":\"c\",\"base64\":\"AAE=\"}\n";
 
-        let events = given(text).unwrap();
+        let events = parse_events(text).unwrap();
 
-        let lines: Vec<usize> = events.iter().map(|one| one.line).collect();
+        let lines: Vec<usize> = events.iter().map(|item| item.line).collect();
         assert_eq!(lines, [1, 3, 4]);
-        let events: Vec<NewEvent> = events.into_iter().map(|one| one.event).collect();
+        let events: Vec<NewEvent> = events.into_iter().map(|item| item.event).collect();
         assert_eq!(events[0].payload, "{\"n\": 1.10, \"a\":12345678901234567890123}");
         assert_eq!(events[0].tenant, "acme");
         assert_eq!(events[0].idempotency_key, "cli-1.1");
@@ -286,8 +294,8 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_line_is_named_as_the_file_counts_it() {
-        for (text, said) in [
+    fn error_reports_line_number() {
+        for (text, expected) in [
             ("{\"type\":\"a\",\"data\":1}\n\n{\"type\":\"b\"}", "line 3:"),
             ("\n{\"type\":\"a\",\"data\":1,}", "line 2"),
             ("\n{\"type\":\"a\",\"data\":1,}", "at column"),
@@ -319,16 +327,20 @@ mod tests {
             ),
             ("[{\"type\":\"a\",\"data\":1},{}]", "event 2: "),
         ] {
-            let Fault { place, wrong, .. } = given(text).unwrap_err();
+            let Fault {
+                place,
+                wrong: message,
+                ..
+            } = parse_events(text).unwrap_err();
 
-            let wrong = format!("{}: {wrong}", place.unwrap_or_default());
-            assert!(wrong.contains(said), "{wrong}");
-            assert!(!wrong.contains("line 1 column"), "{wrong}");
+            let message = format!("{}: {message}", place.unwrap_or_default());
+            assert!(message.contains(expected), "{message}");
+            assert!(!message.contains("line 1 column"), "{message}");
         }
     }
 
     #[test]
-    fn null_is_a_payload_unless_there_is_another() {
+    fn null_is_payload_unless_another_is_set() {
         for (line, payload) in [
             (r#"{"type":"a.b","data":null}"#, "null"),
             (r#"{"type":"a.b","data":null,"text":"x","tenant":null}"#, "x"),
@@ -337,7 +349,7 @@ mod tests {
                 "false",
             ),
         ] {
-            let events = given(line).unwrap();
+            let events = parse_events(line).unwrap();
 
             assert_eq!(events[0].event.payload, payload, "{line}");
             assert_eq!(events[0].event.tenant, "acme", "{line}");
@@ -345,26 +357,33 @@ mod tests {
     }
 
     #[test]
-    fn events_are_numbered_by_their_lines_or_one_by_one_where_they_share_one() {
-        let one = r#"{"type":"a","data":1}"#;
-        let spread = one.replace(',', ",\n  ");
+    fn numbers_events_by_line_or_position() {
+        let single = r#"{"type":"a","data":1}"#;
+        let spread = single.replace(',', ",\n  ");
         for (text, unit, expected) in [
-            (format!("[{one},{one}]"), "event", ["cli-1.1", "cli-1.2"]),
-            (format!("[\n{one},\n{one}\n]"), "line", ["cli-1.2", "cli-1.3"]),
+            (format!("[{single},{single}]"), "event", ["cli-1.1", "cli-1.2"]),
+            (
+                format!("[\n{single},\n{single}\n]"),
+                "line",
+                ["cli-1.2", "cli-1.3"],
+            ),
             (format!("{spread}\n{spread}\n"), "line", ["cli-1.1", "cli-1.3"]),
         ] {
             let batch = read(&text, DEFAULTS).unwrap();
 
-            let keys = batch.events.iter().map(|one| one.event.idempotency_key.as_str());
+            let keys = batch
+                .events
+                .iter()
+                .map(|item| item.event.idempotency_key.as_str());
             assert_eq!((batch.unit, keys.collect::<Vec<_>>()), (unit, expected.to_vec()));
         }
     }
     #[test]
-    fn a_payload_that_no_node_takes_is_refused_with_the_limit() {
+    fn oversized_payload_error_states_limit() {
         assert_eq!(fits(1024 * 1024), Ok(()));
-        let wrong = fits(20_000_000).unwrap_err();
-        for said in ["20000000", "1048576", "not accepted"] {
-            assert!(wrong.contains(said), "{wrong}");
+        let message = fits(20_000_000).unwrap_err();
+        for expected in ["20000000", "1048576", "not accepted"] {
+            assert!(message.contains(expected), "{message}");
         }
     }
 }

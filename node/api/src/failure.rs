@@ -66,11 +66,11 @@ pub fn retry_after(status: &Status) -> Option<Duration> {
 
 /// Returns the invalid fields.
 pub fn violations(status: &Status) -> Vec<Violation> {
-    let refused = status
+    let rejected = status
         .get_details_bad_request()
         .map(|bad| bad.field_violations)
         .unwrap_or_default();
-    refused
+    rejected
         .into_iter()
         .map(|violation| Violation {
             field: violation.field,
@@ -136,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_survives_its_way_through_a_batch() {
+    fn status_round_trips_through_batch_result() {
         let mut details = ErrorDetails::with_error_info(
             "NO_QUORUM",
             DOMAIN,
@@ -154,7 +154,7 @@ mod tests {
     }
 
     #[test]
-    fn a_foreign_error_has_no_reason() {
+    fn non_pushrail_error_has_no_reason() {
         let status = Status::unavailable("error from a proxy");
 
         assert_eq!(reason(&status), None);

@@ -18,35 +18,35 @@ use crate::{access, origin, v1};
 const MIB: usize = 1024 * 1024;
 
 /// Generates valid JSON for a protobuf message, with a random subset of the message's fields.
-fn message(descriptor: &MessageDescriptor, random: &mut Random) -> Json {
+fn random_message(descriptor: &MessageDescriptor, random: &mut Random) -> Json {
     match descriptor.full_name() {
         "google.protobuf.Timestamp" => return json!("2026-03-01T09:30:00.5+01:00"),
         "google.protobuf.Duration" => return json!("1.5s"),
         _ => {}
     }
     let mut fields: Vec<FieldDescriptor> = descriptor.fields().collect();
-    match crate::json::is_choice(descriptor) {
+    match crate::json::sole_oneof(descriptor) {
         Some(_) => fields = vec![random.pick(&fields).clone()],
         None => fields.retain(|_| !random.one_in(3)),
     }
     let members = fields
         .iter()
-        .map(|one| (one.name().to_owned(), field(one, random)));
+        .map(|item| (item.name().to_owned(), random_field(item, random)));
     Json::Object(members.collect())
 }
 
-fn field(field: &FieldDescriptor, random: &mut Random) -> Json {
+fn random_field(field: &FieldDescriptor, random: &mut Random) -> Json {
     let kind = field.kind();
     match kind.as_message().filter(|_| field.is_map()) {
-        Some(entry) => json!({ "1": value(&entry.map_entry_value_field().kind(), random) }),
-        None if field.is_list() => json!([value(&kind, random), value(&kind, random)]),
-        None => value(&kind, random),
+        Some(entry) => json!({ "1": random_value(&entry.map_entry_value_field().kind(), random) }),
+        None if field.is_list() => json!([random_value(&kind, random), random_value(&kind, random)]),
+        None => random_value(&kind, random),
     }
 }
 
-fn value(kind: &Kind, random: &mut Random) -> Json {
+fn random_value(kind: &Kind, random: &mut Random) -> Json {
     if let Some(descriptor) = kind.as_message() {
-        message(descriptor, random)
+        random_message(descriptor, random)
     } else if let Some(choice) = kind.as_enum() {
         json!(random.pick(&choice.values().collect::<Vec<_>>()).name())
     } else if matches!(kind, Kind::String | Kind::Bytes) {
@@ -59,13 +59,15 @@ fn value(kind: &Kind, random: &mut Random) -> Json {
 }
 
 /// Writes JSON as query parameters.
-fn parameters(name: &str, json: &Json, query: &mut Vec<String>) {
+fn append_query_parameters(name: &str, json: &Json, query: &mut Vec<String>) {
     if let Some(object) = json.as_object() {
         for (member, json) in object {
-            parameters(format!("{name}.{member}").trim_start_matches('.'), json, query);
+            append_query_parameters(format!("{name}.{member}").trim_start_matches('.'), json, query);
         }
     } else if let Some(array) = json.as_array() {
-        array.iter().for_each(|json| parameters(name, json, query));
+        array
+            .iter()
+            .for_each(|json| append_query_parameters(name, json, query));
     } else {
         query.push(format!(
             "{name}={}",
@@ -75,7 +77,7 @@ fn parameters(name: &str, json: &Json, query: &mut Vec<String>) {
 }
 
 #[test]
-fn any_path_and_query_is_parsed_within_limits() {
+fn parses_any_path_and_query_within_limits() {
     let samples = [
         "GET /v1/kinds?a.b=1",
         "GET /v1/tenants/acme/destinations?labels[team]=pay&labels.tier=1&page_size=5",
@@ -83,7 +85,7 @@ fn any_path_and_query_is_parsed_within_limits() {
     ];
     let generate = |random: &mut Random| {
         let (binding, mut query) = (random.pick(bindings()), Vec::new());
-        parameters("", &message(&binding.input(), random), &mut query);
+        append_query_parameters("", &random_message(&binding.input(), random), &mut query);
         let path = binding.path.replace(['{', '}'], "");
         format!("{} {path}?{}", binding.method, query.join("&")).into_bytes()
     };
@@ -102,7 +104,7 @@ fn any_path_and_query_is_parsed_within_limits() {
 }
 
 #[test]
-fn any_json_is_parsed_as_serde_json_does() {
+fn json_parser_matches_serde_json() {
     let samples = [
         r#"{"a":[1,-2,3.5e1,true,null,{"":"\u00e9\n"}],"b":{},"b":18446744073709551615}"#.to_owned(),
         "[{},[]]".to_owned(),
@@ -125,14 +127,14 @@ fn any_json_is_parsed_as_serde_json_does() {
 }
 
 #[test]
-fn any_body_is_converted_within_limits() {
+fn converts_any_body_within_limits() {
     let samples = [
         r#"pushrail.v1.PublishBatchRequest {"events":[{},{"payload":{"base64":"AAE="},"attributes":{"a":"b"}}]}"#,
         r#"pushrail.v1.UpdateDestinationRequest {"settings":{"a":[{"b":1}]},"labels":null,"retry":null}"#,
     ];
     let generate = |random: &mut Random| {
         let input = random.pick(bindings()).input();
-        format!("{} {}", input.full_name(), message(&input, random)).into_bytes()
+        format!("{} {}", input.full_name(), random_message(&input, random)).into_bytes()
     };
 
     let fuzzer = Fuzzer::new(samples).generator(generate).cases(2000);
@@ -147,7 +149,7 @@ fn any_body_is_converted_within_limits() {
 }
 
 #[test]
-fn any_stored_settings_are_shown_within_limits() {
+fn renders_any_stored_settings_within_limits() {
     let samples = [
         r#"{"url":"x","headers":{"a":["b"]}}"#.to_owned(),
         json_within_strings(200),
@@ -168,16 +170,19 @@ fn any_stored_settings_are_shown_within_limits() {
 /// Converting JSON to a message recurses once for each nested message. The request types must therefore have a bounded
 /// nesting depth.
 #[test]
-fn requests_nest_less_deeply_than_a_query_may() {
-    fn check(message: &MessageDescriptor, depth: usize) {
+fn request_depth_is_below_query_limit() {
+    fn assert_depth(message: &MessageDescriptor, depth: usize) {
         assert!(depth < limits::QUERY_NAME_PARTS_MAX, "{}", message.full_name());
         for field in message.fields() {
-            field.kind().as_message().inspect(|inner| check(inner, depth + 1));
+            field
+                .kind()
+                .as_message()
+                .inspect(|inner| assert_depth(inner, depth + 1));
         }
     }
 
     for binding in bindings() {
-        check(&binding.input(), 1);
+        assert_depth(&binding.input(), 1);
     }
 }
 
@@ -215,11 +220,11 @@ fn has_misframed_map(descriptor: &prost_reflect::MessageDescriptor, mut message:
 }
 
 #[test]
-fn every_tenant_that_a_service_would_decode_is_found() {
+fn tenant_scan_finds_all_decoded_tenants() {
     // Each input is one byte that selects the method, followed by an encoded request for that method.
     let encoded = |index: usize, random: &mut Random| {
         let input = bindings()[index].input();
-        read::message(&input, &message(&input, random))
+        read::message(&input, &random_message(&input, random))
             .unwrap()
             .encode_to_vec()
     };
@@ -232,7 +237,7 @@ fn every_tenant_that_a_service_would_decode_is_found() {
     let index_of = |name: &str| {
         bindings()
             .iter()
-            .position(|one| one.descriptor.name() == name)
+            .position(|item| item.descriptor.name() == name)
             .unwrap()
     };
     let sample = |name: &str, bytes: &[u8]| [&[u8::try_from(index_of(name)).unwrap()], bytes].concat();
@@ -267,7 +272,7 @@ fn every_tenant_that_a_service_would_decode_is_found() {
 }
 
 #[test]
-fn any_lines_of_events_are_parsed_within_limits() {
+fn parses_any_event_lines_within_limits() {
     let samples = [
         "{\"type\":\"a\",\"data\":{\"n\":[1.10]}}\n\n{\"type\":\"b\",\"base64\":\"AAE=\",\"tenant\":\"x\"}\n",
         r#"[{"type":"a","text":"x","attributes":{"k":"v","l":"w"},"time":"2026-03-01T09:30:00Z"},{"type":"b","data":null}]"#,
@@ -280,14 +285,14 @@ fn any_lines_of_events_are_parsed_within_limits() {
 
     Fuzzer::new(samples).memory(64 * 1024, 80).run_text(|text| {
         if let Ok(batch) = event_lines::read(text, defaults) {
-            assert!(batch.events.is_sorted_by(|one, next| one.number < next.number));
+            assert!(batch.events.is_sorted_by(|item, next| item.number < next.number));
             assert!(batch.events.last().unwrap().line <= text.lines().count());
         }
     });
 }
 
 #[test]
-fn any_host_and_origin_is_checked_within_limits() {
+fn checks_any_host_and_origin_within_limits() {
     let samples = [
         "localhost:7402 http://localhost:7402",
         "[::1]:80 https://xn--bcher-kva.example",

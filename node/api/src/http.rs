@@ -12,7 +12,7 @@ use pushrail_model::limits::{QUERY_NAME_PARTS_MAX, QUERY_PARAMETERS_MAX};
 use serde_json::{Map, Value as Json};
 
 use crate::json::read::{self, Unreadable};
-use crate::json::{of_message, pool};
+use crate::json::{message_to_json, pool};
 
 /// An HTTP endpoint of a method.
 #[derive(Debug)]
@@ -30,13 +30,13 @@ pub struct Binding {
     /// The protobuf descriptor of the API method.
     pub descriptor: MethodDescriptor,
     /// The index of this endpoint in the list of the method's endpoints. A method can have several.
-    pub(crate) way: usize,
-    segments: Vec<Segment>,
+    pub(crate) index: usize,
+    segments: Vec<PathSegment>,
     verb: String,
 }
 
 #[derive(Debug)]
-enum Segment {
+enum PathSegment {
     Literal(String),
     Field(String),
 }
@@ -70,8 +70,9 @@ static BINDINGS: LazyLock<Vec<Binding>> = LazyLock::new(|| {
             let more = more.filter_map(|rule| rule.as_message().cloned());
             std::iter::once(rule.clone()).chain(more)
         });
-        let ways = rules.enumerate();
-        let bindings = ways.filter_map(|(way, rule)| Binding::of(method.clone(), &rule, way));
+        let indexed_rules = rules.enumerate();
+        let bindings =
+            indexed_rules.filter_map(|(index, rule)| Binding::from_rule(method.clone(), &rule, index));
         bindings.collect::<Vec<_>>()
     });
     bindings.collect()
@@ -83,7 +84,7 @@ pub fn bindings() -> &'static [Binding] {
 }
 
 impl Binding {
-    fn of(method: MethodDescriptor, rule: &DynamicMessage, way: usize) -> Option<Self> {
+    fn from_rule(method: MethodDescriptor, rule: &DynamicMessage, index: usize) -> Option<Self> {
         let text = |name: &str| {
             let value = rule.get_field_by_name(name)?;
             value.as_str().filter(|text| !text.is_empty()).map(str::to_owned)
@@ -107,8 +108,8 @@ impl Binding {
                     .strip_prefix('{')
                     .and_then(|field| field.strip_suffix('}'));
                 field.map_or_else(
-                    || Segment::Literal(segment.to_owned()),
-                    |field| Segment::Field(field.to_owned()),
+                    || PathSegment::Literal(segment.to_owned()),
+                    |field| PathSegment::Field(field.to_owned()),
                 )
             });
         Some(Self {
@@ -119,21 +120,21 @@ impl Binding {
             segments: segments.collect(),
             verb: verb.to_owned(),
             path,
-            way,
+            index,
             descriptor: method,
         })
     }
 
-    fn fields(&'static self, segments: &[String], verb: &str) -> Option<Vec<(&'static str, String)>> {
+    fn match_path(&'static self, segments: &[String], verb: &str) -> Option<Vec<(&'static str, String)>> {
         if segments.len() != self.segments.len() || verb != self.verb {
             return None;
         }
         let mut fields = Vec::new();
-        for (known, given) in self.segments.iter().zip(segments) {
+        for (known, actual) in self.segments.iter().zip(segments) {
             match known {
-                Segment::Literal(literal) if literal == given => {}
-                Segment::Literal(_) => return None,
-                Segment::Field(field) => fields.push((field.as_str(), given.clone())),
+                PathSegment::Literal(literal) if literal == actual => {}
+                PathSegment::Literal(_) => return None,
+                PathSegment::Field(field) => fields.push((field.as_str(), actual.clone())),
             }
         }
         Some(fields)
@@ -142,8 +143,8 @@ impl Binding {
     /// Returns the names of the request fields that appear in this endpoint's path.
     pub(crate) fn path_fields(&self) -> impl Iterator<Item = &str> {
         self.segments.iter().filter_map(|segment| match segment {
-            Segment::Field(field) => Some(field.as_str()),
-            Segment::Literal(_) => None,
+            PathSegment::Field(field) => Some(field.as_str()),
+            PathSegment::Literal(_) => None,
         })
     }
 
@@ -163,14 +164,17 @@ impl Binding {
         check_query(query)?;
         let mut all = Json::Object(body);
         for (name, text) in query {
-            add(place(&mut all, &self.spelled(name))?, text.clone());
+            append_value(
+                json_slot(&mut all, &self.field_name_for_parameter(name))?,
+                text.clone(),
+            );
         }
         for (name, text) in fields {
-            let place = place(&mut all, name)?;
+            let slot = json_slot(&mut all, name)?;
             // A field from the path or a header may also be in the body or the query. If both values are equal, keep
             // only one copy of the value.
-            if *place != text {
-                add(place, text);
+            if *slot != text {
+                append_value(slot, text);
             }
         }
         let message = read::message(&self.input(), &all)?;
@@ -190,22 +194,22 @@ impl Binding {
     /// Maps a query parameter's name to the name of the request's field. Every list endpoint accepts `type` and
     /// `attribute[…]`, the names that are used for publishing. The singular form of any list or map field is also
     /// accepted.
-    fn spelled(&self, name: &str) -> String {
-        let (given, rest) = name.split_at(name.find(['[', '.']).unwrap_or(name.len()));
-        let singular = if given == "type" { "event_type" } else { given };
+    fn field_name_for_parameter(&self, name: &str) -> String {
+        let (actual, rest) = name.split_at(name.find(['[', '.']).unwrap_or(name.len()));
+        let singular = if actual == "type" { "event_type" } else { actual };
         let (input, plural) = (self.input(), format!("{singular}s"));
-        let field = input.get_field_by_name(given);
+        let field = input.get_field_by_name(actual);
         let field = field.or_else(|| input.get_field_by_name(singular)).or_else(|| {
             let field = input.get_field_by_name(&plural);
             field.filter(|field| field.is_list() || field.is_map())
         });
-        format!("{}{rest}", field.as_ref().map_or(given, |field| field.name()))
+        format!("{}{rest}", field.as_ref().map_or(actual, |field| field.name()))
     }
 
     /// Converts an encoded response to JSON.
     pub fn response(&self, encoded: &[u8]) -> Option<Json> {
         let message = DynamicMessage::decode(self.descriptor.output(), encoded).ok()?;
-        Some(of_message(&message))
+        Some(message_to_json(&message))
     }
 }
 
@@ -220,10 +224,12 @@ pub fn check_query(query: &[(String, String)]) -> Result<(), Unreadable> {
             ),
         });
     }
-    query.iter().try_for_each(|(name, _)| name_parts(name).map(drop))
+    query
+        .iter()
+        .try_for_each(|(name, _)| split_parameter_name(name).map(drop))
 }
 
-fn name_parts(name: &str) -> Result<Vec<&str>, Unreadable> {
+fn split_parameter_name(name: &str) -> Result<Vec<&str>, Unreadable> {
     let parts: Vec<&str> = match name.strip_suffix(']') {
         Some(name) => name.split('[').map(|part| part.trim_end_matches(']')).collect(),
         None => name.split('.').collect(),
@@ -245,32 +251,32 @@ fn name_parts(name: &str) -> Result<Vec<&str>, Unreadable> {
 
 /// Returns the JSON value that a parameter name refers to within `all`, and creates it if necessary. `labels[team]` is
 /// the same as `labels.team`.
-fn place<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> {
-    let mut place = all;
-    for part in name_parts(name)? {
-        if place.is_null() {
-            *place = Json::Object(Map::new());
+fn json_slot<'a>(all: &'a mut Json, name: &str) -> Result<&'a mut Json, Unreadable> {
+    let mut slot = all;
+    for part in split_parameter_name(name)? {
+        if slot.is_null() {
+            *slot = Json::Object(Map::new());
         }
-        let Json::Object(object) = place else {
+        let Json::Object(object) = slot else {
             return Err(Unreadable {
                 field: name.to_owned(),
                 why: "cannot be set, because its parent field already has a value".to_owned(),
             });
         };
-        place = object.entry(part).or_insert(Json::Null);
+        slot = object.entry(part).or_insert(Json::Null);
     }
-    Ok(place)
+    Ok(slot)
 }
 
-/// Adds a parameter's value to `place`. If a parameter is repeated, its values become a JSON array, which is rejected
+/// Adds a parameter's value to `slot`. If a parameter is repeated, its values become a JSON array, which is rejected
 /// later unless the field is a list.
-fn add(place: &mut Json, text: String) {
-    match place {
-        Json::Null => *place = Json::String(text),
+fn append_value(slot: &mut Json, text: String) {
+    match slot {
+        Json::Null => *slot = Json::String(text),
         Json::Array(items) => items.push(Json::String(text)),
         Json::Bool(_) | Json::Number(_) | Json::String(_) | Json::Object(_) => {
-            let first = place.take();
-            *place = Json::Array(vec![first, Json::String(text)]);
+            let first = slot.take();
+            *slot = Json::Array(vec![first, Json::String(text)]);
         }
     }
 }
@@ -295,7 +301,7 @@ pub fn find(method: &str, path: &str) -> Found<'static> {
     };
     let mut others = BTreeMap::new();
     for binding in bindings() {
-        if let Some(fields) = binding.fields(&segments, verb) {
+        if let Some(fields) = binding.match_path(&segments, verb) {
             if binding.method == method {
                 return Found::Method(binding, fields);
             }
@@ -315,12 +321,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_method_has_a_way_of_its_own_with_fields_that_it_has() {
+    fn every_method_has_unique_valid_endpoint() {
         let methods = pool()
             .services()
             .flat_map(|service| service.methods().collect::<Vec<_>>())
             .count();
-        let ways: BTreeSet<(&str, &str)> = bindings()
+        let endpoints: BTreeSet<(&str, &str)> = bindings()
             .iter()
             .map(|binding| (binding.method, binding.path.as_str()))
             .collect();
@@ -331,10 +337,14 @@ mod tests {
             .collect();
 
         assert_eq!(reached.len(), methods);
-        assert_eq!(ways.len(), bindings().len(), "no endpoint maps to two methods");
+        assert_eq!(
+            endpoints.len(),
+            bindings().len(),
+            "no endpoint maps to two methods"
+        );
         for binding in bindings() {
             for segment in &binding.segments {
-                if let Segment::Field(field) = segment {
+                if let PathSegment::Field(field) = segment {
                     let mut message = binding.input();
                     let (parents, last) = field.rsplit_once('.').unwrap_or(("", field));
                     for parent in parents.split('.').filter(|parent| !parent.is_empty()) {
@@ -357,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn a_path_leads_to_its_method() {
+    fn routes_path_to_method() {
         let Found::Method(binding, fields) = find("POST", "/v1/tenants/acme/destinations/my%2Ehook:pause")
         else {
             panic!("not found");
@@ -378,7 +388,7 @@ mod tests {
     }
 
     #[test]
-    fn fields_stand_in_the_query_too_also_within_others_and_again() {
+    fn parses_nested_and_repeated_query_fields() {
         let Found::Method(binding, fields) = find("GET", "/v1/tenants/acme/deliveries") else {
             panic!("not found");
         };
@@ -393,28 +403,28 @@ mod tests {
     }
 
     #[test]
-    fn a_query_that_is_too_deep_or_too_long_is_rejected_with_the_limit() {
+    fn rejects_too_deep_or_long_query() {
         let Found::Method(binding, _) = find("GET", "/v1/kinds") else {
             panic!("not found");
         };
-        let why = |name: &str, times: usize| {
+        let reason = |name: &str, times: usize| {
             let query = vec![(name.to_owned(), "1".to_owned()); times];
             binding.request(Map::new(), &query, []).unwrap_err().why
         };
 
         assert_eq!(
-            why(&".".repeat(16_000), 1),
+            reason(&".".repeat(16_000), 1),
             "the name has 16001 parts; the limit is 16"
         );
         assert_eq!(
-            why(&"[]".repeat(16_000), 1),
+            reason(&"[]".repeat(16_000), 1),
             "the name has 16001 parts; the limit is 16"
         );
-        assert_eq!(why("a", 513), "the query has 513 parameters; the limit is 512");
+        assert_eq!(reason("a", 513), "the query has 513 parameters; the limit is 512");
     }
 
     #[test]
-    fn members_of_a_map_stand_in_brackets_whatever_their_names() {
+    fn parses_bracketed_map_keys_in_query() {
         let Found::Method(binding, fields) = find("GET", "/v1/tenants/acme/destinations") else {
             panic!("not found");
         };
@@ -433,8 +443,8 @@ mod tests {
         );
     }
     #[test]
-    fn a_parameter_that_is_no_list_stands_once() {
-        let asked = |path: &str, query: &[(&str, &str)]| {
+    fn rejects_repeated_scalar_parameter() {
+        let build_request = |path: &str, query: &[(&str, &str)]| {
             let Found::Method(binding, fields) = find("GET", path) else {
                 panic!("{path}");
             };
@@ -453,22 +463,25 @@ mod tests {
             ("consistency", "local", "linearizable"),
             ("consistency.at_least", "a", "a"),
         ] {
-            assert_eq!(asked(deliveries, &[(name, first)]), Ok(()), "{name}");
-            let twice = asked(deliveries, &[(name, first), (name, second)]);
+            assert_eq!(build_request(deliveries, &[(name, first)]), Ok(()), "{name}");
+            let twice = build_request(deliveries, &[(name, first), (name, second)]);
             assert_eq!(twice, Err(name.to_owned()));
         }
         let parts = [("consistency", "local"), ("consistency.at_least", "a")];
-        assert_eq!(asked(deliveries, &parts), Err("consistency.at_least".to_owned()));
-        assert_eq!(asked(deliveries, &[("tenant", "acme")]), Ok(()));
         assert_eq!(
-            asked(deliveries, &[("tenant", "globex")]),
+            build_request(deliveries, &parts),
+            Err("consistency.at_least".to_owned())
+        );
+        assert_eq!(build_request(deliveries, &[("tenant", "acme")]), Ok(()));
+        assert_eq!(
+            build_request(deliveries, &[("tenant", "globex")]),
             Err("tenant".to_owned())
         );
         let types = [("event_types", "a"), ("event_types", "b")];
-        assert_eq!(asked("/v1/tenants/acme/events", &types), Ok(()));
+        assert_eq!(build_request("/v1/tenants/acme/events", &types), Ok(()));
         let labels = [("labels[team]", "a"), ("labels.team", "a")];
         assert_eq!(
-            asked("/v1/tenants/acme/destinations", &labels),
+            build_request("/v1/tenants/acme/destinations", &labels),
             Err("labels.team".to_owned())
         );
     }

@@ -17,19 +17,19 @@ use crate::{failure, v1};
 
 pub mod read;
 
-static CONTRACT: LazyLock<Contract> = LazyLock::new(|| {
+static DESCRIPTORS: LazyLock<ApiDescriptors> = LazyLock::new(|| {
     let pool = DescriptorPool::decode(crate::FILE_DESCRIPTOR_SET)
         .expect("build.rs should have written a valid descriptor set");
     let option = pool.get_extension_by_name("pushrail.v1.json");
     let object_option = pool.get_extension_by_name("pushrail.v1.json_object");
-    Contract {
+    ApiDescriptors {
         object_option: object_option.expect("the descriptor set should include json.proto"),
         option: option.expect("the descriptor set should include json.proto"),
         pool,
     }
 });
 
-struct Contract {
+struct ApiDescriptors {
     pool: DescriptorPool,
     option: ExtensionDescriptor,
     object_option: ExtensionDescriptor,
@@ -37,35 +37,35 @@ struct Contract {
 
 /// Returns the protobuf descriptors of the whole API.
 pub(crate) fn pool() -> &'static DescriptorPool {
-    &CONTRACT.pool
+    &DESCRIPTORS.pool
 }
 
 /// The descriptor of a message by its full name.
 pub fn descriptor(name: &str) -> Option<MessageDescriptor> {
-    CONTRACT.pool.get_message_by_name(name)
+    DESCRIPTORS.pool.get_message_by_name(name)
 }
 
 /// Converts an API message to JSON.
 pub fn of<M: Message + Name>(message: &M) -> Json {
-    let descriptor = CONTRACT.pool.get_message_by_name(&M::full_name());
+    let descriptor = DESCRIPTORS.pool.get_message_by_name(&M::full_name());
     let descriptor = descriptor.expect("the descriptor set should include every API message");
     match DynamicMessage::decode(descriptor, message.encode_to_vec().as_slice()) {
-        Ok(message) => of_message(&message),
+        Ok(message) => message_to_json(&message),
         Err(_) => Json::Null,
     }
 }
 
 /// Converts an enum value to JSON. `DELIVERY_STATE_DEAD` becomes `"dead"`, and the unspecified value becomes null.
-fn of_choice(choice: &EnumDescriptor, number: i32) -> Json {
+fn enum_to_json(choice: &EnumDescriptor, number: i32) -> Json {
     let Some(value) = choice.get_value(number).filter(|_| number != 0) else {
         return Json::Null;
     };
-    json!(short_name(choice, value.name()))
+    json!(enum_short_name(choice, value.name()))
 }
 
 /// Returns an enum value's name in lowercase and without the enum's common prefix. For example, `DELIVERY_STATE_DEAD`
 /// becomes `dead`. The prefix is taken from the name of the `UNSPECIFIED` value.
-pub(crate) fn short_name(choice: &EnumDescriptor, name: &str) -> String {
+pub(crate) fn enum_short_name(choice: &EnumDescriptor, name: &str) -> String {
     let none = choice.get_value(0);
     let prefix = none
         .as_ref()
@@ -74,12 +74,12 @@ pub(crate) fn short_name(choice: &EnumDescriptor, name: &str) -> String {
     short.unwrap_or(name).to_lowercase()
 }
 
-pub(crate) fn of_message(message: &DynamicMessage) -> Json {
+pub(crate) fn message_to_json(message: &DynamicMessage) -> Json {
     let descriptor = message.descriptor();
     match descriptor.full_name() {
         "google.protobuf.Timestamp" => {
-            let moment = message.transcode_to::<prost_types::Timestamp>();
-            return moment.map_or(Json::Null, |moment| json!(moment.to_string()));
+            let timestamp = message.transcode_to::<prost_types::Timestamp>();
+            return timestamp.map_or(Json::Null, |timestamp| json!(timestamp.to_string()));
         }
         "google.protobuf.Duration" => {
             let length = message.transcode_to::<prost_types::Duration>();
@@ -87,28 +87,28 @@ pub(crate) fn of_message(message: &DynamicMessage) -> Json {
         }
         "google.rpc.Status" => {
             let error = message.transcode_to::<tonic_types::pb::Status>();
-            return error.map_or(Json::Null, |error| of_error(&failure::from_message(&error)));
+            return error.map_or(Json::Null, |error| error_to_json(&failure::from_message(&error)));
         }
         _ => {}
     }
-    if let Some(choice) = is_choice(&descriptor) {
-        return of_oneof(message, &choice);
+    if let Some(choice) = sole_oneof(&descriptor) {
+        return oneof_to_json(message, &choice);
     }
-    if let Some(list) = is_list(&descriptor) {
-        return of_field(message, &list);
+    if let Some(list) = sole_list_field(&descriptor) {
+        return field_to_json(message, &list);
     }
     let mut object = Map::new();
     for field in descriptor.fields() {
         match field.containing_oneof().filter(|choice| !choice.is_synthetic()) {
             Some(choice) => {
-                object.insert(choice.name().to_owned(), of_oneof(message, &choice));
+                object.insert(choice.name().to_owned(), oneof_to_json(message, &choice));
             }
-            None if form(&field) == v1::Json::EmptyIsAbsent && !message.has_field(&field) => {}
+            None if json_representation(&field) == v1::Json::EmptyIsAbsent && !message.has_field(&field) => {}
             None => {
-                object.insert(field.name().to_owned(), of_field(message, &field));
+                object.insert(field.name().to_owned(), field_to_json(message, &field));
             }
         }
-        if let Some(name) = object_name(&field) {
+        if let Some(name) = parsed_object_name(&field) {
             let value = message.get_field(&field);
             let text = value.as_str().map(str::as_bytes);
             let text = text.or_else(|| value.as_bytes().map(|bytes| &bytes[..]));
@@ -121,13 +121,13 @@ pub(crate) fn of_message(message: &DynamicMessage) -> Json {
 
 /// Returns the name under which responses repeat this field as a parsed object. Returns `None` unless the field is
 /// marked as a string that contains a JSON object.
-pub(crate) fn object_name(field: &FieldDescriptor) -> Option<String> {
-    let is_repeated = field.options().has_extension(&CONTRACT.object_option);
+pub(crate) fn parsed_object_name(field: &FieldDescriptor) -> Option<String> {
+    let is_repeated = field.options().has_extension(&DESCRIPTORS.object_option);
     is_repeated.then(|| format!("{}_object", field.name()))
 }
 
 /// Converts the error of an event in a batch to the same form as an HTTP error.
-fn of_error(status: &Status) -> Json {
+fn error_to_json(status: &Status) -> Json {
     let code = || format!("{:?}", status.code()).to_uppercase();
     let mut error = json!({
         "detail": status.message(),
@@ -135,7 +135,7 @@ fn of_error(status: &Status) -> Json {
     });
     let violations = failure::violations(status).into_iter();
     let violations: Vec<Json> = violations
-        .map(|one| json!({ "field": one.field, "description": one.description }))
+        .map(|violation| json!({ "field": violation.field, "description": violation.description }))
         .collect();
     if !violations.is_empty() {
         error["violations"] = json!(violations);
@@ -148,7 +148,7 @@ fn of_error(status: &Status) -> Json {
 
 /// If the message consists of a single `oneof`, returns that `oneof`. In JSON, such a message is written as the value
 /// of the `oneof`, without an enclosing object.
-pub(crate) fn is_choice(message: &MessageDescriptor) -> Option<OneofDescriptor> {
+pub(crate) fn sole_oneof(message: &MessageDescriptor) -> Option<OneofDescriptor> {
     let mut choices = message.oneofs().filter(|choice| !choice.is_synthetic());
     let choice = choices.next()?;
     let is_all = choice.fields().len() == message.fields().len();
@@ -157,7 +157,7 @@ pub(crate) fn is_choice(message: &MessageDescriptor) -> Option<OneofDescriptor> 
 
 /// If the message's name ends in `Waits` and its only field is a list, returns that field. In JSON, such a message is
 /// written as the list, without an enclosing object.
-pub(crate) fn is_list(message: &MessageDescriptor) -> Option<FieldDescriptor> {
+pub(crate) fn sole_list_field(message: &MessageDescriptor) -> Option<FieldDescriptor> {
     let mut fields = message.fields();
     let first = fields.next()?;
     let is_inside = message.full_name().ends_with("Waits");
@@ -167,11 +167,11 @@ pub(crate) fn is_list(message: &MessageDescriptor) -> Option<FieldDescriptor> {
 
 /// Converts a `oneof` to JSON. A variant with data becomes an object such as `{"retry": {…}}`. A variant that is an
 /// empty message becomes its name, such as `"settle"`.
-fn of_oneof(message: &DynamicMessage, choice: &OneofDescriptor) -> Json {
+fn oneof_to_json(message: &DynamicMessage, choice: &OneofDescriptor) -> Json {
     let Some(field) = choice.fields().find(|field| message.has_field(field)) else {
         return Json::Null;
     };
-    let value = of_field(message, &field);
+    let value = field_to_json(message, &field);
     if value.as_object().is_some_and(Map::is_empty) {
         return json!(field.name());
     }
@@ -179,29 +179,29 @@ fn of_oneof(message: &DynamicMessage, choice: &OneofDescriptor) -> Json {
 }
 
 /// Returns the JSON representation that the field's option selects.
-pub(crate) fn form(field: &FieldDescriptor) -> v1::Json {
+pub(crate) fn json_representation(field: &FieldDescriptor) -> v1::Json {
     let options = field.options();
-    let option = options.get_extension(&CONTRACT.option).as_enum_number();
+    let option = options.get_extension(&DESCRIPTORS.option).as_enum_number();
     let option = option.and_then(|number| v1::Json::try_from(number).ok());
     option.unwrap_or_default()
 }
 
-fn of_field(message: &DynamicMessage, field: &FieldDescriptor) -> Json {
+fn field_to_json(message: &DynamicMessage, field: &FieldDescriptor) -> Json {
     if field.supports_presence() && !message.has_field(field) {
         return Json::Null;
     }
     let value = message.get_field(field);
-    match (form(field), value.as_ref()) {
+    match (json_representation(field), value.as_ref()) {
         (v1::Json::EmptyIsNull, value) if *value == Value::default_value_for_field(field) => Json::Null,
         (v1::Json::Parsed, Value::String(text)) => {
             pushrail_model::json::parse(text).unwrap_or_else(|_| json!(text))
         }
         (v1::Json::Text, Value::Bytes(bytes)) => json!(String::from_utf8_lossy(bytes)),
-        (_, value) => of_value(value, &field.kind()),
+        (_, value) => value_to_json(value, &field.kind()),
     }
 }
 
-fn of_value(value: &Value, kind: &Kind) -> Json {
+fn value_to_json(value: &Value, kind: &Kind) -> Json {
     match value {
         Value::Bool(flag) => json!(flag),
         Value::I32(number) => json!(number),
@@ -216,22 +216,22 @@ fn of_value(value: &Value, kind: &Kind) -> Json {
         }
         Value::EnumNumber(number) => {
             let choice = kind.as_enum();
-            choice.map_or(json!(number), |choice| of_choice(choice, *number))
+            choice.map_or(json!(number), |choice| enum_to_json(choice, *number))
         }
-        Value::Message(message) => of_message(message),
-        Value::List(values) => values.iter().map(|value| of_value(value, kind)).collect(),
+        Value::Message(message) => message_to_json(message),
+        Value::List(values) => values.iter().map(|value| value_to_json(value, kind)).collect(),
         Value::Map(members) => {
             let entry = kind.as_message();
             let kind = entry.map_or(Kind::String, |entry| entry.map_entry_value_field().kind());
             let members = members
                 .iter()
-                .map(|(key, value)| (name(key), of_value(value, &kind)));
+                .map(|(key, value)| (map_key_to_string(key), value_to_json(value, &kind)));
             Json::Object(members.collect())
         }
     }
 }
 
-fn name(key: &MapKey) -> String {
+fn map_key_to_string(key: &MapKey) -> String {
     match key {
         MapKey::Bool(flag) => flag.to_string(),
         MapKey::I32(number) => number.to_string(),
@@ -249,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_message_reads_as_its_contract_says() {
+    fn message_json_follows_proto_options() {
         let attempt = v1::Attempt {
             attempt: "att_1".to_owned(),
             started: Some(prost_types::Timestamp { seconds: 0, nanos: 0 }),
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn choices_within_an_object_stand_under_their_own_name() {
+    fn nested_oneof_appears_under_its_name() {
         let waits = |waits| v1::RetryPolicy {
             waits: Some(waits),
             ..v1::RetryPolicy::default()
@@ -304,7 +304,7 @@ mod tests {
     }
 
     #[test]
-    fn settings_are_json_and_attributes_an_object() {
+    fn renders_settings_and_attributes_as_json() {
         let destination = v1::Destination {
             settings: r#"{"url":"x"}"#.to_owned(),
             state: v1::DestinationState::Active.into(),
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn the_error_of_an_event_says_its_reason() {
+    fn event_error_includes_reason() {
         let metadata = [(failure::ACCEPTED.to_owned(), "no".to_owned())];
         let mut details = ErrorDetails::with_bad_request_violation("events[1].payload", "too large");
         details.set_error_info("FIELD_INVALID", failure::DOMAIN, metadata);

@@ -9,9 +9,9 @@ use serde_json::{Map, Value as Json, json};
 
 use crate::access;
 use crate::http::{Binding, bindings};
-use crate::json::is_choice;
-use crate::openapi::comments::{comment, summary};
-use crate::openapi::schemas::{Schemas, Side, is_empty, limited};
+use crate::json::sole_oneof;
+use crate::openapi::comments::{proto_comment, split_summary};
+use crate::openapi::schemas::{SchemaDirection, SchemaRegistry, is_empty_message, string_schema_with_limits};
 
 mod comments;
 mod events;
@@ -19,26 +19,29 @@ mod schemas;
 
 const PROBLEM: &str = "Problem";
 
-static DOCUMENT: LazyLock<String> = LazyLock::new(|| document().to_string());
+static DOCUMENT: LazyLock<String> = LazyLock::new(|| build_document().to_string());
 
 /// Returns the document as JSON.
 pub fn text() -> &'static str {
     &DOCUMENT
 }
 
-fn document() -> Json {
-    let mut schemas = Schemas::default();
-    schemas.insert(PROBLEM, problem());
+fn build_document() -> Json {
+    let mut schemas = SchemaRegistry::default();
+    schemas.insert(PROBLEM, problem_schema());
     let mut paths: BTreeMap<String, Map<String, Json>> = BTreeMap::new();
     for binding in bindings() {
-        let operation = operation(&mut schemas, binding);
+        let operation = build_operation(&mut schemas, binding);
         let methods = paths.entry(public_path(binding)).or_default();
         methods.insert(binding.method.to_lowercase(), operation);
     }
-    let receipt = schemas.reference("pushrail.v1.Receipt");
+    let receipt = schemas.response_ref("pushrail.v1.Receipt");
     for (path, operation) in [
-        ("/v1/tenants/{tenant}/events", events::payload(&receipt)),
-        ("/v1/tenants/{tenant}/events:batch", events::lines()),
+        (
+            "/v1/tenants/{tenant}/events",
+            events::raw_payload_operation(&receipt),
+        ),
+        ("/v1/tenants/{tenant}/events:batch", events::batch_operation()),
     ] {
         let methods = paths.entry(path.to_owned()).or_default();
         methods.insert("post".to_owned(), operation);
@@ -57,7 +60,7 @@ fn document() -> Json {
         // key.
         "security": [{}, { "api_key": [] }],
         "components": {
-            "schemas": schemas.all(),
+            "schemas": schemas.into_schemas(),
             "securitySchemes": { "api_key": { "type": "http", "scheme": "bearer" } },
         },
     })
@@ -67,16 +70,19 @@ fn document() -> Json {
 fn public_path(binding: &Binding) -> String {
     let mut path = binding.path.clone();
     for field in binding.path_fields() {
-        path = path.replace(&format!("{{{field}}}"), &format!("{{{}}}", last(field)));
+        path = path.replace(
+            &format!("{{{field}}}"),
+            &format!("{{{}}}", last_name_segment(field)),
+        );
     }
     path
 }
 
-fn last(field: &str) -> &str {
+fn last_name_segment(field: &str) -> &str {
     field.rsplit('.').next().unwrap_or(field)
 }
 
-fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
+fn build_operation(schemas: &mut SchemaRegistry, binding: &Binding) -> Json {
     let input = binding.input();
     let in_path: Vec<&str> = binding.path_fields().collect();
     let finds_by_id = access::method(&binding.grpc_path).is_some_and(|method| method.is_tenant_optional);
@@ -87,43 +93,43 @@ fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
                 // Methods that find an event by its ID alone also accept the IDs of its deliveries and attempts.
                 Some(field) if finds_by_id && field.name() == "event" => json!({
                     "type": "string",
-                    "description": comment(field.full_name()),
-                    "examples": limited("event")["examples"],
+                    "description": proto_comment(field.full_name()),
+                    "examples": string_schema_with_limits("event")["examples"],
                 }),
-                Some(field) => schemas.field(&field, Side::Request),
-                None => limited(last(field)),
+                Some(field) => schemas.field_schema(&field, SchemaDirection::Request),
+                None => string_schema_with_limits(last_name_segment(field)),
             };
-            json!({ "name": last(field), "in": "path", "required": true, "schema": schema })
+            json!({ "name": last_name_segment(field), "in": "path", "required": true, "schema": schema })
         })
         .collect();
     let service = binding.descriptor.parent_service().name().to_owned();
-    let (first, rest) = summary(comment(binding.descriptor.full_name()));
+    let (first, rest) = split_summary(proto_comment(binding.descriptor.full_name()));
     let mut operation = json!({
         "operationId": operation_id(binding),
         "tags": [service],
         "summary": first,
-        "responses": responses(&schemas.message(&binding.descriptor.output(), Side::Answer)),
+        "responses": operation_responses(&schemas.message_ref(&binding.descriptor.output(), SchemaDirection::Response)),
     });
     if !rest.is_empty() {
         operation["description"] = json!(rest);
     }
     if binding.has_body {
         if input.get_field_by_name("request_id").is_some() {
-            parameters.push(idempotency_key(REQUEST_ID_BYTES_MAX));
+            parameters.push(idempotency_key_parameter(REQUEST_ID_BYTES_MAX));
         } else if input.get_field_by_name("event").is_some() {
-            parameters.push(idempotency_key(IDEMPOTENCY_KEY_BYTES_MAX));
+            parameters.push(idempotency_key_parameter(IDEMPOTENCY_KEY_BYTES_MAX));
         }
-        let body = schemas.body(&input, &in_path);
+        let body = schemas.request_body_schema(&input, &in_path);
         operation["requestBody"] = json!({ "content": { "application/json": { "schema": body } } });
     } else {
         for field in input.fields().filter(|field| !in_path.contains(&field.name())) {
             if binding.document.as_ref() != Some(&field) {
-                parameters.extend(query(schemas, &field));
+                parameters.extend(query_parameters(schemas, &field));
                 continue;
             }
             // YAML is accepted too, but it is not listed, because some client generators fail on that media type.
             let content = json!({ "application/json": { "schema": { "type": "object" } } });
-            let description = comment(field.full_name());
+            let description = proto_comment(field.full_name());
             operation["requestBody"] =
                 json!({ "description": description, "required": true, "content": content });
         }
@@ -134,10 +140,11 @@ fn operation(schemas: &mut Schemas, binding: &Binding) -> Json {
 
 /// Returns the query parameters for a request field. Most fields have one parameter. A `oneof` has one parameter for
 /// each variant that carries data. Its other variants share one parameter, whose value is the variant's name.
-fn query(schemas: &mut Schemas, field: &FieldDescriptor) -> Vec<Json> {
+fn query_parameters(schemas: &mut SchemaRegistry, field: &FieldDescriptor) -> Vec<Json> {
     let parameter = |field: &FieldDescriptor, name: String, schema: Json| {
-        let what = comment(field.full_name());
-        let mut parameter = json!({ "name": name, "in": "query", "description": what, "schema": schema });
+        let description = proto_comment(field.full_name());
+        let mut parameter =
+            json!({ "name": name, "in": "query", "description": description, "schema": schema });
         if field.is_map() {
             parameter["style"] = json!("deepObject");
             parameter["explode"] = json!(true);
@@ -145,16 +152,18 @@ fn query(schemas: &mut Schemas, field: &FieldDescriptor) -> Vec<Json> {
         parameter
     };
     let kind = field.kind();
-    let Some(choice) = kind.as_message().and_then(is_choice) else {
-        let schema = schemas.field(field, Side::Request);
+    let Some(choice) = kind.as_message().and_then(sole_oneof) else {
+        let schema = schemas.field_schema(field, SchemaDirection::Request);
         return vec![parameter(field, field.name().to_owned(), schema)];
     };
-    let (named, valued): (Vec<_>, Vec<_>) = choice.fields().partition(|option| is_empty(&option.kind()));
+    let (named, valued): (Vec<_>, Vec<_>) = choice
+        .fields()
+        .partition(|option| is_empty_message(&option.kind()));
     let names: Vec<String> = named.iter().map(|option| option.name().to_owned()).collect();
     let names = json!({ "type": "string", "enum": names });
     let mut parameters = vec![parameter(field, field.name().to_owned(), names)];
     for option in valued {
-        let schema = schemas.field(&option, Side::Request);
+        let schema = schemas.field_schema(&option, SchemaDirection::Request);
         parameters.push(parameter(
             &option,
             format!("{}.{}", field.name(), option.name()),
@@ -164,13 +173,13 @@ fn query(schemas: &mut Schemas, field: &FieldDescriptor) -> Vec<Json> {
     parameters
 }
 
-fn tenant() -> Json {
-    json!({ "name": "tenant", "in": "path", "required": true, "schema": limited("tenant") })
+fn tenant_parameter() -> Json {
+    json!({ "name": "tenant", "in": "path", "required": true, "schema": string_schema_with_limits("tenant") })
 }
 
 /// Describes the `Idempotency-Key` header, whose value can be at most `bytes_max` bytes long. The limit varies, because
 /// the header sets either a request ID or an event's idempotency key.
-fn idempotency_key(bytes_max: usize) -> Json {
+fn idempotency_key_parameter(bytes_max: usize) -> Json {
     json!({
         "name": "Idempotency-Key",
         "in": "header",
@@ -179,10 +188,10 @@ fn idempotency_key(bytes_max: usize) -> Json {
     })
 }
 
-fn responses(answer: &Json) -> Json {
+fn operation_responses(response: &Json) -> Json {
     let problem = json!({ "$ref": format!("#/components/schemas/{PROBLEM}") });
     json!({
-        "200": { "description": "Success", "content": { "application/json": { "schema": answer } } },
+        "200": { "description": "Success", "content": { "application/json": { "schema": response } } },
         "default": {
             "description": "An error",
             "content": { "application/problem+json": { "schema": problem } },
@@ -190,8 +199,8 @@ fn responses(answer: &Json) -> Json {
     })
 }
 
-fn problem() -> Json {
-    let mut problem = schemas::event_error();
+fn problem_schema() -> Json {
+    let mut problem = schemas::event_error_schema();
     problem["description"] = json!("An error (RFC 9457).");
     problem["required"] = json!(["title", "status", "detail", "reason"]);
     problem["properties"]["title"] = json!({ "type": "string" });
@@ -203,9 +212,9 @@ fn problem() -> Json {
 /// suffix.
 fn operation_id(binding: &Binding) -> String {
     let (service, method) = (binding.descriptor.parent_service(), binding.descriptor.name());
-    match binding.way {
+    match binding.index {
         0 => format!("{}_{method}", service.name()),
-        way => format!("{}_{method}{}", service.name(), way + 1),
+        index => format!("{}_{method}{}", service.name(), index + 1),
     }
 }
 
@@ -214,8 +223,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_method_stands_in_the_document_and_all_that_it_refers_to() {
-        let document = document();
+    fn document_has_all_methods_and_schemas() {
+        let document = build_document();
         let operations: usize = document["paths"]
             .as_object()
             .unwrap()
@@ -233,8 +242,8 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_has_the_form_that_stands_there() {
-        let document = document();
+    fn response_matches_its_schema() {
+        let document = build_document();
         let destination = &document["components"]["schemas"]["Destination"]["properties"];
 
         assert_eq!(destination["version"]["type"], "integer");
@@ -249,7 +258,7 @@ mod tests {
 
     #[test]
     fn every_enum_value_is_described() {
-        let document = document();
+        let document = build_document();
         let schemas = document["components"]["schemas"].as_object().unwrap();
 
         assert!(schemas["DeliveryState"]["enum"].is_array());
@@ -257,18 +266,21 @@ mod tests {
             for value in schema["enum"].as_array().into_iter().flatten() {
                 let start = format!("- `{}`: ", value.as_str().unwrap());
                 let mut lines = schema["description"].as_str().unwrap().lines();
-                let what = lines.find_map(|line| line.strip_prefix(&start));
-                assert!(what.is_some_and(|what| !what.is_empty()), "{name}: {value}");
+                let description = lines.find_map(|line| line.strip_prefix(&start));
+                assert!(
+                    description.is_some_and(|description| !description.is_empty()),
+                    "{name}: {value}"
+                );
             }
         }
     }
 
     #[test]
-    fn parameters_have_the_limits_that_nodes_enforce() {
-        let document = document();
+    fn parameter_limits_match_server_limits() {
+        let document = build_document();
         let schema = |path: &str, name: &str| {
             let parameters = document["paths"][path]["post"]["parameters"].as_array().unwrap();
-            let parameter = parameters.iter().find(|one| one["name"] == name);
+            let parameter = parameters.iter().find(|candidate| candidate["name"] == name);
             parameter.unwrap()["schema"].clone()
         };
 

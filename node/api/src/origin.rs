@@ -16,16 +16,16 @@ pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'sta
     let host = uri.authority().map(|authority| authority.as_str()).or(text(HOST));
     let host = host.unwrap_or_default();
     if let Some(origin) = headers.get(ORIGIN) {
-        let origin = origin.to_str().ok().and_then(parse);
+        let origin = origin.to_str().ok().and_then(parse_origin);
         let own = ["http", "https"]
             .iter()
-            .filter_map(|scheme| parse(&format!("{scheme}://{host}")));
+            .filter_map(|scheme| parse_origin(&format!("{scheme}://{host}")));
         let same = origin.is_some_and(|origin| own.into_iter().any(|own| own.origin() == origin.origin()));
         if !same {
             return Err("cross-origin requests are not allowed");
         }
     }
-    if is_local && !host.is_empty() && !is_this_machine(host) {
+    if is_local && !host.is_empty() && !is_loopback_host(host) {
         return Err(
             "this node listens only on a loopback address, and rejects host names other than localhost to \
              prevent DNS rebinding; use localhost or an IP address",
@@ -34,8 +34,8 @@ pub fn check(headers: &HeaderMap, uri: &Uri, is_local: bool) -> Result<(), &'sta
     Ok(())
 }
 
-fn is_this_machine(host: &str) -> bool {
-    let url = parse(&format!("http://{host}"));
+fn is_loopback_host(host: &str) -> bool {
+    let url = parse_origin(&format!("http://{host}"));
     match url.as_ref().and_then(Url::host) {
         Some(Host::Domain(name)) => name == "localhost" || name.ends_with(".localhost"),
         Some(Host::Ipv4(_) | Host::Ipv6(_)) => true,
@@ -43,7 +43,7 @@ fn is_this_machine(host: &str) -> bool {
     }
 }
 
-fn parse(origin: &str) -> Option<Url> {
+fn parse_origin(origin: &str) -> Option<Url> {
     (origin.len() <= ORIGIN_BYTES_MAX).then(|| Url::parse(origin).ok())?
 }
 
@@ -51,7 +51,7 @@ fn parse(origin: &str) -> Option<Url> {
 mod tests {
     use super::*;
 
-    fn checked(host: &str, origin: Option<&str>, is_local: bool) -> bool {
+    fn is_allowed(host: &str, origin: Option<&str>, is_local: bool) -> bool {
         let mut headers = HeaderMap::new();
         headers.insert(HOST, host.parse().unwrap());
         if let Some(origin) = origin {
@@ -61,14 +61,14 @@ mod tests {
     }
 
     #[test]
-    fn foreign_pages_and_names_are_refused() {
+    fn rejects_foreign_origins_and_hosts() {
         for (host, origin, is_local) in [
             ("localhost:7402", None, true),
             ("127.0.0.1:7402", Some("http://127.0.0.1:7402"), true),
             ("[::1]:7402", None, true),
             ("events.example.com", Some("https://events.example.com"), false),
         ] {
-            assert!(checked(host, origin, is_local), "{host} {origin:?}");
+            assert!(is_allowed(host, origin, is_local), "{host} {origin:?}");
         }
         for (host, origin, is_local) in [
             ("localhost:7402", Some("https://evil.example"), true),
@@ -77,7 +77,7 @@ mod tests {
             ("rebound.evil.example:7402", None, true),
             ("events.example.com", Some("https://evil.example"), false),
         ] {
-            assert!(!checked(host, origin, is_local), "{host} {origin:?}");
+            assert!(!is_allowed(host, origin, is_local), "{host} {origin:?}");
         }
     }
 }

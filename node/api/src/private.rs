@@ -30,16 +30,16 @@ pub struct EventKey(pub [u8; FILE_KEY_BYTES]);
 
 /// Validates age recipients (public keys), and returns them in canonical form without duplicates. Errors never contain
 /// a secret key.
-pub fn recipients(given: &[String]) -> Result<Vec<String>, String> {
-    if given.len() > limits::RECIPIENTS_MAX {
+pub fn recipients(inputs: &[String]) -> Result<Vec<String>, String> {
+    if inputs.len() > limits::RECIPIENTS_MAX {
         return Err(format!(
             "{} recipients were given; at most {} are allowed",
-            given.len(),
+            inputs.len(),
             limits::RECIPIENTS_MAX
         ));
     }
     let mut recipients = Vec::new();
-    for text in given.iter().map(|text| text.trim()) {
+    for text in inputs.iter().map(|text| text.trim()) {
         if text.to_ascii_uppercase().contains("AGE-SECRET-KEY") {
             return Err(
                 "this is a secret key; use its public key, which `age-keygen -y FILE` prints".to_owned(),
@@ -67,9 +67,9 @@ pub fn recipients(given: &[String]) -> Result<Vec<String>, String> {
 
 /// Encrypts an event's payload, and returns it with its key. Returns `None` if a recipient is invalid.
 pub fn seal_payload(recipients: &[String], plain: &[u8]) -> Option<(Payload, EventKey)> {
-    let taken = TakeKey::default();
-    let sealed = seal(recipients, &taken, plain)?;
-    Some((sealed, taken.key.get()?))
+    let capture = FileKeyCapture::default();
+    let sealed = encrypt(recipients, &capture, plain)?;
+    Some((sealed, capture.key.get()?))
 }
 
 /// Decrypts an age file. Returns `None` if it is not encrypted for this identity, or is damaged.
@@ -86,21 +86,21 @@ pub fn open(sealed: &[u8], identity: &dyn Identity) -> Option<Bytes> {
 impl EventKey {
     /// Unwraps the key of an encrypted payload.
     pub fn of(payload: &[u8], identity: &dyn Identity) -> Option<Self> {
-        let taken = TakeKey {
+        let capture = FileKeyCapture {
             identity: Some(identity),
-            ..TakeKey::default()
+            ..FileKeyCapture::default()
         };
-        open(payload, &taken).and(taken.key.get())
+        open(payload, &capture).and(capture.key.get())
     }
 
     /// Encrypts data that belongs to this event.
     pub fn seal(&self, recipients: &[String], plain: &[u8]) -> Option<Payload> {
-        seal(recipients, self, plain)
+        encrypt(recipients, self, plain)
     }
 
     /// Encrypts or decrypts a file key by XORing it with a keystream derived from the event's key and `salt`. No
     /// integrity check is needed here, because age verifies the result with the MAC in the file's header.
-    fn mask(&self, salt: &[u8], key: &[u8; FILE_KEY_BYTES]) -> [u8; FILE_KEY_BYTES] {
+    fn xor_file_key(&self, salt: &[u8], key: &[u8; FILE_KEY_BYTES]) -> [u8; FILE_KEY_BYTES] {
         let pad = hkdf(salt, STANZA.as_bytes(), &self.0);
         std::array::from_fn(|at| key[at] ^ pad[at])
     }
@@ -112,7 +112,7 @@ impl Recipient for EventKey {
         let stanza = Stanza {
             tag: STANZA.to_owned(),
             args: Vec::new(),
-            body: [salt, self.mask(&salt, file_key.expose_secret())].concat(),
+            body: [salt, self.xor_file_key(&salt, file_key.expose_secret())].concat(),
         };
         Ok((vec![stanza], HashSet::new()))
     }
@@ -125,7 +125,7 @@ impl Identity for EventKey {
             .split_at_checked(SALT_BYTES)
             .filter(|_| stanza.tag == STANZA)?;
         Some(Ok(FileKey::new(Box::new(
-            self.mask(salt, wrapped.try_into().ok()?),
+            self.xor_file_key(salt, wrapped.try_into().ok()?),
         ))))
     }
 
@@ -137,10 +137,13 @@ impl Identity for EventKey {
     }
 }
 
-fn seal(recipients: &[String], beside: &dyn Recipient, plain: &[u8]) -> Option<Payload> {
+fn encrypt(recipients: &[String], extra_recipient: &dyn Recipient, plain: &[u8]) -> Option<Payload> {
     let recipients = recipients.iter().map(|text| text.parse().ok());
     let recipients: Vec<x25519::Recipient> = recipients.collect::<Option<_>>()?;
-    let all = recipients.iter().map(|one| one as &dyn Recipient).chain([beside]);
+    let all = recipients
+        .iter()
+        .map(|recipient| recipient as &dyn Recipient)
+        .chain([extra_recipient]);
     let mut writer = Encryptor::with_recipients(all)
         .ok()?
         .wrap_output(Vec::new())
@@ -155,19 +158,19 @@ fn seal(recipients: &[String], beside: &dyn Recipient, plain: &[u8]) -> Option<P
 
 /// Captures a file's key while the file is encrypted, or while an identity decrypts it.
 #[derive(Default)]
-struct TakeKey<'a> {
+struct FileKeyCapture<'a> {
     identity: Option<&'a dyn Identity>,
     key: Cell<Option<EventKey>>,
 }
 
-impl Recipient for TakeKey<'_> {
+impl Recipient for FileKeyCapture<'_> {
     fn wrap_file_key(&self, file_key: &FileKey) -> Result<(Vec<Stanza>, HashSet<String>), EncryptError> {
         self.key.set(Some(EventKey(*file_key.expose_secret())));
         Ok(Default::default())
     }
 }
 
-impl Identity for TakeKey<'_> {
+impl Identity for FileKeyCapture<'_> {
     fn unwrap_stanza(&self, stanza: &Stanza) -> Option<Result<FileKey, DecryptError>> {
         let file_key = self.identity?.unwrap_stanza(stanza)?;
         Some(file_key.inspect(|file_key| self.key.set(Some(EventKey(*file_key.expose_secret())))))
@@ -179,16 +182,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_identity_and_the_events_key_open_what_no_other_key_does() {
+    fn only_identity_or_event_key_decrypts() {
         let identity = x25519::Identity::generate();
         let recipients = [identity.to_public().to_string()];
 
         let (payload, key) = seal_payload(&recipients, b"secret").unwrap();
-        let answer = key.seal(&recipients, b"secret").unwrap();
+        let response = key.seal(&recipients, b"secret").unwrap();
 
         let (_, other) = seal_payload(&recipients, b"secret").unwrap();
         assert_eq!(EventKey::of(&payload.bytes, &identity).unwrap().0, key.0);
-        for sealed in [payload.bytes, answer.bytes] {
+        for sealed in [payload.bytes, response.bytes] {
             assert_eq!(open(&sealed, &identity).unwrap(), "secret");
             assert_eq!(open(&sealed, &key).unwrap(), "secret");
             assert_eq!(open(&sealed, &other), None);
@@ -197,7 +200,7 @@ mod tests {
     }
 
     #[test]
-    fn secret_keys_and_useless_points_are_no_recipients() {
+    fn rejects_secret_key_or_low_order_recipient() {
         let secret = x25519::Identity::generate()
             .to_string()
             .expose_secret()

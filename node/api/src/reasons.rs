@@ -341,7 +341,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_docs_print_every_reason() {
+    fn docs_list_every_error_reason() {
         let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/errors.md");
         if env::var_os("UPDATE").is_some() {
             fs::write(&path, page()).unwrap();
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reason_is_named_once() {
+    fn reason_names_are_unique() {
         let mut names: Vec<&str> = ALL.iter().map(|reason| reason.name).collect();
         names.sort_unstable();
         names.dedup();

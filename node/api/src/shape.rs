@@ -67,14 +67,14 @@ fn count_fields(
             index = Some(*count);
             *count += if field.is_packed() { value.len().max(1) } else { 1 };
             if *count > ENTRIES_MAX {
-                return Err(too_many_entries(field.name()));
+                return Err(too_many_entries_error(field.name()));
             }
         }
         if let (Kind::Message(inner), false) = (field.kind(), field.is_map()) {
             count_fields(&inner, value, total).map_err(|error| match index {
                 _ if error.field == "request" => error,
-                Some(index) => error.inside(&format!("{}[{index}]", field.name())),
-                None => error.inside(field.name()),
+                Some(index) => error.with_parent_field(&format!("{}[{index}]", field.name())),
+                None => error.with_parent_field(field.name()),
             })?;
         }
     }
@@ -102,7 +102,7 @@ fn take_value<'a>(number: u32, wire_type: WireType, message: &mut &'a [u8]) -> O
     Some(value)
 }
 
-fn too_many_entries(field: &str) -> TooMany {
+fn too_many_entries_error(field: &str) -> TooMany {
     let limit = match field {
         "attributes" | "labels" => format!("; at most {TEXTS_MAX} are allowed"),
         "events" => format!("; at most {PUBLISH_BATCH_EVENTS_MAX} are allowed"),
@@ -115,7 +115,7 @@ fn too_many_entries(field: &str) -> TooMany {
 }
 
 impl TooMany {
-    fn inside(self, parent: &str) -> Self {
+    fn with_parent_field(self, parent: &str) -> Self {
         Self {
             field: format!("{parent}.{}", self.field),
             ..self
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_with_too_many_entries_is_named_with_its_limit() {
+    fn oversized_list_error_names_field_and_limit() {
         assert_eq!(check_batch(&[TEXTS_MAX; PUBLISH_BATCH_EVENTS_MAX]), Ok(()));
         assert_eq!(
             check_batch(&[1, 1001]).unwrap_err(),
@@ -165,23 +165,25 @@ mod tests {
     }
 
     #[test]
-    fn no_request_message_contains_itself() {
-        fn visit(message: &MessageDescriptor, depth: usize) {
+    fn request_messages_are_not_recursive() {
+        fn assert_bounded_depth(message: &MessageDescriptor, depth: usize) {
             assert!(depth < 8, "{}", message.full_name());
             for field in message.fields() {
                 if let Kind::Message(inner) = field.kind() {
-                    visit(&inner, depth + 1);
+                    assert_bounded_depth(&inner, depth + 1);
                 }
             }
         }
 
         for service in pool().services() {
-            service.methods().for_each(|method| visit(&method.input(), 0));
+            service
+                .methods()
+                .for_each(|method| assert_bounded_depth(&method.input(), 0));
         }
     }
 
     #[test]
-    fn fuzz_whatever_passes_the_count_is_decoded_in_little_memory() {
+    fn fuzz_accepted_request_decodes_in_low_memory() {
         let descriptor = descriptor("pushrail.v1.PublishBatchRequest").unwrap();
         let event = NewEvent {
             attributes: [("a".to_owned(), "b".to_owned())].into(),

@@ -5,7 +5,7 @@ use std::path::Path;
 use std::{env, fs};
 
 #[test]
-fn the_descriptor_set_is_the_committed_one() {
+fn descriptor_set_matches_committed_file() {
     let committed = Path::new(env!("CARGO_MANIFEST_DIR")).join("descriptor.bin");
     if env::var_os("UPDATE").is_some() {
         fs::write(&committed, pushrail_api::FILE_DESCRIPTOR_SET).expect("write descriptor.bin");

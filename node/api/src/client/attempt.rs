@@ -10,8 +10,8 @@ use tonic::transport::Channel;
 use tonic::{Request, Response, Status};
 
 use super::error::{ClientError, Lost, Try};
-use super::outcome::{self, Outcome, Repeat};
-use super::{Actor, Client, Node, Patience, TlsProblem};
+use super::outcome::{self, Idempotency, TryOutcome};
+use super::{ActorMetadata, Client, NodeChannel, Patience, TlsProblem};
 use crate::failure::{self, Accepted};
 use crate::{ACTOR, ACTOR_BIN};
 
@@ -26,7 +26,7 @@ impl Client {
     /// Sends `request` until a node returns a final response, or the deadline passes.
     pub(super) async fn call<Req, Res, F>(
         &self,
-        repeat: Repeat,
+        repeat: Idempotency,
         request: Req,
         send: impl Fn(Channel, Request<Req>) -> F,
     ) -> Result<Res, ClientError>
@@ -41,8 +41,8 @@ impl Client {
                 bytes_max: REQUEST_BYTES_MAX,
             });
         }
-        let begun = Instant::now();
-        let until = begun + self.options.deadline;
+        let started_at = Instant::now();
+        let until = started_at + self.options.deadline;
         let first = self.current.load(Ordering::Relaxed);
         let mut failed_tries = FailedTries::new(repeat);
         let mut pause = PAUSE_FIRST;
@@ -54,43 +54,47 @@ impl Client {
                 let Some(node) = self.nodes.get(at) else { continue };
                 let left = until.saturating_duration_since(Instant::now());
                 if left.is_zero() {
-                    return Err(failed_tries.over());
+                    return Err(failed_tries.into_error());
                 }
-                let nodes_after = match self.full_answer_time {
+                let nodes_after = match self.uses_full_response_timeout {
                     true => 0,
                     false => self.nodes.len() - 1 - step,
                 };
-                let share = share(left, nodes_after).min(self.options.answer);
-                let mut asked = Request::new(request.clone());
-                asked.set_timeout(share);
+                let time_limit = per_node_timeout(left, nodes_after).min(self.options.answer);
+                let mut outgoing = Request::new(request.clone());
+                outgoing.set_timeout(time_limit);
                 if let Some(key) = &self.authorization {
-                    asked.metadata_mut().insert("authorization", key.clone());
+                    outgoing.metadata_mut().insert("authorization", key.clone());
                 }
                 match &self.actor {
-                    Some(Actor::Ascii(name)) => drop(asked.metadata_mut().insert(ACTOR, name.clone())),
-                    Some(Actor::Text(name)) => drop(asked.metadata_mut().insert_bin(ACTOR_BIN, name.clone())),
+                    Some(ActorMetadata::Ascii(name)) => {
+                        drop(outgoing.metadata_mut().insert(ACTOR, name.clone()))
+                    }
+                    Some(ActorMetadata::Text(name)) => {
+                        drop(outgoing.metadata_mut().insert_bin(ACTOR_BIN, name.clone()))
+                    }
                     None => {}
                 }
-                let status = match ask(node, share, asked, &send).await {
-                    Ok(answer) => {
+                let status = match send_once(node, time_limit, outgoing, &send).await {
+                    Ok(response) => {
                         self.current.store(at, Ordering::Relaxed);
-                        node.spoke.store(true, Ordering::Relaxed);
-                        return Ok(answer);
+                        node.has_responded.store(true, Ordering::Relaxed);
+                        return Ok(response);
                     }
                     Err(status) => status,
                 };
-                reached |= Outcome::of(&status) != Outcome::NotTaken;
-                needs_change &= outcome::needs_change(&status);
-                let again = outcome::again(repeat, &status);
+                reached |= TryOutcome::from_status(&status) != TryOutcome::NotReceived;
+                needs_change &= outcome::needs_reconfiguration(&status);
+                let should_retry = outcome::should_retry(repeat, &status);
                 failed_tries.add(node, status);
-                if !again {
+                if !should_retry {
                     self.current.store(at, Ordering::Relaxed);
-                    return Err(failed_tries.over());
+                    return Err(failed_tries.into_error());
                 }
             }
             round += 1;
-            if needs_change || !self.tries_again(round, reached, begun.elapsed()) {
-                return Err(failed_tries.over());
+            if needs_change || !self.should_start_next_round(round, reached, started_at.elapsed()) {
+                return Err(failed_tries.into_error());
             }
             let wait = failed_tries.retry_after().unwrap_or(pause).min(PAUSE_MAX);
             sleep_until((Instant::now() + wait).min(until)).await;
@@ -100,7 +104,7 @@ impl Client {
 
     /// Returns whether to try all nodes again after `rounds` failed rounds. `reached` is true if a node may have read
     /// the request in the last round.
-    fn tries_again(&self, rounds: u32, reached: bool, spent: Duration) -> bool {
+    fn should_start_next_round(&self, rounds: u32, reached: bool, spent: Duration) -> bool {
         match self.options.patience {
             Patience::Whole => true,
             // If no node listens, another round would only delay the error.
@@ -112,13 +116,13 @@ impl Client {
 /// Returns the timeout of one try, given the time `left` until the deadline. If more nodes remain to be tried, the try
 /// gets three fifths of that time. With the default deadline of 10 s, the first try gets 6 s, which is enough for a
 /// node that waits 5 s for a majority.
-fn share(left: Duration, nodes_after: usize) -> Duration {
+fn per_node_timeout(left: Duration, nodes_after: usize) -> Duration {
     if nodes_after == 0 { left } else { left * 3 / 5 }
 }
 
 /// Sends the request to one node, once. Unlike a gRPC deadline, the `time` limit also covers connecting.
-async fn ask<Req, Res, F>(
-    node: &Node,
+async fn send_once<Req, Res, F>(
+    node: &NodeChannel,
     time: Duration,
     request: Request<Req>,
     send: impl Fn(Channel, Request<Req>) -> F,
@@ -127,74 +131,75 @@ where
     F: Future<Output = Result<Response<Res>, Status>>,
 {
     match timeout(time, send(node.channel.clone(), request)).await {
-        Ok(answer) => answer.map(Response::into_inner),
+        Ok(response) => response.map(Response::into_inner),
         Err(_) => Err(Status::deadline_exceeded("the node did not respond in time")),
     }
 }
 
 /// The failed tries of a call.
 struct FailedTries {
-    repeat: Repeat,
+    repeat: Idempotency,
     tried: Vec<Try>,
     // The last error that a node returned, with its index in `tried`.
-    answer: Option<(usize, Box<Status>)>,
+    response: Option<(usize, Box<Status>)>,
     lost: Option<Lost>,
-    perhaps: bool,
+    may_have_applied: bool,
 }
 
 impl FailedTries {
-    fn new(repeat: Repeat) -> Self {
+    fn new(repeat: Idempotency) -> Self {
         Self {
             repeat,
             tried: Vec::new(),
-            answer: None,
+            response: None,
             lost: None,
-            perhaps: false,
+            may_have_applied: false,
         }
     }
 
-    fn add(&mut self, node: &Node, status: Status) {
-        self.perhaps |= outcome::accepted(&status) == Accepted::Unknown;
-        let outcome = Outcome::of(&status);
-        let mut why = outcome::describe(&status);
+    fn add(&mut self, node: &NodeChannel, status: Status) {
+        self.may_have_applied |= outcome::write_acceptance(&status) == Accepted::Unknown;
+        let outcome = TryOutcome::from_status(&status);
+        let mut reason = outcome::describe_error(&status);
         // If this address has never responded, it may be an HTTP/1 server, which closes gRPC connections without a
         // response. Add a hint for that case.
-        if outcome == Outcome::Lost(Lost::Connection) && !node.spoke.load(Ordering::Relaxed) {
-            why.push_str("; if this keeps happening, the address is probably not the client port of a node");
+        if outcome == TryOutcome::Lost(Lost::Connection) && !node.has_responded.load(Ordering::Relaxed) {
+            reason
+                .push_str("; if this keeps happening, the address is probably not the client port of a node");
         }
         self.tried.push(Try {
             address: node.address.clone(),
-            why,
-            tls: TlsProblem::of(&status),
+            why: reason,
+            tls: TlsProblem::from_status(&status),
         });
         match outcome {
-            Outcome::NotTaken => {}
-            Outcome::Lost(lost) => self.lost = Some(lost),
-            Outcome::Answered => {
-                node.spoke.store(true, Ordering::Relaxed);
-                self.answer = Some((self.tried.len() - 1, Box::new(status)));
+            TryOutcome::NotReceived => {}
+            TryOutcome::Lost(lost) => self.lost = Some(lost),
+            TryOutcome::Responded => {
+                node.has_responded.store(true, Ordering::Relaxed);
+                self.response = Some((self.tried.len() - 1, Box::new(status)));
             }
         }
     }
 
     fn retry_after(&self) -> Option<Duration> {
-        failure::retry_after(&self.answer.as_ref()?.1)
+        failure::retry_after(&self.response.as_ref()?.1)
     }
 
     /// Returns the error for the whole call. An error that a node returned is preferred over a later timeout, because
     /// it is more informative. Whichever error is chosen, it reports that a write may have been accepted if any of the
     /// tries may have delivered the write to a node.
-    fn over(mut self) -> ClientError {
-        let accepted = match (self.repeat, self.perhaps) {
-            (Repeat::Read, _) => None,
-            (Repeat::Harmless | Repeat::Harmful, true) => Some(Accepted::Unknown),
-            (Repeat::Harmless | Repeat::Harmful, false) => Some(Accepted::No),
+    fn into_error(mut self) -> ClientError {
+        let accepted = match (self.repeat, self.may_have_applied) {
+            (Idempotency::Read, _) => None,
+            (Idempotency::Idempotent | Idempotency::NonIdempotent, true) => Some(Accepted::Unknown),
+            (Idempotency::Idempotent | Idempotency::NonIdempotent, false) => Some(Accepted::No),
         };
-        match (self.answer, self.lost) {
+        match (self.response, self.lost) {
             (Some((at, status)), _) => {
-                let answered = self.tried.remove(at);
+                let responded = self.tried.remove(at);
                 ClientError::Refused {
-                    address: answered.address,
+                    address: responded.address,
                     status,
                     accepted,
                     tried: self.tried,

@@ -1,14 +1,14 @@
 //! Defines a client method for each call of the API. If a write has an empty request id, the client generates an id, so
 //! that the write is safe to retry.
 
-use super::outcome::{self, Repeat};
+use super::outcome::{self, Idempotency};
 use super::{Client, ClientError};
 use crate::access;
 use crate::v1::publisher_client::PublisherClient;
 use crate::v1::*;
 
 /// The maximum size of a response. It is larger than a full page of any list.
-const ANSWER_BYTES_MAX: usize = 16 * 1024 * 1024;
+const RESPONSE_BYTES_MAX: usize = 16 * 1024 * 1024;
 
 /// Links a request type to its method, for the console, which calls the services without a [`Client`].
 #[doc(hidden)]
@@ -22,16 +22,16 @@ pub trait ApiRequest: prost::Name {
     }
 }
 
-/// Applies a retry rule to a request. A rule is `RequestId`, `IdempotencyKey` or a variant of [`Repeat`].
+/// Applies a retry rule to a request. A rule is `RequestId`, `IdempotencyKey` or a variant of [`Idempotency`].
 macro_rules! retry_rule {
     (RequestId) => {
-        |request| named(&mut request.request_id)
+        |request| ensure_request_id(&mut request.request_id)
     };
     (IdempotencyKey) => {
-        |request| keyed(request.event.iter())
+        |request| publish_idempotency(request.event.iter())
     };
     ($repeat:ident) => {
-        |_| Repeat::$repeat
+        |_| Idempotency::$repeat
     };
 }
 
@@ -45,10 +45,10 @@ macro_rules! calls {
             $($(
                 $(#[$doc])*
                 pub async fn $name(&self, mut request: $request) -> Result<$response, ClientError> {
-                    let prepare: fn(&mut $request) -> Repeat = retry_rule!($rule);
+                    let prepare: fn(&mut $request) -> Idempotency = retry_rule!($rule);
                     let repeat = prepare(&mut request);
                     self.call(repeat, request, |channel, request| async move {
-                        let mut client = $module::$client::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
+                        let mut client = $module::$client::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
                         client.$rpc(request).await
                     })
                     .await
@@ -122,9 +122,9 @@ calls! {
     /// Previews a transform.
     preview_transform = preview(PreviewTransformRequest) -> PreviewTransformResponse, Read;
     /// Tests a destination that has not been saved. The client does not repeat the call.
-    test_draft = test_draft(TestDraftRequest) -> TestDraftResponse, Harmful;
+    test_draft = test_draft(TestDraftRequest) -> TestDraftResponse, NonIdempotent;
     /// Tests a destination. The client does not repeat the call: each test sends a request to the receiver.
-    test_destination = test(TestDestinationRequest) -> TestDestinationResponse, Harmful;
+    test_destination = test(TestDestinationRequest) -> TestDestinationResponse, NonIdempotent;
 
     [routes_client::RoutesClient]
     /// Creates a route.
@@ -152,7 +152,7 @@ calls! {
     /// Removes an event type from the catalogue.
     delete_event_type = delete(DeleteEventTypeRequest) -> DeleteEventTypeResponse, RequestId;
     /// Imports event types from a document. For a large document, use [`Client::waiting`].
-    import_event_types = import(ImportEventTypesRequest) -> ImportEventTypesResponse, Harmless;
+    import_event_types = import(ImportEventTypesRequest) -> ImportEventTypesResponse, Idempotent;
 
     [events_client::EventsClient]
     /// Returns an event.
@@ -163,7 +163,7 @@ calls! {
     /// Returns how an event was routed and what happened to its deliveries.
     explain_event = explain(ExplainEventRequest) -> ExplainEventResponse, Read;
     /// Erases an event's payload.
-    expunge_event = expunge(ExpungeEventRequest) -> ExpungeEventResponse, Harmless;
+    expunge_event = expunge(ExpungeEventRequest) -> ExpungeEventResponse, Idempotent;
     /// Sends an event again.
     replay_event = replay(ReplayEventRequest) -> ReplayEventResponse, RequestId;
 
@@ -207,7 +207,7 @@ calls! {
     /// Returns a dead letter with the details of its failure.
     get_dead_letter = get(GetDeadLetterRequest) -> GetDeadLetterResponse, Read;
     /// Discards dead letters.
-    discard_dead_letters = discard(DiscardDeadLettersRequest) -> DiscardDeadLettersResponse, Harmless;
+    discard_dead_letters = discard(DiscardDeadLettersRequest) -> DiscardDeadLettersResponse, Idempotent;
     /// Starts a job that replays or discards a destination's dead letters.
     start_dead_letter_job = start_job(StartDeadLetterJobRequest) -> StartDeadLetterJobResponse, RequestId;
     /// Returns a job.
@@ -215,11 +215,11 @@ calls! {
     /// Lists a tenant's jobs.
     list_dead_letter_jobs = list_jobs(ListDeadLetterJobsRequest) -> ListDeadLetterJobsResponse, Read;
     /// Cancels a job.
-    cancel_dead_letter_job = cancel_job(CancelDeadLetterJobRequest) -> CancelDeadLetterJobResponse, Harmless;
+    cancel_dead_letter_job = cancel_job(CancelDeadLetterJobRequest) -> CancelDeadLetterJobResponse, Idempotent;
     /// Pauses a job.
-    pause_dead_letter_job = pause_job(PauseDeadLetterJobRequest) -> PauseDeadLetterJobResponse, Harmless;
+    pause_dead_letter_job = pause_job(PauseDeadLetterJobRequest) -> PauseDeadLetterJobResponse, Idempotent;
     /// Resumes a job.
-    resume_dead_letter_job = resume_job(ResumeDeadLetterJobRequest) -> ResumeDeadLetterJobResponse, Harmless;
+    resume_dead_letter_job = resume_job(ResumeDeadLetterJobRequest) -> ResumeDeadLetterJobResponse, Idempotent;
     /// Replays dead letters.
     replay_dead_letters = replay(ReplayDeadLettersRequest) -> ReplayDeadLettersResponse, RequestId;
 
@@ -233,29 +233,29 @@ calls! {
 
     [cluster_client::ClusterClient]
     /// Forms the cluster.
-    init_cluster = init(InitClusterRequest) -> InitClusterResponse, Harmless;
+    init_cluster = init(InitClusterRequest) -> InitClusterResponse, Idempotent;
     /// Returns the cluster's status.
     cluster_status = status(ClusterStatusRequest) -> ClusterStatusResponse, Read;
     /// Raises the cluster's data format.
-    raise_format = raise_format(RaiseFormatRequest) -> RaiseFormatResponse, Harmless;
+    raise_format = raise_format(RaiseFormatRequest) -> RaiseFormatResponse, Idempotent;
     /// Adds a member.
-    add_member = add_member(AddMemberRequest) -> AddMemberResponse, Harmless;
+    add_member = add_member(AddMemberRequest) -> AddMemberResponse, Idempotent;
     /// Permanently removes a member.
-    remove_member = remove_member(RemoveMemberRequest) -> RemoveMemberResponse, Harmless;
+    remove_member = remove_member(RemoveMemberRequest) -> RemoveMemberResponse, Idempotent;
     /// Replaces a member with a new node.
-    replace_member = replace_member(ReplaceMemberRequest) -> ReplaceMemberResponse, Harmless;
+    replace_member = replace_member(ReplaceMemberRequest) -> ReplaceMemberResponse, Idempotent;
     /// Updates a member's addresses.
-    update_member = update_member(UpdateMemberRequest) -> UpdateMemberResponse, Harmless;
+    update_member = update_member(UpdateMemberRequest) -> UpdateMemberResponse, Idempotent;
 
     [api_keys_client::ApiKeysClient]
     /// Creates an API key. Its secret is shown once, so the call is retried only if the key was definitely not created.
-    create_api_key = create(CreateApiKeyRequest) -> CreateApiKeyResponse, Harmful;
+    create_api_key = create(CreateApiKeyRequest) -> CreateApiKeyResponse, NonIdempotent;
     /// Returns an API key without its secret.
     get_api_key = get(GetApiKeyRequest) -> GetApiKeyResponse, Read;
     /// Lists API keys without their secrets.
     list_api_keys = list(ListApiKeysRequest) -> ListApiKeysResponse, Read;
     /// Revokes an API key.
-    revoke_api_key = revoke(RevokeApiKeyRequest) -> RevokeApiKeyResponse, Harmless;
+    revoke_api_key = revoke(RevokeApiKeyRequest) -> RevokeApiKeyResponse, Idempotent;
     /// Creates a link to the customer portal. The call stores nothing, so the client retries it like a read.
     create_portal_link = create_portal_link(CreatePortalLinkRequest) -> CreatePortalLinkResponse, Read;
     /// Lists denied requests.
@@ -271,17 +271,17 @@ calls! {
     /// Returns the deliveries that a cluster restored from a backup would send once it is resumed.
     preview_resume = preview_resume(PreviewResumeRequest) -> PreviewResumeResponse, Read;
     /// Resumes a restored cluster.
-    resume_cluster = resume(ResumeClusterRequest) -> ResumeClusterResponse, Harmless;
+    resume_cluster = resume(ResumeClusterRequest) -> ResumeClusterResponse, Idempotent;
     /// Starts a comparison of the nodes' states.
-    verify_cluster = verify(VerifyClusterRequest) -> VerifyClusterResponse, Harmless;
+    verify_cluster = verify(VerifyClusterRequest) -> VerifyClusterResponse, Idempotent;
     /// Returns the result of the latest comparison of the nodes' states.
     get_verification = get_verification(GetVerificationRequest) -> GetVerificationResponse, Read;
 
     [nodes_client::NodesClient]
     /// Starts draining a node. If the node is already draining, returns the progress.
-    drain_node = drain(DrainNodeRequest) -> DrainNodeResponse, Harmless;
+    drain_node = drain(DrainNodeRequest) -> DrainNodeResponse, Idempotent;
     /// Resumes a drained node.
-    resume_node = resume(ResumeNodeRequest) -> ResumeNodeResponse, Harmless;
+    resume_node = resume(ResumeNodeRequest) -> ResumeNodeResponse, Idempotent;
 }
 
 impl Client {
@@ -292,32 +292,32 @@ impl Client {
         &self,
         request: PublishBatchRequest,
     ) -> Result<PublishBatchResponse, ClientError> {
-        let repeat = keyed(request.events.iter());
+        let repeat = publish_idempotency(request.events.iter());
         self.call(repeat, request, |channel, request| async move {
-            let mut client = PublisherClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
-            let answer = client.publish_batch(request).await?;
-            match outcome::stuck(&answer.get_ref().results) {
+            let mut client = PublisherClient::new(channel).max_decoding_message_size(RESPONSE_BYTES_MAX);
+            let response = client.publish_batch(request).await?;
+            match outcome::retryable_batch_error(&response.get_ref().results) {
                 Some(status) => Err(status),
-                None => Ok(answer),
+                None => Ok(response),
             }
         })
         .await
     }
 }
 
-fn keyed<'a>(mut events: impl Iterator<Item = &'a NewEvent>) -> Repeat {
+fn publish_idempotency<'a>(mut events: impl Iterator<Item = &'a NewEvent>) -> Idempotency {
     if events.all(|event| !event.idempotency_key.is_empty()) {
-        Repeat::Harmless
+        Idempotency::Idempotent
     } else {
-        Repeat::Harmful
+        Idempotency::NonIdempotent
     }
 }
 
-fn named(request_id: &mut String) -> Repeat {
+fn ensure_request_id(request_id: &mut String) -> Idempotency {
     if request_id.is_empty() {
         *request_id = random_id("req");
     }
-    Repeat::Harmless
+    Idempotency::Idempotent
 }
 
 /// Returns a random request id or idempotency key: `prefix-` and 32 hex digits.

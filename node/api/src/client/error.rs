@@ -62,13 +62,13 @@ pub enum ClientError {
         bytes_max: usize,
     },
     /// The client could not connect to any node, so nothing was sent.
-    #[error("no node can be reached ({})", trail(tried))]
+    #[error("no node can be reached ({})", format_tries(tried))]
     Unreachable {
         /// The failed tries, in order.
         tried: Vec<Try>,
     },
     /// The call was sent, but no node responded.
-    #[error("no node responded ({})", trail(tried))]
+    #[error("no node responded ({})", format_tries(tried))]
     Unanswered {
         /// Why no response arrived, for the last try in which the call was actually sent.
         lost: Lost,
@@ -137,7 +137,7 @@ impl ClientError {
     }
 }
 
-fn trail(tried: &[Try]) -> String {
+fn format_tries(tried: &[Try]) -> String {
     let all: Vec<String> = tried.iter().map(ToString::to_string).collect();
     all.join("; ")
 }

@@ -26,14 +26,16 @@ impl Trust {
 
     /// Trusts only the certificate authorities in `pem`, which must contain one or more certificates in PEM format.
     pub fn only(pem: &[u8]) -> Result<Self, ClientError> {
-        let refused = |why: String| ClientError::BadAuthorities { why };
+        let rejected = |reason: String| ClientError::BadAuthorities { why: reason };
         let mut store = RootCertStore::empty();
-        for one in CertificateDer::pem_slice_iter(pem) {
-            let one = one.map_err(|error| refused(error.to_string()))?;
-            store.add(one).map_err(|error| refused(error.to_string()))?;
+        for certificate in CertificateDer::pem_slice_iter(pem) {
+            let certificate = certificate.map_err(|error| rejected(error.to_string()))?;
+            store
+                .add(certificate)
+                .map_err(|error| rejected(error.to_string()))?;
         }
         match store.is_empty() {
-            true => Err(refused("no certificate was found".to_owned())),
+            true => Err(rejected("no certificate was found".to_owned())),
             false => Ok(Self {
                 authorities: Some(pem.to_vec()),
             }),
@@ -66,7 +68,7 @@ pub enum TlsProblem {
 
 impl TlsProblem {
     /// Returns the TLS problem that caused this error, or `None` if the error is unrelated to TLS.
-    pub(super) fn of(status: &Status) -> Option<Self> {
+    pub(super) fn from_status(status: &Status) -> Option<Self> {
         let mut cause = status.source();
         while let Some(error) = cause {
             let wrapped = error
@@ -120,14 +122,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_without_a_certificate_is_refused() {
-        for wrong in [
+    fn rejects_pem_without_certificate() {
+        for invalid in [
             &b""[..],
             b"no certificate",
             b"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
         ] {
             assert!(matches!(
-                Trust::only(wrong),
+                Trust::only(invalid),
                 Err(ClientError::BadAuthorities { .. })
             ));
         }

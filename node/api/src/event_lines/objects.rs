@@ -5,7 +5,7 @@ use serde_json::{Deserializer, Error};
 
 /// An object in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Object<'a> {
+pub(crate) struct LocatedObject<'a> {
     /// The line on which the object starts, counted from 1.
     pub(crate) line: usize,
     /// The object's JSON text, including its braces.
@@ -14,56 +14,56 @@ pub(crate) struct Object<'a> {
 
 /// A syntax error.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Fault {
+pub(crate) struct SyntaxError {
     /// The line of the error, counted from 1.
     pub(crate) line: usize,
     /// The error message.
-    pub(crate) wrong: String,
+    pub(crate) message: String,
 }
 
 /// Returns all objects of the file, in order.
-pub(crate) fn objects(text: &str) -> Result<Vec<Object<'_>>, Fault> {
+pub(crate) fn find_objects(text: &str) -> Result<Vec<LocatedObject<'_>>, SyntaxError> {
     let values: Result<Vec<&RawValue>, Error> = match text.trim_start().starts_with('[') {
         true => serde_json::from_str(text),
         false => Deserializer::from_str(text).into_iter().collect(),
     };
     let (mut line, mut counted) = (1, 0);
     let mut objects = Vec::new();
-    for value in values.map_err(|error| not_json(&error))? {
+    for value in values.map_err(|error| invalid_json_error(&error))? {
         let json = value.get();
         // A `RawValue` borrows from `text`, so the difference of the two pointers is the value's offset in `text`.
         let start = json.as_ptr().addr() - text.as_ptr().addr();
         line += text.get(counted..start).unwrap_or_default().matches('\n').count();
         counted = start;
         if !json.starts_with('{') {
-            let wrong = "the value is not a JSON object".to_owned();
-            return Err(Fault { line, wrong });
+            let message = "the value is not a JSON object".to_owned();
+            return Err(SyntaxError { line, message });
         }
-        objects.push(Object { line, json });
+        objects.push(LocatedObject { line, json });
     }
     Ok(objects)
 }
 
 /// Returns the parser's error message without its line and column. These could be misleading, because the parser may
 /// have seen only a part of the file.
-pub(crate) fn without_place(error: &Error) -> String {
+pub(crate) fn message_without_position(error: &Error) -> String {
     let text = error.to_string();
     text.rsplit_once(" at line ")
-        .map_or(text.clone(), |(wrong, _)| wrong.to_owned())
+        .map_or(text.clone(), |(message, _)| message.to_owned())
 }
 
-fn not_json(error: &Error) -> Fault {
-    let wrong = without_place(error);
+fn invalid_json_error(error: &Error) -> SyntaxError {
+    let message = message_without_position(error);
     match error.column() {
         // Column 0 means that the input ended early after a line break. The parser then reports the following line, so
         // subtract 1.
-        0 => Fault {
+        0 => SyntaxError {
             line: error.line().saturating_sub(1).max(1),
-            wrong: format!("{wrong}, at the end of the line"),
+            message: format!("{message}, at the end of the line"),
         },
-        column => Fault {
+        column => SyntaxError {
             line: error.line(),
-            wrong: format!("{wrong}, at column {column}"),
+            message: format!("{message}, at column {column}"),
         },
     }
 }
@@ -72,27 +72,36 @@ fn not_json(error: &Error) -> Fault {
 mod tests {
     use super::*;
 
-    fn found(text: &str) -> Vec<(usize, &str)> {
-        let objects = objects(text).unwrap_or_else(|fault| panic!("{text}: {fault:?}"));
+    fn objects_with_lines(text: &str) -> Vec<(usize, &str)> {
+        let objects = find_objects(text).unwrap_or_else(|fault| panic!("{text}: {fault:?}"));
         objects.iter().map(|object| (object.line, object.json)).collect()
     }
 
     #[test]
-    fn objects_are_found_one_a_line_spread_over_lines_or_in_a_list() {
-        assert_eq!(found("{\"a\":1}\n\n {}\n"), [(1, "{\"a\":1}"), (3, "{}")]);
+    fn finds_ndjson_multiline_and_array_objects() {
         assert_eq!(
-            found("{\n \"a\": 1\n}\r\n{\n}"),
+            objects_with_lines("{\"a\":1}\n\n {}\n"),
+            [(1, "{\"a\":1}"), (3, "{}")]
+        );
+        assert_eq!(
+            objects_with_lines("{\n \"a\": 1\n}\r\n{\n}"),
             [(1, "{\n \"a\": 1\n}"), (4, "{\n}")]
         );
-        assert_eq!(found("[{\"a\":1},{}]"), [(1, "{\"a\":1}"), (1, "{}")]);
-        assert_eq!(found("\n[\n  {},\n  {}\n]\n"), [(3, "{}"), (4, "{}")]);
-        assert_eq!(found("[]"), []);
-        assert_eq!(found("\n"), []);
+        assert_eq!(
+            objects_with_lines("[{\"a\":1},{}]"),
+            [(1, "{\"a\":1}"), (1, "{}")]
+        );
+        assert_eq!(
+            objects_with_lines("\n[\n  {},\n  {}\n]\n"),
+            [(3, "{}"), (4, "{}")]
+        );
+        assert_eq!(objects_with_lines("[]"), []);
+        assert_eq!(objects_with_lines("\n"), []);
     }
 
     #[test]
-    fn anything_else_is_refused_with_its_line() {
-        for (text, line, said) in [
+    fn rejects_non_objects_with_line_number() {
+        for (text, line, expected) in [
             ("{}\n[\"a.b\",null]", 2, "not a JSON object"),
             ("[\"a.b\",null]", 1, "not a JSON object"),
             ("[\"a.b\"]\n{}", 2, "trailing characters, at column 1"),
@@ -108,9 +117,9 @@ mod tests {
             ("{}\n{\"a\":\"b}\n{}", 2, "while parsing a string, at column 8"),
             ("type,data\na.b,1", 1, "at column 2"),
         ] {
-            let fault = objects(text).unwrap_err();
+            let fault = find_objects(text).unwrap_err();
             assert_eq!(fault.line, line, "{text}: {fault:?}");
-            assert!(fault.wrong.contains(said), "{text}: {fault:?}");
+            assert!(fault.message.contains(expected), "{text}: {fault:?}");
         }
     }
 }

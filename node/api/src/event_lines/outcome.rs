@@ -22,17 +22,23 @@ impl Refusal {
     /// names in the error.
     pub fn of(status: &Status, at: usize) -> Self {
         let path = format!("events[{at}].");
-        let mut wrong = status.message().replace(&path, "");
+        let mut message = status.message().replace(&path, "");
         let violations = failure::violations(status);
         if violations.len() > 1 {
             let fields: Vec<String> = violations
                 .iter()
-                .map(|one| format!("{}: {}", one.field.replace(&path, ""), one.description))
+                .map(|violation| {
+                    format!(
+                        "{}: {}",
+                        violation.field.replace(&path, ""),
+                        violation.description
+                    )
+                })
                 .collect();
-            wrong = fields.join("; ");
+            message = fields.join("; ");
         }
         Self {
-            wrong,
+            wrong: message,
             reason: failure::reason(status),
             accepted: failure::accepted(status),
         }
@@ -41,11 +47,11 @@ impl Refusal {
 
 /// Converts a result to JSON: the receipt or the error, with the event's line, its position and its idempotency key.
 pub fn as_json(numbered: &Numbered, index: usize, result: Result<Value, &Refusal>) -> Value {
-    let mut value = result.unwrap_or_else(|why| {
+    let mut value = result.unwrap_or_else(|reason| {
         json!({
-            "error": why.wrong,
-            "reason": why.reason,
-            "accepted": why.accepted.map(Accepted::as_str),
+            "error": reason.wrong,
+            "reason": reason.reason,
+            "accepted": reason.accepted.map(Accepted::as_str),
         })
     });
     let key = &numbered.event.idempotency_key;

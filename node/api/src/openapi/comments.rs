@@ -11,12 +11,12 @@ static COMMENTS: LazyLock<HashMap<&str, &str>> = LazyLock::new(|| {
 });
 
 /// Returns the comment of a message, field, method, enum or enum value, or an empty string if it has none.
-pub(super) fn comment(full_name: &str) -> &'static str {
+pub(super) fn proto_comment(full_name: &str) -> &'static str {
     COMMENTS.get(full_name).copied().unwrap_or_default()
 }
 
 /// Splits a comment into its first sentence, without the full stop, and the rest.
-pub(super) fn summary(comment: &str) -> (&str, &str) {
+pub(super) fn split_summary(comment: &str) -> (&str, &str) {
     let (first, rest) = comment.split_once(". ").unwrap_or((comment, ""));
     (first.trim_end_matches('.'), rest)
 }
@@ -26,16 +26,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_comments_of_the_contract_are_there() {
+    fn proto_comments_are_embedded() {
         assert_eq!(
-            comment("pushrail.v1.PublishBatchRequest.events"),
+            proto_comment("pushrail.v1.PublishBatchRequest.events"),
             "The events to publish: 1 to 500.",
             "of a field"
         );
-        let publish = comment("pushrail.v1.Publisher.Publish");
-        let (first, rest) = summary(publish);
+        let publish = proto_comment("pushrail.v1.Publisher.Publish");
+        let (first, rest) = split_summary(publish);
         assert_eq!(first, "Publishes one event");
         assert!(rest.starts_with("To publish it exactly once"), "{rest}");
-        assert_eq!(comment("pushrail.v1.Nothing"), "");
+        assert_eq!(proto_comment("pushrail.v1.Nothing"), "");
     }
 }

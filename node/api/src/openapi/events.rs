@@ -4,12 +4,12 @@
 use pushrail_model::limits::IDEMPOTENCY_KEY_BYTES_MAX;
 use serde_json::{Value as Json, json};
 
-use crate::openapi::schemas::limited;
-use crate::openapi::{idempotency_key, responses, tenant};
+use crate::openapi::schemas::string_schema_with_limits;
+use crate::openapi::{idempotency_key_parameter, operation_responses, tenant_parameter};
 
 /// Describes the endpoint whose body is the payload.
-pub(super) fn payload(receipt: &Json) -> Json {
-    let query = |name: &str, schema: Json, what: &str| json!({ "name": name, "in": "query", "description": what, "schema": schema });
+pub(super) fn raw_payload_operation(receipt: &Json) -> Json {
+    let query = |name: &str, schema: Json, description: &str| json!({ "name": name, "in": "query", "description": description, "schema": schema });
     let time = || json!({ "type": "string", "format": "date-time" });
     json!({
         "operationId": "Publisher_PublishPayload",
@@ -18,9 +18,9 @@ pub(super) fn payload(receipt: &Json) -> Json {
         "description": "The body is the payload, byte for byte, and can have any Content-Type. CloudEvents are \
                         accepted in all modes of their HTTP binding, and do not need the `type` parameter.",
         "parameters": [
-            tenant(),
-            query("type", limited("event_type"), "The event's type, such as order.paid."),
-            query("ordering_key", limited("ordering_key"),
+            tenant_parameter(),
+            query("type", string_schema_with_limits("event_type"), "The event's type, such as order.paid."),
+            query("ordering_key", string_schema_with_limits("ordering_key"),
                   "Events with the same key reach each destination in the order in which they were accepted."),
             query("time", time(), "The time at which the event happened. The default is the time at which Pushrail accepts the event."),
             query("deliver_at", time(), "The earliest time at which to send the event, up to 30 days in the future."),
@@ -31,17 +31,17 @@ pub(super) fn payload(receipt: &Json) -> Json {
                                 The spelling `attributes[source]` is also accepted.",
                 "schema": { "type": "object", "additionalProperties": { "type": "string" } },
             },
-            idempotency_key(IDEMPOTENCY_KEY_BYTES_MAX),
+            idempotency_key_parameter(IDEMPOTENCY_KEY_BYTES_MAX),
         ],
         "requestBody": { "required": true, "content": {
             "application/json": { "schema": {}, "example": { "total": 12 } },
         } },
-        "responses": responses(receipt),
+        "responses": operation_responses(receipt),
     })
 }
 
 /// Describes the batch endpoint, whose body has one JSON object per line.
-pub(super) fn lines() -> Json {
+pub(super) fn batch_operation() -> Json {
     let content = |examples: [Json; 2]| {
         let text: String = examples.iter().map(|line| format!("{line}\n")).collect();
         json!({ "application/x-ndjson": { "schema": { "type": "string" }, "example": text } })
@@ -57,7 +57,7 @@ pub(super) fn lines() -> Json {
         json!({ "error": "there is no tenant `acme`", "reason": "TENANT_NOT_FOUND", "accepted": "no", "line": 2,
                 "index": 1, "idempotency_key": null }),
     ];
-    let mut responses = responses(&json!({}));
+    let mut responses = operation_responses(&json!({}));
     responses["200"] =
         json!({ "description": "One result per event, in order", "content": content(results) });
     json!({
@@ -70,7 +70,7 @@ pub(super) fn lines() -> Json {
              published. To make the whole batch safe to retry, send the `Idempotency-Key` header. Each event \
              without an `idempotency_key` then gets one that consists of the header's value and the event's line \
              number. The resulting keys must not exceed 256 bytes.",
-        "parameters": [tenant(), idempotency_key(IDEMPOTENCY_KEY_BYTES_MAX)],
+        "parameters": [tenant_parameter(), idempotency_key_parameter(IDEMPOTENCY_KEY_BYTES_MAX)],
         "requestBody": { "required": true, "content": content(events) },
         "responses": responses,
     })

@@ -6,24 +6,24 @@ use prost_reflect::{EnumDescriptor, FieldDescriptor, Kind, MessageDescriptor};
 use pushrail_model::limits::EVENT_TYPE_BYTES_MAX;
 use serde_json::{Map, Value as Json, json};
 
-use crate::json::{is_choice, is_list, object_name, short_name};
-use crate::openapi::comments::comment;
+use crate::json::{enum_short_name, parsed_object_name, sole_list_field, sole_oneof};
+use crate::openapi::comments::proto_comment;
 use crate::v1;
 
 /// Whether a schema describes a request or a response. Requests may omit fields that responses always have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Side {
+pub(super) enum SchemaDirection {
     Request,
-    Answer,
+    Response,
 }
 
 /// The schemas that have been generated so far, by name.
 #[derive(Default)]
-pub(super) struct Schemas(BTreeMap<String, Json>);
+pub(super) struct SchemaRegistry(BTreeMap<String, Json>);
 
 /// Returns the schema, including the limits, for a request's string field called `name`. Fields with the same name have
 /// the same limits in all requests. The schema only documents the limits; nodes have their own validation.
-pub(super) fn limited(name: &str) -> Json {
+pub(super) fn string_schema_with_limits(name: &str) -> Json {
     let (pattern, example) = match name {
         "tenant" => ("^[A-Za-z0-9_.-]{0,128}$", "acme"),
         "destination" => ("^[A-Za-z0-9_.-]{0,128}$", "orders"),
@@ -52,7 +52,7 @@ pub(super) fn limited(name: &str) -> Json {
 }
 
 /// Returns the schema of an event's error in a batch. The error of a whole call also has these fields.
-pub(super) fn event_error() -> Json {
+pub(super) fn event_error_schema() -> Json {
     let violation = json!({
         "type": "object",
         "required": ["field", "description"],
@@ -75,9 +75,9 @@ pub(super) fn event_error() -> Json {
     })
 }
 
-impl Schemas {
+impl SchemaRegistry {
     /// Returns all schemas.
-    pub(super) fn all(self) -> BTreeMap<String, Json> {
+    pub(super) fn into_schemas(self) -> BTreeMap<String, Json> {
         self.0
     }
 
@@ -88,22 +88,24 @@ impl Schemas {
     }
 
     /// Returns a reference to the response schema of the message with this full name.
-    pub(super) fn reference(&mut self, full_name: &str) -> Json {
+    pub(super) fn response_ref(&mut self, full_name: &str) -> Json {
         let message = crate::json::descriptor(full_name);
-        message.map_or(json!({}), |message| self.message(&message, Side::Answer))
+        message.map_or(json!({}), |message| {
+            self.message_ref(&message, SchemaDirection::Response)
+        })
     }
 
     /// Returns the schema of a request's body, which has the fields that are not in the path.
-    pub(super) fn body(&mut self, input: &MessageDescriptor, in_path: &[&str]) -> Json {
-        let body = self.object(input, Side::Request, in_path);
+    pub(super) fn request_body_schema(&mut self, input: &MessageDescriptor, in_path: &[&str]) -> Json {
+        let body = self.object_schema(input, SchemaDirection::Request, in_path);
         self.insert(input.name(), body)
     }
 
     /// Returns a reference to a message's schema, which is generated on first use.
-    pub(super) fn message(&mut self, message: &MessageDescriptor, side: Side) -> Json {
+    pub(super) fn message_ref(&mut self, message: &MessageDescriptor, side: SchemaDirection) -> Json {
         match message.full_name() {
             "google.protobuf.Timestamp" => return json!({ "type": "string", "format": "date-time" }),
-            "google.protobuf.Duration" if side == Side::Request => {
+            "google.protobuf.Duration" if side == SchemaDirection::Request => {
                 return json!({
                     "type": "string",
                     "description": "A duration with units, such as `250ms`, `1.5s`, `1h30m` or `7d`.",
@@ -113,27 +115,32 @@ impl Schemas {
             "google.protobuf.Duration" => {
                 return json!({ "type": "string", "pattern": r"^-?[0-9]{1,9}(\.[0-9]{1,9})?s$", "examples": ["1.5s"] });
             }
-            "google.rpc.Status" => return self.insert("EventError", event_error()),
+            "google.rpc.Status" => return self.insert("EventError", event_error_schema()),
             _ => {}
         }
         let name = match side {
-            Side::Request => format!("{}Input", short(message.full_name())),
-            Side::Answer => short(message.full_name()),
+            SchemaDirection::Request => format!("{}Input", schema_name(message.full_name())),
+            SchemaDirection::Response => schema_name(message.full_name()),
         };
         if !self.0.contains_key(&name) {
             // Insert a placeholder first, because a message can contain itself.
             self.0.insert(name.clone(), Json::Null);
-            let schema = match (is_choice(message), is_list(message)) {
-                (Some(choice), _) => self.choice(&name, choice.fields(), side),
-                (None, Some(list)) => self.field(&list, side),
-                (None, None) => self.object(message, side, &[]),
+            let schema = match (sole_oneof(message), sole_list_field(message)) {
+                (Some(choice), _) => self.oneof_schema(&name, choice.fields(), side),
+                (None, Some(list)) => self.field_schema(&list, side),
+                (None, None) => self.object_schema(message, side, &[]),
             };
             self.0.insert(name.clone(), schema);
         }
         json!({ "$ref": format!("#/components/schemas/{name}") })
     }
 
-    fn object(&mut self, message: &MessageDescriptor, side: Side, without: &[&str]) -> Json {
+    fn object_schema(
+        &mut self,
+        message: &MessageDescriptor,
+        side: SchemaDirection,
+        without: &[&str],
+    ) -> Json {
         let mut properties = Map::new();
         // Omit the top-level fields that are in the URL path. If the path contains only a nested field, such as
         // `event.tenant`, the parent field stays in the body.
@@ -143,39 +150,44 @@ impl Schemas {
             match choice {
                 Some(choice) if properties.contains_key(choice.name()) => {}
                 Some(choice) => {
-                    let schema = self.choice(&short(message.full_name()), choice.fields(), side);
+                    let schema = self.oneof_schema(&schema_name(message.full_name()), choice.fields(), side);
                     properties.insert(choice.name().to_owned(), schema);
                 }
                 None => {
-                    let mut schema = self.field(&field, side);
-                    if side == Side::Request && can_be_reset(message, &field) {
+                    let mut schema = self.field_schema(&field, side);
+                    if side == SchemaDirection::Request && can_be_reset(message, &field) {
                         schema = json!({ "anyOf": [schema, { "type": "null" }] });
                     }
-                    let what = comment(field.full_name());
-                    if !what.is_empty() {
-                        schema["description"] = json!(what);
+                    let description = proto_comment(field.full_name());
+                    if !description.is_empty() {
+                        schema["description"] = json!(description);
                     }
                     properties.insert(field.name().to_owned(), schema);
-                    if let Some(name) = object_name(&field).filter(|_| side == Side::Answer) {
-                        let what = format!(
+                    if let Some(name) =
+                        parsed_object_name(&field).filter(|_| side == SchemaDirection::Response)
+                    {
+                        let description = format!(
                             "The value of `{}` as a JSON object. It is null if that value is empty or \
                              encrypted.",
                             field.name()
                         );
-                        properties.insert(name, json!({ "type": ["object", "null"], "description": what }));
+                        properties.insert(
+                            name,
+                            json!({ "type": ["object", "null"], "description": description }),
+                        );
                     }
                 }
             }
         }
         let mut schema = json!({ "type": "object", "properties": properties });
-        let what = comment(message.full_name());
-        if !what.is_empty() {
-            schema["description"] = json!(what);
+        let description = proto_comment(message.full_name());
+        if !description.is_empty() {
+            schema["description"] = json!(description);
         }
-        if side == Side::Answer && !properties.is_empty() {
+        if side == SchemaDirection::Response && !properties.is_empty() {
             let may_be_absent = |name: &str| {
                 let field = message.get_field_by_name(name);
-                field.is_some_and(|field| crate::json::form(&field) == v1::Json::EmptyIsAbsent)
+                field.is_some_and(|field| crate::json::json_representation(&field) == v1::Json::EmptyIsAbsent)
             };
             let names = properties.keys().map(String::as_str);
             schema["required"] = names.filter(|name| !may_be_absent(name)).collect();
@@ -184,20 +196,29 @@ impl Schemas {
     }
 
     /// Returns the schema of a `oneof`, whose values look like `"settle"`, `{"retry": {…}}` or null.
-    fn choice(&mut self, of: &str, options: impl Iterator<Item = FieldDescriptor>, side: Side) -> Json {
+    fn oneof_schema(
+        &mut self,
+        oneof_name: &str,
+        options: impl Iterator<Item = FieldDescriptor>,
+        side: SchemaDirection,
+    ) -> Json {
         let mut forms = Vec::new();
         let (mut names, mut meanings) = (Vec::new(), Vec::new());
         for option in options {
-            if is_empty(&option.kind()) {
+            if is_empty_message(&option.kind()) {
                 names.push(option.name().to_owned());
-                meanings.push(format!("- `{}`: {}", option.name(), comment(option.full_name())));
+                meanings.push(format!(
+                    "- `{}`: {}",
+                    option.name(),
+                    proto_comment(option.full_name())
+                ));
                 continue;
             }
-            let schema = self.field(&option, side);
-            let name = format!("{of}_With_{}", option.name());
+            let schema = self.field_schema(&option, side);
+            let name = format!("{oneof_name}_With_{}", option.name());
             let form = json!({
                 "type": "object",
-                "description": comment(option.full_name()),
+                "description": proto_comment(option.full_name()),
                 "required": [option.name()],
                 "properties": { option.name(): schema },
             });
@@ -211,11 +232,13 @@ impl Schemas {
     }
 
     /// The schema of a field.
-    pub(super) fn field(&mut self, field: &FieldDescriptor, side: Side) -> Json {
-        let form = crate::json::form(field);
+    pub(super) fn field_schema(&mut self, field: &FieldDescriptor, side: SchemaDirection) -> Json {
+        let form = crate::json::json_representation(field);
         let schema = match form {
-            v1::Json::Parsed if side == Side::Answer => return json!({ "description": "Any JSON value." }),
-            v1::Json::Text if side == Side::Answer => json!({ "type": "string" }),
+            v1::Json::Parsed if side == SchemaDirection::Response => {
+                return json!({ "description": "Any JSON value." });
+            }
+            v1::Json::Text if side == SchemaDirection::Response => json!({ "type": "string" }),
             v1::Json::Text
             | v1::Json::Unspecified
             | v1::Json::EmptyIsNull
@@ -223,34 +246,33 @@ impl Schemas {
             | v1::Json::Parsed => {
                 let kind = field.kind();
                 if let Some(entry) = kind.as_message().filter(|_| field.is_map()) {
-                    let of = self.kind(&entry.map_entry_value_field().kind(), side);
-                    return json!({ "type": "object", "additionalProperties": of });
+                    let value_schema = self.type_schema(&entry.map_entry_value_field().kind(), side);
+                    return json!({ "type": "object", "additionalProperties": value_schema });
                 }
-                if kind == Kind::String && side == Side::Request {
-                    limited(field.name())
+                if kind == Kind::String && side == SchemaDirection::Request {
+                    string_schema_with_limits(field.name())
                 } else {
-                    self.kind(&kind, side)
+                    self.type_schema(&kind, side)
                 }
             }
         };
         if field.is_list() {
             return json!({ "type": "array", "items": schema });
         }
-        let may_miss =
+        let is_nullable =
             field.supports_presence() || form == v1::Json::EmptyIsNull || field.kind().as_enum().is_some();
-        match may_miss && side == Side::Answer {
+        match is_nullable && side == SchemaDirection::Response {
             true => json!({ "anyOf": [schema, { "type": "null" }] }),
             false => schema,
         }
     }
 
-    fn kind(&mut self, kind: &Kind, side: Side) -> Json {
+    fn type_schema(&mut self, kind: &Kind, side: SchemaDirection) -> Json {
         match kind {
-            Kind::Message(message) => self.message(message, side),
+            Kind::Message(message) => self.message_ref(message, side),
             Kind::Enum(choice) => {
-                let schema =
-                    json!({ "type": "string", "enum": names(choice), "description": described(choice) });
-                self.insert(&short(choice.full_name()), schema)
+                let schema = json!({ "type": "string", "enum": enum_value_names(choice), "description": enum_description(choice) });
+                self.insert(&schema_name(choice.full_name()), schema)
             }
             Kind::Bool => json!({ "type": "boolean" }),
             Kind::Double | Kind::Float => json!({ "type": "number" }),
@@ -262,12 +284,12 @@ impl Schemas {
             Kind::Bytes => {
                 let base64 = json!({ "type": "string", "contentEncoding": "base64" });
                 match side {
-                    Side::Answer => json!({
+                    SchemaDirection::Response => json!({
                         "type": "object",
                         "required": ["base64", "text"],
                         "properties": { "base64": base64, "text": { "type": ["string", "null"] } },
                     }),
-                    Side::Request => json!({ "anyOf": [
+                    SchemaDirection::Request => json!({ "anyOf": [
                         { "type": "string", "description": "A string, which is encoded as UTF-8." },
                         { "type": "object", "required": ["base64"], "properties": { "base64": base64 } },
                     ] }),
@@ -278,7 +300,7 @@ impl Schemas {
 }
 
 /// Returns the schema name for a protobuf type. `pushrail.v1.NextStep.Held` becomes `NextStep_Held`.
-fn short(full_name: &str) -> String {
+fn schema_name(full_name: &str) -> String {
     full_name.trim_start_matches("pushrail.v1.").replace('.', "_")
 }
 
@@ -290,25 +312,27 @@ fn can_be_reset(message: &MessageDescriptor, field: &FieldDescriptor) -> bool {
     message.name().starts_with("Update") && (has_flag || field.supports_presence())
 }
 
-fn names(choice: &EnumDescriptor) -> Vec<String> {
+fn enum_value_names(choice: &EnumDescriptor) -> Vec<String> {
     let values = choice.values().filter(|value| value.number() != 0);
-    values.map(|value| short_name(choice, value.name())).collect()
+    values
+        .map(|value| enum_short_name(choice, value.name()))
+        .collect()
 }
 
 /// Returns an enum's comment, followed by a Markdown list of its values with their comments.
-fn described(choice: &EnumDescriptor) -> String {
+fn enum_description(choice: &EnumDescriptor) -> String {
     let values = choice.values().filter(|value| value.number() != 0);
     let lines: Vec<String> = values
         .map(|value| {
-            let what = comment(&format!("{}.{}", choice.full_name(), value.name()));
-            format!("- `{}`: {what}", short_name(choice, value.name()))
+            let description = proto_comment(&format!("{}.{}", choice.full_name(), value.name()));
+            format!("- `{}`: {description}", enum_short_name(choice, value.name()))
         })
         .collect();
-    format!("{}\n\n{}", comment(choice.full_name()), lines.join("\n"))
+    format!("{}\n\n{}", proto_comment(choice.full_name()), lines.join("\n"))
 }
 
 /// Whether this is a message without fields.
-pub(super) fn is_empty(kind: &Kind) -> bool {
+pub(super) fn is_empty_message(kind: &Kind) -> bool {
     kind.as_message()
         .is_some_and(|message| message.fields().len() == 0)
 }

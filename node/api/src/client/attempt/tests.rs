@@ -15,17 +15,17 @@ use crate::v1::{
     PublishResult, Receipt, publish_result, publisher_server,
 };
 
-fn client(addresses: &[String], millis: u64, patience: Patience) -> Client {
+fn client(addresses: &[String], millis: u64, retry_mode: Patience) -> Client {
     let options = ClientOptions {
         deadline: Duration::from_millis(millis),
-        patience,
+        patience: retry_mode,
         ..ClientOptions::default()
     };
     Client::with_options(addresses, options).unwrap()
 }
 
 /// Starts a server that accepts connections and never responds.
-async fn mute() -> (String, tokio::task::JoinHandle<()>) {
+async fn start_silent_server() -> (String, tokio::task::JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let task = tokio::spawn(async move {
@@ -38,23 +38,25 @@ async fn mute() -> (String, tokio::task::JoinHandle<()>) {
 }
 
 /// Starts a server that accepts connections, and closes each connection as soon as a call arrives on it.
-async fn hanging_up() -> (String, tokio::task::JoinHandle<()>) {
+async fn start_disconnecting_server() -> (String, tokio::task::JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let task = tokio::spawn(async move {
         while let Ok((mut stream, _)) = listener.accept().await {
-            let mut said = Vec::new();
-            while !holds_a_call(&said) && stream.read_buf(&mut said).await.is_ok_and(|read| read > 0) {}
+            let mut received = Vec::new();
+            while !contains_call_headers(&received)
+                && stream.read_buf(&mut received).await.is_ok_and(|read| read > 0)
+            {}
         }
     });
     (address, task)
 }
 
-/// Returns whether `said`, the bytes received so far on an HTTP/2 connection, includes the headers of a call.
-fn holds_a_call(said: &[u8]) -> bool {
+/// Returns whether `received`, the bytes received so far on an HTTP/2 connection, includes the headers of a call.
+fn contains_call_headers(received: &[u8]) -> bool {
     const PREFACE: usize = 24;
     const HEADERS: u8 = 1;
-    let mut rest = said.get(PREFACE..).unwrap_or_default();
+    let mut rest = received.get(PREFACE..).unwrap_or_default();
     // A frame's header has a three-byte length, a type, and five more bytes.
     while let [high, middle, low, kind, ..] = *rest {
         if kind == HEADERS {
@@ -66,7 +68,7 @@ fn holds_a_call(said: &[u8]) -> bool {
     false
 }
 
-fn publish(key: &str) -> PublishRequest {
+fn publish_request(key: &str) -> PublishRequest {
     PublishRequest {
         event: Some(NewEvent {
             idempotency_key: key.to_owned(),
@@ -76,7 +78,7 @@ fn publish(key: &str) -> PublishRequest {
 }
 
 #[tokio::test]
-async fn addresses_that_nobody_listens_on_are_named_and_nothing_was_sent() {
+async fn unreachable_error_lists_tried_addresses() {
     let client = Client::new(["127.0.0.1:1", "127.0.0.1:2"]).unwrap();
 
     let error = client.cluster_status(Default::default()).await.unwrap_err();
@@ -85,15 +87,15 @@ async fn addresses_that_nobody_listens_on_are_named_and_nothing_was_sent() {
     let ClientError::Unreachable { tried } = error else {
         panic!("{error}");
     };
-    let addresses: Vec<&str> = tried.iter().map(|one| one.address.as_str()).collect();
+    let addresses: Vec<&str> = tried.iter().map(|attempt| attempt.address.as_str()).collect();
     assert_eq!(addresses, ["127.0.0.1:1", "127.0.0.1:2"]);
     assert!(tried[0].why.contains("refused"), "{}", tried[0].why);
 }
 
 #[tokio::test]
-async fn whoever_has_patience_asks_refused_connections_again_until_the_deadline() {
+async fn retries_refused_connections_until_deadline() {
     let client = client(&["127.0.0.1:1".to_owned()], 400, Patience::Whole);
-    let begun = Instant::now();
+    let started_at = Instant::now();
 
     let error = client.cluster_status(Default::default()).await.unwrap_err();
 
@@ -101,16 +103,16 @@ async fn whoever_has_patience_asks_refused_connections_again_until_the_deadline(
         panic!("{error}");
     };
     assert!(tried.len() > 1, "{tried:?}");
-    assert!(begun.elapsed() >= Duration::from_millis(400));
+    assert!(started_at.elapsed() >= Duration::from_millis(400));
 }
 
 #[tokio::test]
-async fn a_mute_node_leaves_it_open_whether_a_write_happened_and_the_deadline_holds() {
-    let (address, node) = mute().await;
+async fn silent_node_leaves_write_outcome_unknown() {
+    let (address, node) = start_silent_server().await;
     let client = client(std::slice::from_ref(&address), 300, Patience::Brief);
-    let begun = Instant::now();
+    let started_at = Instant::now();
 
-    let error = client.publish(publish("key")).await.unwrap_err();
+    let error = client.publish(publish_request("key")).await.unwrap_err();
 
     let ClientError::Unanswered {
         lost,
@@ -125,26 +127,30 @@ async fn a_mute_node_leaves_it_open_whether_a_write_happened_and_the_deadline_ho
         tried[0].to_string(),
         format!("{address}: the node did not respond in time")
     );
-    assert!(begun.elapsed() < Duration::from_secs(5), "{:?}", begun.elapsed());
+    assert!(
+        started_at.elapsed() < Duration::from_secs(5),
+        "{:?}",
+        started_at.elapsed()
+    );
     node.abort();
 }
 
 #[tokio::test]
-async fn a_lost_connection_is_no_answer_and_only_harmless_calls_go_on() {
-    let (address, node) = hanging_up().await;
+async fn lost_connection_retries_only_idempotent_calls() {
+    let (address, node) = start_disconnecting_server().await;
     let addresses = [address, "127.0.0.1:1".to_owned()];
 
-    let harmful = client(&addresses, 1000, Patience::Brief)
-        .publish(publish(""))
+    let non_idempotent = client(&addresses, 1000, Patience::Brief)
+        .publish(publish_request(""))
         .await;
-    let harmless = client(&addresses, 1000, Patience::Brief)
-        .publish(publish("key"))
+    let idempotent = client(&addresses, 1000, Patience::Brief)
+        .publish(publish_request("key"))
         .await;
     let read = client(&addresses, 1000, Patience::Brief)
         .get_tenant(GetTenantRequest::default())
         .await;
 
-    let told = |outcome: ClientError| {
+    let summarize = |outcome: ClientError| {
         let ClientError::Unanswered {
             lost,
             accepted,
@@ -156,20 +162,20 @@ async fn a_lost_connection_is_no_answer_and_only_harmless_calls_go_on() {
         (lost, accepted, tried.len())
     };
     assert_eq!(
-        told(harmful.unwrap_err()),
+        summarize(non_idempotent.unwrap_err()),
         (Lost::Connection, Some(Accepted::Unknown), 1)
     );
-    let (lost, accepted, tries) = told(harmless.unwrap_err());
+    let (lost, accepted, tries) = summarize(idempotent.unwrap_err());
     assert_eq!((lost, accepted), (Lost::Connection, Some(Accepted::Unknown)));
     assert!(tries > 1, "{tries}");
-    assert_eq!(told(read.unwrap_err()).1, None);
+    assert_eq!(summarize(read.unwrap_err()).1, None);
     node.abort();
 }
 
 #[tokio::test]
-async fn a_request_that_no_node_takes_is_not_sent() {
+async fn oversized_request_is_not_sent() {
     let client = client(&["127.0.0.1:1".to_owned()], 1000, Patience::Brief);
-    let mut request = publish("key");
+    let mut request = publish_request("key");
     request.event.as_mut().unwrap().payload = vec![0; 20 * 1024 * 1024].into();
 
     let error = client.publish(request).await.unwrap_err();
@@ -188,30 +194,30 @@ async fn a_request_that_no_node_takes_is_not_sent() {
 }
 
 #[tokio::test]
-async fn whoever_waited_long_is_not_asked_again_unless_patience_was_asked_for() {
+async fn brief_retry_mode_stops_after_long_wait() {
     let brief = client(&["127.0.0.1:1".to_owned()], 10_000, Patience::Brief);
     let whole = client(&["127.0.0.1:1".to_owned()], 10_000, Patience::Whole);
     let (soon, long) = (Duration::from_millis(200), Duration::from_millis(4_800));
 
-    assert!(brief.tries_again(1, true, soon));
-    assert!(!brief.tries_again(1, true, long));
-    assert!(!brief.tries_again(1, false, soon));
-    assert!(whole.tries_again(9, false, long));
+    assert!(brief.should_start_next_round(1, true, soon));
+    assert!(!brief.should_start_next_round(1, true, long));
+    assert!(!brief.should_start_next_round(1, false, soon));
+    assert!(whole.should_start_next_round(9, false, long));
 }
 
 #[test]
-fn a_silent_node_leaves_time_for_the_others() {
+fn silent_node_leaves_time_for_others() {
     let seconds = Duration::from_secs;
 
-    assert_eq!(share(seconds(10), 2), seconds(6));
-    assert_eq!(share(seconds(10), 0), seconds(10));
+    assert_eq!(per_node_timeout(seconds(10), 2), seconds(6));
+    assert_eq!(per_node_timeout(seconds(10), 0), seconds(10));
 }
 
 /// A node that returns the same result for every event of a batch.
-struct Publisher(PublishResult);
+struct FixedResultPublisher(PublishResult);
 
 #[tonic::async_trait]
-impl publisher_server::Publisher for Publisher {
+impl publisher_server::Publisher for FixedResultPublisher {
     async fn publish(&self, _: Request<PublishRequest>) -> Result<Response<PublishResponse>, Status> {
         Err(Status::unimplemented(""))
     }
@@ -227,10 +233,10 @@ impl publisher_server::Publisher for Publisher {
     }
 }
 
-async fn publisher(result: publish_result::Result) -> (String, tokio::task::JoinHandle<()>) {
+async fn start_publisher(result: publish_result::Result) -> (String, tokio::task::JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let node = Publisher(PublishResult { result: Some(result) });
+    let node = FixedResultPublisher(PublishResult { result: Some(result) });
     let serving = tonic::transport::Server::builder()
         .add_service(publisher_server::PublisherServer::new(node))
         .serve_with_incoming(TcpIncoming::from(listener));
@@ -239,23 +245,24 @@ async fn publisher(result: publish_result::Result) -> (String, tokio::task::Join
 }
 
 #[tokio::test]
-async fn a_batch_of_which_no_event_got_through_goes_to_another_node() {
+async fn fully_failed_batch_retries_on_next_node() {
     let metadata = HashMap::from([(failure::ACCEPTED.to_owned(), "no".to_owned())]);
     let details = ErrorDetails::with_error_info("NO_QUORUM", failure::DOMAIN, metadata);
     let cut_off = Status::with_error_details(Code::Unavailable, "no quorum", details);
-    let (alone, first) = publisher(publish_result::Result::Error(failure::to_message(&cut_off))).await;
-    let (well, second) = publisher(publish_result::Result::Accepted(Receipt::default())).await;
+    let (isolated, first) =
+        start_publisher(publish_result::Result::Error(failure::to_message(&cut_off))).await;
+    let (healthy, second) = start_publisher(publish_result::Result::Accepted(Receipt::default())).await;
     let batch = || PublishBatchRequest {
         events: vec![NewEvent::default(); 3],
     };
 
-    let client = client(&[alone.clone(), well.clone()], 5000, Patience::Brief);
+    let client = client(&[isolated.clone(), healthy.clone()], 5000, Patience::Brief);
     let taken = client.publish_batch(batch()).await.unwrap();
-    let refused = Client::new([alone]).unwrap().publish_batch(batch()).await;
+    let rejected = Client::new([isolated]).unwrap().publish_batch(batch()).await;
 
     assert_eq!(taken.results.len(), 3);
-    assert_eq!(client.address(), well, "it is tried first from now on");
-    assert!(refused.unwrap_err().certainly_not_accepted());
+    assert_eq!(client.address(), healthy, "it is tried first from now on");
+    assert!(rejected.unwrap_err().certainly_not_accepted());
     first.abort();
     second.abort();
 }
