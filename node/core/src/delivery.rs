@@ -10,7 +10,7 @@ use pushrail_model::ids::NodeId;
 use pushrail_raft::replica::Replica;
 use pushrail_raft::runtime::OwnedRuntime;
 use pushrail_raft::supervisor::TaskSupervisor;
-use pushrail_scripts::Scripts;
+use pushrail_scripts::ScriptRunner;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
@@ -91,7 +91,7 @@ impl Delivery {
         node: NodeId,
         replica: Replica,
         links: LinkCache,
-        scripts: Scripts,
+        scripts: ScriptRunner,
         config: &DeliveryConfig,
         supervisor: &TaskSupervisor,
     ) -> io::Result<Self> {

@@ -34,7 +34,7 @@ use pushrail_machine::store::StoreError;
 use pushrail_model::ids::TenantId;
 use pushrail_model::trace::TraceContext;
 use pushrail_raft::replica::Replica;
-use pushrail_scripts::Scripts;
+use pushrail_scripts::ScriptRunner;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -63,7 +63,7 @@ struct Inner {
     replica: Replica,
     net: OutboundNetwork,
     keyring: Arc<Keyring>,
-    scripts: Scripts,
+    scripts: ScriptRunner,
     limits: OperationLimits,
     tester: DestinationTester,
     routing: RoutingTables,
@@ -87,7 +87,7 @@ impl Operations {
         keyring: Arc<Keyring>,
         limits: OperationLimits,
         tester: DestinationTester,
-        scripts: Scripts,
+        scripts: ScriptRunner,
     ) -> Self {
         let inner = Inner {
             replica,

@@ -18,7 +18,7 @@ use pushrail_raft::status::BuildInfo;
 use pushrail_raft::supervisor::TaskSupervisor;
 use pushrail_raft::time::clock::{Clock, SystemClock};
 use pushrail_raft::tls::PeerTls;
-use pushrail_scripts::Scripts;
+use pushrail_scripts::ScriptRunner;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tracing::{info, warn};
@@ -197,7 +197,7 @@ async fn start_parts(config: Config, environment: Environment) -> Result<Running
         Box::pin(single_node.form(&replica, listens)).await?;
     }
     let supervisor = TaskSupervisor::default();
-    let scripts = Scripts::default();
+    let scripts = ScriptRunner::default();
     let delivery = Delivery::start(
         config.node_id,
         replica.clone(),

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use pushrail_adapters::webhooks::overrides::RequestOverrides;
 use pushrail_model::destination::DestinationSpec;
 use pushrail_model::event::Event;
-use pushrail_scripts::{Output, ScriptError, ScriptEvent, Scripts, Target};
+use pushrail_scripts::{ScriptError, ScriptEvent, ScriptRunner, TransformOutput, TransformTarget};
 use serde::{Deserialize, Serialize};
 
 use crate::convert;
@@ -31,7 +31,7 @@ pub(crate) struct Request {
 
 impl Request {
     /// Extracts the request from a transform's result.
-    pub(crate) fn of(output: &Output) -> Self {
+    pub(crate) fn of(output: &TransformOutput) -> Self {
         Self {
             content_type: output.content_type.clone(),
             url: output.url.clone(),
@@ -57,17 +57,17 @@ impl Request {
 
 /// Transforms events for a destination; returns one result for each, in order.
 pub(crate) async fn run(
-    scripts: &Scripts,
+    scripts: &ScriptRunner,
     tenant: &str,
     spec: &DestinationSpec,
     events: Vec<ScriptEvent>,
-) -> Vec<Result<Output, ScriptError>> {
+) -> Vec<Result<TransformOutput, ScriptError>> {
     let outputs = scripts
-        .transform(tenant, &spec.transform, &target(spec), events)
+        .run_transform(tenant, &spec.transform, &target(spec), events)
         .await;
-    let check = |output: Output| match Request::of(&output).overrides(&spec.kind) {
+    let check = |output: TransformOutput| match Request::of(&output).overrides(&spec.kind) {
         Err(message) if !output.cancel => Err(ScriptError::Failed {
-            what: "the script's result cannot be sent".to_owned(),
+            summary: "the script's result cannot be sent".to_owned(),
             message,
         }),
         Ok(_) | Err(_) => Ok(output),
@@ -87,13 +87,13 @@ pub(crate) fn script_event(event: &Event, payload: Bytes) -> ScriptEvent {
     }
 }
 
-fn target(spec: &DestinationSpec) -> Target {
+fn target(spec: &DestinationSpec) -> TransformTarget {
     if spec.kind != WEBHOOK {
-        return Target::default();
+        return TransformTarget::default();
     }
     let settings = pushrail_model::json::parse(&spec.settings).unwrap_or_default();
     let text = |name: &str, default: &str| settings[name].as_str().unwrap_or(default).to_owned();
-    Target {
+    TransformTarget {
         url: text("url", ""),
         method: text("method", "POST"),
     }

@@ -13,9 +13,9 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{ChildStdin, ChildStdout, Command};
 use tokio::time::timeout;
 
-use super::failure::{Failure, ScriptError};
+use super::failure::{ScriptError, ScriptFailure};
 use super::limits::{REPLY_BYTES_MAX, REPLY_TIMEOUT};
-use super::messages::{Reply, Request, frame};
+use super::messages::{BatchRequest, BatchResponse, encode_frame};
 
 /// If the binary is started with this first argument, it acts as a child process that runs scripts.
 pub const WORKER_ARGUMENT: &str = "run-scripts";
@@ -25,13 +25,13 @@ pub const WORKER_ARGUMENT: &str = "run-scripts";
 const LONG_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The handle of a confined child process that runs scripts. Dropping the handle kills the process.
-pub(crate) struct Child {
+pub(crate) struct ScriptProcess {
     process: tokio::process::Child,
     requests: ChildStdin,
     replies: BufReader<ChildStdout>,
 }
 
-impl Child {
+impl ScriptProcess {
     /// Starts a child and waits until it is confined.
     pub(crate) async fn start(program: &Path) -> io::Result<Self> {
         let mut process = Command::new(program)
@@ -53,17 +53,20 @@ impl Child {
             requests,
             replies,
         };
-        match timeout(LONG_TIMEOUT, child.read()).await??.exit_reason {
+        match timeout(LONG_TIMEOUT, child.read_response()).await??.exit_reason {
             Some(reason) => Err(io::Error::other(reason)),
             None => Ok(child),
         }
     }
 
     /// Sends a request and reads its reply. After an error the child must be dropped.
-    pub(crate) async fn exchange(&mut self, request: &Request) -> Result<Reply, ScriptError> {
+    pub(crate) async fn send_request(
+        &mut self,
+        request: &BatchRequest,
+    ) -> Result<BatchResponse, ScriptError> {
         let round_trip = async {
-            self.requests.write_all(&frame(request)).await?;
-            self.read().await
+            self.requests.write_all(&encode_frame(request)).await?;
+            self.read_response().await
         };
         match timeout(
             if request.fresh {
@@ -75,11 +78,11 @@ impl Child {
         )
         .await
         {
-            Ok(Ok(reply)) if (1..=request.runs.len()).contains(&reply.answers.len()) => Ok(reply),
+            Ok(Ok(reply)) if (1..=request.runs.len()).contains(&reply.results.len()) => Ok(reply),
             Ok(_) if self.was_killed().await => {
                 Err(ScriptError::Unavailable("the script process was killed".into()))
             }
-            Ok(_) => Err(Failure::new("the script crashed the JavaScript engine").into()),
+            Ok(_) => Err(ScriptFailure::new("the script crashed the JavaScript engine").into()),
             // Report a missing reply as a problem of the node, not of the script. If a script had run too long, the
             // child's watchdog would have replied with an error.
             Err(_) => Err(ScriptError::Unavailable(
@@ -88,14 +91,14 @@ impl Child {
         }
     }
 
-    async fn read(&mut self) -> io::Result<Reply> {
+    async fn read_response(&mut self) -> io::Result<BatchResponse> {
         let length = self.replies.read_u32().await? as usize;
         if length > REPLY_BYTES_MAX {
             return Err(io::ErrorKind::InvalidData.into());
         }
         let mut bytes = vec![0; length];
         self.replies.read_exact(&mut bytes).await?;
-        Reply::decode(bytes.as_slice()).map_err(io::Error::other)
+        BatchResponse::decode(bytes.as_slice()).map_err(io::Error::other)
     }
 
     /// Returns `true` if an external signal killed the child, for example one from a service manager. Returns `false`

@@ -36,7 +36,7 @@ const ALLOWED: &[libc::c_long] = &[
 ];
 
 /// Permanently confines all threads of this process. They can read only standard input and write only to `replies`.
-pub(crate) fn confine(replies: RawFd) -> Result<(), Box<dyn Error>> {
+pub(crate) fn confine_process(replies: RawFd) -> Result<(), Box<dyn Error>> {
     // Ask the kernel to kill this child, and not the node, when memory runs out. Ignore a failure, because some
     // containers do not allow this setting.
     drop(fs::write("/proc/self/oom_score_adj", "1000"));
@@ -57,14 +57,14 @@ pub(crate) fn confine(replies: RawFd) -> Result<(), Box<dyn Error>> {
             },
         )?;
     }
-    seccompiler::apply_filter_all_threads(&allow_list(replies)?)?;
+    seccompiler::apply_filter_all_threads(&build_seccomp_filter(replies)?)?;
     match fs::metadata("/") {
         Ok(_) => Err("the seccomp filter was installed but does not block file access".into()),
         Err(_) => Ok(()),
     }
 }
 
-fn allow_list(replies: RawFd) -> Result<BpfProgram, seccompiler::BackendError> {
+fn build_seccomp_filter(replies: RawFd) -> Result<BpfProgram, seccompiler::BackendError> {
     let bits = |value: i32| u64::from(value.cast_unsigned());
     let argument = |index, operator: SeccompCmpOp, value| {
         SeccompCondition::new(index, SeccompCmpArgLen::Dword, operator, bits(value))
@@ -86,10 +86,10 @@ fn allow_list(replies: RawFd) -> Result<BpfProgram, seccompiler::BackendError> {
     }
     // All other system calls fail with `EPERM` instead of killing the process. This is needed because the C library
     // tries to open time zone files, and falls back to UTC if that fails.
-    let refuse = SeccompAction::Errno(libc::EPERM.cast_unsigned());
+    let deny = SeccompAction::Errno(libc::EPERM.cast_unsigned());
     SeccompFilter::new(
         rules,
-        refuse,
+        deny,
         SeccompAction::Allow,
         std::env::consts::ARCH.try_into()?,
     )?

@@ -11,27 +11,27 @@ use prost::Message;
 use tokio::sync::{mpsc, oneshot};
 use tracing::warn;
 
-use super::child::Child;
-use super::failure::{Failure, ScriptError};
-use super::limits::{BATCH_BYTES, BATCH_RUNS_MAX, LIMITS_IN_A_ROW_MAX, SOURCE_BYTES_MAX};
-use super::messages::{Answer, Request, Run, ScriptEvent, ScriptKind, Target};
+use super::child::ScriptProcess;
+use super::failure::{ScriptError, ScriptFailure};
+use super::limits::{BATCH_BYTES, BATCH_RUNS_MAX, CONSECUTIVE_LIMIT_HITS_MAX, SOURCE_BYTES_MAX};
+use super::messages::{BatchRequest, RunResult, ScriptEvent, ScriptKind, ScriptRun, TransformTarget};
 
 /// A request to run one script on one event, or to check the script if there is no event.
-pub(crate) struct Job {
+pub(crate) struct ScriptJob {
     pub kind: ScriptKind,
     pub source: Arc<str>,
-    pub target: Option<Arc<Target>>,
+    pub target: Option<Arc<TransformTarget>>,
     pub event: Option<Arc<ScriptEvent>>,
 }
 
 /// Passes jobs to a background task that owns the child process. Only that task uses the pipes, so a cancelled caller
 /// cannot leave half a message in a pipe.
-pub(crate) struct Dispatcher {
+pub(crate) struct ScriptDispatcher {
     program: PathBuf,
-    calls: OnceLock<mpsc::UnboundedSender<Queue>>,
+    calls: OnceLock<mpsc::UnboundedSender<TenantQueue>>,
 }
 
-impl Dispatcher {
+impl ScriptDispatcher {
     pub(crate) fn new(program: PathBuf) -> Self {
         Self {
             program,
@@ -40,22 +40,26 @@ impl Dispatcher {
     }
 
     /// Returns one result for each job, in order.
-    pub(crate) async fn run(&self, tenant: &str, jobs: Vec<Job>) -> Vec<Result<Answer, ScriptError>> {
-        let mut call = Queue {
+    pub(crate) async fn run_jobs(
+        &self,
+        tenant: &str,
+        jobs: Vec<ScriptJob>,
+    ) -> Vec<Result<RunResult, ScriptError>> {
+        let mut call = TenantQueue {
             tenant: tenant.to_owned(),
-            ..Queue::default()
+            ..TenantQueue::default()
         };
         let mut receivers = Vec::with_capacity(jobs.len());
         for job in jobs {
             let (caller, receiver) = oneshot::channel();
             receivers.push(receiver);
-            let pending = Pending {
+            let pending = PendingJob {
                 job,
                 caller,
                 is_retry: false,
             };
             if pending.job.source.len() > SOURCE_BYTES_MAX {
-                pending.finish(Err(Failure::new(format!(
+                pending.finish(Err(ScriptFailure::new(format!(
                     "the script is longer than {SOURCE_BYTES_MAX} bytes"
                 ))
                 .into()));
@@ -66,7 +70,7 @@ impl Dispatcher {
         if !call.waiting.is_empty() {
             let calls = self.calls.get_or_init(|| {
                 let (sender, receiver) = mpsc::unbounded_channel();
-                tokio::spawn(dispatch(self.program.clone(), receiver));
+                tokio::spawn(run_dispatch_loop(self.program.clone(), receiver));
                 sender
             });
             // Sending fails only if the background task has exited. The jobs' reply channels are then dropped, and the
@@ -82,35 +86,35 @@ impl Dispatcher {
     }
 }
 
-async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
-    let mut turns = VecDeque::<Queue>::new();
+async fn run_dispatch_loop(program: PathBuf, mut calls: mpsc::UnboundedReceiver<TenantQueue>) {
+    let mut queues = VecDeque::<TenantQueue>::new();
     let mut child = None;
     loop {
-        if turns.is_empty() {
+        if queues.is_empty() {
             let Some(call) = calls.recv().await else { return };
             // Do not wait for more calls to fill the batch. Waiting would delay publish calls by more than a larger
             // batch would speed them up.
-            turns.push_back(call);
+            queues.push_back(call);
         }
         while let Ok(mut call) = calls.try_recv() {
-            match turns.iter_mut().find(|queue| queue.tenant == call.tenant) {
+            match queues.iter_mut().find(|queue| queue.tenant == call.tenant) {
                 Some(queue) => queue.waiting.append(&mut call.waiting),
-                None => turns.push_back(call),
+                None => queues.push_back(call),
             }
         }
         // Order: queue the new calls first, and only then move the tenant whose batch has just run to the back of the
         // queue. Tenants whose calls arrived during that batch therefore run before this tenant's next batch.
-        let mut queue = turns.pop_front().expect("at least one tenant has a queued call");
+        let mut queue = queues.pop_front().expect("at least one tenant has a queued call");
         if std::mem::take(&mut queue.had_turn) {
-            turns.push_back(queue);
+            queues.push_back(queue);
             continue;
         }
         let started = match child.take() {
             Some(running) => Ok(running),
-            None => Child::start(&program).await,
+            None => ScriptProcess::start(&program).await,
         };
         match started {
-            Ok(running) => child = queue.take_turn(running).await,
+            Ok(running) => child = queue.run_next_batch(running).await,
             Err(error) => {
                 let error = ScriptError::Unavailable(format!("failed to start the script process: {error}"));
                 queue
@@ -120,7 +124,7 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
             }
         }
         if !queue.waiting.is_empty() {
-            turns.push_front(Queue {
+            queues.push_front(TenantQueue {
                 had_turn: true,
                 ..queue
             });
@@ -130,29 +134,29 @@ async fn dispatch(program: PathBuf, mut calls: mpsc::UnboundedReceiver<Queue>) {
 
 /// The waiting jobs of one tenant. The queue is dropped once it is empty.
 #[derive(Default)]
-struct Queue {
+struct TenantQueue {
     tenant: String,
-    waiting: VecDeque<Pending>,
-    limits_in_a_row: HashMap<Arc<str>, usize>,
+    waiting: VecDeque<PendingJob>,
+    consecutive_limit_hits: HashMap<Arc<str>, usize>,
     had_turn: bool,
 }
 
-impl Queue {
+impl TenantQueue {
     /// Runs one batch, and returns the child if it is still usable.
-    async fn take_turn(&mut self, mut child: Child) -> Option<Child> {
+    async fn run_next_batch(&mut self, mut child: ScriptProcess) -> Option<ScriptProcess> {
         let (request, mut batch) = self.take_batch();
         if batch.is_empty() {
             return Some(child);
         }
-        match child.exchange(&request).await {
+        match child.send_request(&request).await {
             Ok(reply) => {
-                for unanswered in batch.drain(reply.answers.len()..).rev() {
-                    self.waiting.push_front(unanswered);
+                for unfinished in batch.drain(reply.results.len()..).rev() {
+                    self.waiting.push_front(unfinished);
                 }
                 batch
                     .into_iter()
-                    .zip(reply.answers)
-                    .for_each(|(pending, answer)| self.settle(pending, answer));
+                    .zip(reply.results)
+                    .for_each(|(pending, response)| self.handle_result(pending, response));
                 reply.exit_reason.is_none().then_some(child)
             }
             Err(error) => {
@@ -165,12 +169,12 @@ impl Queue {
         }
     }
 
-    fn take_batch(&mut self) -> (Request, Vec<Pending>) {
-        let mut request = Request {
+    fn take_batch(&mut self) -> (BatchRequest, Vec<PendingJob>) {
+        let mut request = BatchRequest {
             tenant: self.tenant.clone(),
-            ..Request::default()
+            ..BatchRequest::default()
         };
-        let mut batch = Vec::<Pending>::new();
+        let mut batch = Vec::<PendingJob>::new();
         let mut bytes = 0;
         let index = |index: usize| u32::try_from(index).expect("an index into a batch fits in a u32");
         while batch.len() < BATCH_RUNS_MAX
@@ -202,7 +206,7 @@ impl Queue {
                     request.sources.push(job.source.to_string());
                     request.sources.len() - 1
                 });
-            request.runs.push(Run {
+            request.runs.push(ScriptRun {
                 kind: job.kind.into(),
                 source: index(source),
                 event: job.event.as_ref().map(|_| index(request.events.len() - 1)),
@@ -214,12 +218,12 @@ impl Queue {
         (request, batch)
     }
 
-    fn settle(&mut self, pending: Pending, mut answer: Answer) {
-        match answer.failure.take() {
-            Some(failure) if failure.is_limit => self.settle_limit(pending, failure),
+    fn handle_result(&mut self, pending: PendingJob, mut response: RunResult) {
+        match response.failure.take() {
+            Some(failure) if failure.is_limit => self.handle_limit_failure(pending, failure),
             failure => {
-                self.limits_in_a_row.remove(&pending.job.source);
-                pending.finish(failure.map_or(Ok(answer), |failure| Err(failure.into())));
+                self.consecutive_limit_hits.remove(&pending.job.source);
+                pending.finish(failure.map_or(Ok(response), |failure| Err(failure.into())));
             }
         }
     }
@@ -227,9 +231,12 @@ impl Queue {
     /// Handles a job that hit a time, memory or stack limit. The job is retried once, and all waiting jobs of the same
     /// script move to the back of the tenant's queue. If the script is a filter that keeps hitting limits, its waiting
     /// jobs fail without being run.
-    fn settle_limit(&mut self, pending: Pending, failure: Failure) {
+    fn handle_limit_failure(&mut self, pending: PendingJob, failure: ScriptFailure) {
         let source = Arc::clone(&pending.job.source);
-        let count = self.limits_in_a_row.entry(Arc::clone(&source)).or_default();
+        let count = self
+            .consecutive_limit_hits
+            .entry(Arc::clone(&source))
+            .or_default();
         *count += usize::from(pending.job.kind == ScriptKind::Filter && !pending.is_retry);
         let count = *count;
         self.retry_or_fail(pending, failure.clone().into());
@@ -238,24 +245,24 @@ impl Queue {
             .drain(..)
             .partition(|other| other.job.source == source);
         self.waiting = others;
-        if count < LIMITS_IN_A_ROW_MAX {
+        if count < CONSECUTIVE_LIMIT_HITS_MAX {
             self.waiting.append(&mut same);
         } else {
-            self.limits_in_a_row.remove(&source);
-            let error = ScriptError::from(Failure::new(format!(
+            self.consecutive_limit_hits.remove(&source);
+            let error = ScriptError::from(ScriptFailure::new(format!(
                 "{} on {count} consecutive events",
-                failure.what
+                failure.summary
             )));
             same.into_iter()
                 .for_each(|pending| pending.finish(Err(error.clone())));
         }
     }
 
-    fn retry_or_fail(&mut self, pending: Pending, error: ScriptError) {
+    fn retry_or_fail(&mut self, pending: PendingJob, error: ScriptError) {
         if pending.is_retry {
             pending.finish(Err(error));
         } else {
-            self.waiting.push_back(Pending {
+            self.waiting.push_back(PendingJob {
                 is_retry: true,
                 ..pending
             });
@@ -263,14 +270,14 @@ impl Queue {
     }
 }
 
-struct Pending {
-    job: Job,
-    caller: oneshot::Sender<Result<Answer, ScriptError>>,
+struct PendingJob {
+    job: ScriptJob,
+    caller: oneshot::Sender<Result<RunResult, ScriptError>>,
     is_retry: bool,
 }
 
-impl Pending {
-    fn finish(self, result: Result<Answer, ScriptError>) {
+impl PendingJob {
+    fn finish(self, result: Result<RunResult, ScriptError>) {
         // Ignore a send error, which means that the caller has cancelled its call.
         drop(self.caller.send(result));
     }

@@ -8,85 +8,93 @@ use std::time::Duration;
 
 use rquickjs::{Coerced, Context, Ctx, FromJs, Function, Object, Persistent, Value};
 
-use super::failure::Failure;
+use super::failure::ScriptFailure;
 use super::handler;
 use super::limits::{
-    CACHED_SOURCE_BYTES_MAX, IDLE_BYTES_MAX, SETUP_TIME, TURN_TIME, cpu_time_max, memory_bytes_max,
+    CACHED_SOURCE_BYTES_MAX, IDLE_BYTES_MAX, SETUP_TIME, TIME_SLICE, cpu_time_max, memory_bytes_max,
 };
-use super::messages::{Answer, Output, Request, Run, ScriptEvent, ScriptKind};
-use super::mistakes;
+use super::lint;
+use super::messages::{BatchRequest, RunResult, ScriptEvent, ScriptKind, ScriptRun, TransformOutput};
 use super::runtime::{
-    Stop, attempt, evaluate, json_output, new_context, parse, payload_text, resolve, text_output,
+    EvalError, catch_errors, evaluate, json_output, new_context, parse_payload, payload_text,
+    resolve_promise, text_output,
 };
-use super::syntax::{Form, classify};
-use super::watchdog::within;
+use super::syntax::{ScriptForm, classify};
+use super::watchdog::with_cpu_limit;
 
-type KeptFunction = Persistent<Function<'static>>;
+type PersistentFunction = Persistent<Function<'static>>;
 
 /// The JavaScript state that a child process keeps for one tenant. It must be dropped after a script hits a limit.
 #[derive(Default)]
-pub(crate) struct Engine {
+pub(crate) struct TenantEngine {
     // Order: `compiled` is declared before `realm`, so that JavaScript values are dropped before their runtime.
     /// The compiled scripts, indexed by `ScriptKind` and then keyed by source code.
-    compiled: [HashMap<String, Compiled>; 2],
+    compiled: [HashMap<String, CompiledScript>; 2],
     source_bytes: usize,
-    realm: Option<Realm>,
+    realm: Option<ExpressionRealm>,
     time_since_measured: Duration,
 }
 
 #[derive(Clone)]
-enum Compiled {
-    Expression(KeptFunction),
+enum CompiledScript {
+    Expression(PersistentFunction),
     Program,
 }
 
-impl Engine {
+impl TenantEngine {
     /// Runs one script on one event, or only checks the script if there is no event. `is_shared` is true if the next
     /// run is a filter on the same event, which can then reuse the parsed event.
-    pub(crate) fn run(&mut self, request: &Request, run: &Run, is_shared: bool) -> Result<Answer, Failure> {
+    pub(crate) fn run(
+        &mut self,
+        request: &BatchRequest,
+        run: &ScriptRun,
+        is_shared: bool,
+    ) -> Result<RunResult, ScriptFailure> {
         let source = &request.sources[run.source as usize];
         let event = run.event.map(|index| &request.events[index as usize]);
-        let answer = within(SETUP_TIME, || {
+        let response = with_cpu_limit(SETUP_TIME, || {
             let output = match (self.compile(run.kind(), source)?, event) {
-                (Compiled::Expression(_), None) if run.kind() == ScriptKind::Filter => {
-                    return mistakes::check(source).map(|()| Answer::default());
+                (CompiledScript::Expression(_), None) if run.kind() == ScriptKind::Filter => {
+                    return lint::check_filter(source).map(|()| RunResult::default());
                 }
-                (Compiled::Expression(_), None) => return Ok(Answer::default()),
-                (Compiled::Program, None) => return handler::check(source).map(|()| Answer::default()),
-                (Compiled::Expression(function), Some(event)) if run.kind() == ScriptKind::Filter => {
+                (CompiledScript::Expression(_), None) => return Ok(RunResult::default()),
+                (CompiledScript::Program, None) => {
+                    return handler::check_program(source).map(|()| RunResult::default());
+                }
+                (CompiledScript::Expression(function), Some(event)) if run.kind() == ScriptKind::Filter => {
                     let matched = self
-                        .realm(event.payload.len())?
-                        .filter(&function, source, event, is_shared)?;
-                    return Ok(Answer {
+                        .get_or_create_realm(event.payload.len())?
+                        .run_filter(&function, source, event, is_shared)?;
+                    return Ok(RunResult {
                         matched,
-                        ..Answer::default()
+                        ..RunResult::default()
                     });
                 }
-                (Compiled::Expression(function), Some(event)) => self
-                    .realm(event.payload.len())?
-                    .transform(function, source, event)?,
-                (Compiled::Program, Some(event)) => handler::transform(source, &run.target, event)?,
+                (CompiledScript::Expression(function), Some(event)) => self
+                    .get_or_create_realm(event.payload.len())?
+                    .run_transform(function, source, event)?,
+                (CompiledScript::Program, Some(event)) => handler::run_transform(source, &run.target, event)?,
             };
-            Ok(Answer {
+            Ok(RunResult {
                 output: Some(output.validate()?),
-                ..Answer::default()
+                ..RunResult::default()
             })
         });
         if !is_shared && let Some(realm) = &mut self.realm {
             realm.shared_input = None;
         }
-        answer
+        response
     }
 
     /// Finishes a batch that used `time` of CPU. Returns the engine for reuse, or `None` if it holds too much memory or
     /// too many cached scripts.
-    pub(crate) fn end_turn(mut self, time: Duration) -> Option<Self> {
+    pub(crate) fn finish_batch(mut self, time: Duration) -> Option<Self> {
         self.time_since_measured += time;
         if let Some(realm) = &mut self.realm {
             realm.shared_input = None;
             // Measure memory only after enough CPU time has accumulated. Measuring walks the whole heap, which costs
             // more than a short batch.
-            if self.time_since_measured > TURN_TIME / 2 {
+            if self.time_since_measured > TIME_SLICE / 2 {
                 self.time_since_measured = Duration::ZERO;
                 if realm.context.runtime().memory_usage().malloc_size > IDLE_BYTES_MAX {
                     return None;
@@ -96,13 +104,15 @@ impl Engine {
         (self.source_bytes <= CACHED_SOURCE_BYTES_MAX).then_some(self)
     }
 
-    fn compile(&mut self, kind: ScriptKind, source: &str) -> Result<Compiled, Failure> {
+    fn compile(&mut self, kind: ScriptKind, source: &str) -> Result<CompiledScript, ScriptFailure> {
         if let Some(compiled) = self.compiled[kind as usize].get(source) {
             return Ok(compiled.clone());
         }
-        let compiled = match within(cpu_time_max(0), || classify(kind, source))? {
-            Form::Program => Compiled::Program,
-            Form::Expression(text) => Compiled::Expression(self.realm(0)?.compile(kind, text)?),
+        let compiled = match with_cpu_limit(cpu_time_max(0), || classify(kind, source))? {
+            ScriptForm::Program => CompiledScript::Program,
+            ScriptForm::Expression(text) => {
+                CompiledScript::Expression(self.get_or_create_realm(0)?.compile(kind, text)?)
+            }
         };
         self.source_bytes += source.len();
         self.compiled[kind as usize].insert(source.to_owned(), compiled.clone());
@@ -111,8 +121,8 @@ impl Engine {
 
     /// Returns the shared JavaScript context, and creates it if necessary. Sets the context's memory limit according to
     /// `payload_bytes`.
-    fn realm(&mut self, payload_bytes: usize) -> Result<&mut Realm, Failure> {
-        let realm = self.realm.take().map_or_else(Realm::new, Ok)?;
+    fn get_or_create_realm(&mut self, payload_bytes: usize) -> Result<&mut ExpressionRealm, ScriptFailure> {
+        let realm = self.realm.take().map_or_else(ExpressionRealm::new, Ok)?;
         if realm.shared_input.is_none() {
             realm
                 .context
@@ -124,21 +134,21 @@ impl Engine {
 }
 
 /// The long-lived JavaScript context in which a tenant's expressions run. Its built-in objects are frozen.
-struct Realm {
+struct ExpressionRealm {
     // Order: `context` is declared last, so that JavaScript values are dropped before their runtime.
     /// The current event as a frozen JavaScript object. It is kept so that several filters can read it without parsing
     /// it again.
     shared_input: Option<Persistent<Object<'static>>>,
-    freeze_input: KeptFunction,
+    freeze_input: PersistentFunction,
     context: Context,
 }
 
-impl Realm {
-    fn new() -> Result<Self, Failure> {
+impl ExpressionRealm {
+    fn new() -> Result<Self, ScriptFailure> {
         let context = new_context(0)?;
         let freeze_input = context.with(|ctx| {
-            let function: Function<'_> = attempt(&ctx, "", || Ok(ctx.eval(include_str!("freeze.js"))?))?;
-            Ok::<_, Failure>(Persistent::save(&ctx, function))
+            let function: Function<'_> = catch_errors(&ctx, "", || Ok(ctx.eval(include_str!("freeze.js"))?))?;
+            Ok::<_, ScriptFailure>(Persistent::save(&ctx, function))
         })?;
         Ok(Self {
             shared_input: None,
@@ -147,28 +157,30 @@ impl Realm {
         })
     }
 
-    fn compile(&self, kind: ScriptKind, text: &str) -> Result<KeptFunction, Failure> {
+    fn compile(&self, kind: ScriptKind, text: &str) -> Result<PersistentFunction, ScriptFailure> {
         let id = if kind == ScriptKind::Transform { "id" } else { "" };
         let before = format!("'use strict'; Object.freeze(({{ data, type, attributes, time, {id} }}) => (");
         self.context.with(|ctx| {
             let function: Function<'_> =
-                attempt(&ctx, text, || Ok(evaluate(&ctx, &before, text, "))")?.get()?))?;
+                catch_errors(&ctx, text, || Ok(evaluate(&ctx, &before, text, "))")?.get()?))?;
             Ok(Persistent::save(&ctx, function))
         })
     }
 
-    fn filter(
+    fn run_filter(
         &mut self,
-        function: &KeptFunction,
+        function: &PersistentFunction,
         source: &str,
         event: &ScriptEvent,
         is_shared: bool,
-    ) -> Result<bool, Failure> {
+    ) -> Result<bool, ScriptFailure> {
         self.context.with(|ctx| {
-            let new_input = || attempt(&ctx, source, || input(&ctx, ScriptKind::Filter, event));
+            let new_input = || catch_errors(&ctx, source, || build_input(&ctx, ScriptKind::Filter, event));
             let decide = |input| {
-                let call = || truthiness(function.clone().restore(&ctx)?.call((input,))?);
-                within(cpu_time_max(event.payload.len()), || attempt(&ctx, source, call))
+                let call = || to_filter_result(function.clone().restore(&ctx)?.call((input,))?);
+                with_cpu_limit(cpu_time_max(event.payload.len()), || {
+                    catch_errors(&ctx, source, call)
+                })
             };
             if is_shared && self.shared_input.is_none() {
                 let input = new_input()?;
@@ -179,7 +191,7 @@ impl Realm {
                         .restore(&ctx)?
                         .call::<_, ()>((input.clone(),))?)
                 };
-                attempt(&ctx, source, freeze)?;
+                catch_errors(&ctx, source, freeze)?;
                 self.shared_input = Some(Persistent::save(&ctx, input));
             }
             if let Some(shared) = self.shared_input.clone() {
@@ -198,30 +210,32 @@ impl Realm {
         })
     }
 
-    fn transform(
+    fn run_transform(
         &self,
-        function: KeptFunction,
+        function: PersistentFunction,
         source: &str,
         event: &ScriptEvent,
-    ) -> Result<Output, Failure> {
+    ) -> Result<TransformOutput, ScriptFailure> {
         self.context.with(|ctx| {
-            let input = attempt(&ctx, source, || input(&ctx, ScriptKind::Transform, event))?;
+            let input = catch_errors(&ctx, source, || build_input(&ctx, ScriptKind::Transform, event))?;
             let call = || {
-                let value = resolve(function.restore(&ctx)?.call((input,))?)?;
+                let value = resolve_promise(function.restore(&ctx)?.call((input,))?)?;
                 if value.is_string() {
                     text_output(value, "text/plain; charset=utf-8")
                 } else {
                     json_output(value)
                 }
             };
-            within(cpu_time_max(event.payload.len()), || attempt(&ctx, source, call))
+            with_cpu_limit(cpu_time_max(event.payload.len()), || {
+                catch_errors(&ctx, source, call)
+            })
         })
     }
 }
 
-fn input<'js>(ctx: &Ctx<'js>, kind: ScriptKind, event: &ScriptEvent) -> Result<Object<'js>, Stop> {
+fn build_input<'js>(ctx: &Ctx<'js>, kind: ScriptKind, event: &ScriptEvent) -> Result<Object<'js>, EvalError> {
     let input = Object::new(ctx.clone())?;
-    let json = parse(ctx, kind, &event.payload)?;
+    let json = parse_payload(ctx, kind, &event.payload)?;
     input.set(
         "data",
         json.map_or_else(|| payload_text(ctx, &event.payload), Ok)?,
@@ -233,9 +247,9 @@ fn input<'js>(ctx: &Ctx<'js>, kind: ScriptKind, event: &ScriptEvent) -> Result<O
     Ok(input)
 }
 
-fn truthiness(value: Value<'_>) -> Result<bool, Stop> {
+fn to_filter_result(value: Value<'_>) -> Result<bool, EvalError> {
     if value.is_function() || value.is_promise() {
-        return Err(Stop::Refused(
+        return Err(EvalError::Rejected(
             "the filter returned a function or a promise instead of true or false",
         ));
     }

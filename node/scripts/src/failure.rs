@@ -1,6 +1,6 @@
 //! The errors of running a script.
 //!
-//! Invariant: only the field `message` may contain payload data. The field `what` never does.
+//! Invariant: only the field `message` may contain payload data. The field `summary` never does.
 
 use std::time::Duration;
 
@@ -10,11 +10,11 @@ use super::limits::MESSAGE_BYTES_MAX;
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
 pub enum ScriptError {
     /// The script is at fault.
-    #[error("{what}{}{message}", if .message.is_empty() { "" } else { ": " })]
+    #[error("{summary}{}{message}", if .message.is_empty() { "" } else { ": " })]
     Failed {
         /// Describes the failure, such as its position in the script or the limit that was hit. It never contains
         /// payload data.
-        what: String,
+        summary: String,
         /// The exception that the script threw, as one short line. It may be empty, and may contain payload data.
         message: String,
     },
@@ -25,9 +25,9 @@ pub enum ScriptError {
 
 /// A script's failure, as the child process sends it to the node.
 #[derive(Clone, prost::Message)]
-pub(crate) struct Failure {
+pub(crate) struct ScriptFailure {
     #[prost(string, tag = "1")]
-    pub what: String,
+    pub summary: String,
     #[prost(string, tag = "2")]
     pub message: String,
     /// Whether the script hit a time, memory or stack limit. If so, a retry in a fresh runtime may succeed.
@@ -35,47 +35,47 @@ pub(crate) struct Failure {
     pub is_limit: bool,
 }
 
-impl Failure {
-    pub(crate) fn new(what: impl Into<String>) -> Self {
+impl ScriptFailure {
+    pub(crate) fn new(summary: impl Into<String>) -> Self {
         Self {
-            what: what.into(),
+            summary: summary.into(),
             ..Self::default()
         }
     }
 
-    pub(crate) fn limit(what: impl Into<String>) -> Self {
+    pub(crate) fn limit_exceeded(summary: impl Into<String>) -> Self {
         Self {
             is_limit: true,
-            ..Self::new(what)
+            ..Self::new(summary)
         }
     }
 
     pub(crate) fn out_of_time(budget: Duration) -> Self {
-        Self::limit(format!("the script took longer than {} ms", budget.as_millis()))
+        Self::limit_exceeded(format!("the script took longer than {} ms", budget.as_millis()))
     }
 
     pub(crate) fn out_of_memory() -> Self {
-        Self::limit("the script used too much memory")
+        Self::limit_exceeded("the script used too much memory")
     }
 
     pub(crate) fn with_message(self, message: &str) -> Self {
         Self {
-            message: one_line(message),
+            message: truncate_to_one_line(message),
             ..self
         }
     }
 }
 
-impl From<Failure> for ScriptError {
-    fn from(failure: Failure) -> Self {
+impl From<ScriptFailure> for ScriptError {
+    fn from(failure: ScriptFailure) -> Self {
         Self::Failed {
-            what: one_line(&failure.what),
-            message: one_line(&failure.message),
+            summary: truncate_to_one_line(&failure.summary),
+            message: truncate_to_one_line(&failure.message),
         }
     }
 }
 
-fn one_line(text: &str) -> String {
+fn truncate_to_one_line(text: &str) -> String {
     let (start, _) = text.split_at(text.floor_char_boundary(MESSAGE_BYTES_MAX));
     start.replace(|c: char| c.is_control() || c.is_whitespace(), " ")
 }

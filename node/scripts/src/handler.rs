@@ -5,61 +5,70 @@
 
 use rquickjs::{Coerced, Ctx, Function, Object, Value};
 
-use super::failure::Failure;
+use super::failure::ScriptFailure;
 use super::limits::{HEAD_BYTES_MAX, cpu_time_max};
-use super::messages::{Output, ScriptEvent, ScriptKind, Target};
+use super::messages::{ScriptEvent, ScriptKind, TransformOutput, TransformTarget};
 use super::runtime::{
-    Stop, attempt, evaluate, json_output, new_context, parse, payload_text, resolve, text_output, to_text,
+    EvalError, catch_errors, evaluate, json_output, new_context, parse_payload, payload_text,
+    resolve_promise, text_output, to_text,
 };
-use super::watchdog::within;
+use super::watchdog::with_cpu_limit;
 
 /// Runs a program's top level, and checks that it defines `handler`.
-pub(crate) fn check(source: &str) -> Result<(), Failure> {
+pub(crate) fn check_program(source: &str) -> Result<(), ScriptFailure> {
     new_context(0)?.with(|ctx| {
-        within(cpu_time_max(0), || {
-            attempt(&ctx, source, || load(&ctx, source).map(drop))
+        with_cpu_limit(cpu_time_max(0), || {
+            catch_errors(&ctx, source, || load_handler(&ctx, source).map(drop))
         })
     })
 }
 
 /// Runs a program and calls its handler.
-pub(crate) fn transform(source: &str, target: &Target, event: &ScriptEvent) -> Result<Output, Failure> {
+pub(crate) fn run_transform(
+    source: &str,
+    target: &TransformTarget,
+    event: &ScriptEvent,
+) -> Result<TransformOutput, ScriptFailure> {
     new_context(event.payload.len())?.with(|ctx| {
-        let json = attempt(&ctx, source, || {
-            parse(&ctx, ScriptKind::Transform, &event.payload)
+        let json = catch_errors(&ctx, source, || {
+            parse_payload(&ctx, ScriptKind::Transform, &event.payload)
         })?;
         let is_json = json.is_some();
         let call = || {
-            let webhook = webhook(&ctx, target, event, json)?;
-            let returned = resolve(load(&ctx, source)?.call((webhook,))?)?.into_object();
-            let returned = returned.ok_or(Stop::Refused("the handler did not return the webhook object"))?;
+            let webhook = build_webhook_object(&ctx, target, event, json)?;
+            let returned = resolve_promise(load_handler(&ctx, source)?.call((webhook,))?)?.into_object();
+            let returned = returned.ok_or(EvalError::Rejected(
+                "the handler did not return the webhook object",
+            ))?;
             if returned.get::<_, Coerced<bool>>("cancel")?.0 {
-                return Ok(Output {
+                return Ok(TransformOutput {
                     cancel: true,
-                    ..Output::default()
+                    ..TransformOutput::default()
                 });
             }
-            read_head(&returned, target, read_body(&returned, event, is_json)?)
+            read_request_overrides(&returned, target, read_body(&returned, event, is_json)?)
         };
-        within(cpu_time_max(event.payload.len()), || attempt(&ctx, source, call))
+        with_cpu_limit(cpu_time_max(event.payload.len()), || {
+            catch_errors(&ctx, source, call)
+        })
     })
 }
 
-fn load<'js>(ctx: &Ctx<'js>, source: &str) -> Result<Function<'js>, Stop> {
+fn load_handler<'js>(ctx: &Ctx<'js>, source: &str) -> Result<Function<'js>, EvalError> {
     const MISSING: &str =
         "the script must be a single expression, or a program that defines a function `handler`";
     // Invariant: a program without the word `handler` never runs, even if it would define the function under a computed
     // name. `adapters/src/redirect.rs` relies on this to detect the transforms that can send secrets to another URL.
     if !source.contains("handler") {
-        return Err(Stop::Refused(MISSING));
+        return Err(EvalError::Rejected(MISSING));
     }
     let handler = evaluate(ctx, "", source, ";typeof handler === 'function' && handler")?;
-    handler.into_function().ok_or(Stop::Refused(MISSING))
+    handler.into_function().ok_or(EvalError::Rejected(MISSING))
 }
 
-fn webhook<'js>(
+fn build_webhook_object<'js>(
     ctx: &Ctx<'js>,
-    target: &Target,
+    target: &TransformTarget,
     event: &ScriptEvent,
     json: Option<Value<'js>>,
 ) -> rquickjs::Result<Object<'js>> {
@@ -81,7 +90,11 @@ fn webhook<'js>(
     Ok(webhook)
 }
 
-fn read_body(returned: &Object<'_>, event: &ScriptEvent, is_json: bool) -> Result<Output, Stop> {
+fn read_body(
+    returned: &Object<'_>,
+    event: &ScriptEvent,
+    is_json: bool,
+) -> Result<TransformOutput, EvalError> {
     if let Some(raw) = returned.get::<_, Option<rquickjs::String<'_>>>("rawPayload")? {
         return text_output(raw.into_value(), &event.content_type);
     }
@@ -98,7 +111,11 @@ fn read_body(returned: &Object<'_>, event: &ScriptEvent, is_json: bool) -> Resul
     Ok(output)
 }
 
-fn read_head(returned: &Object<'_>, target: &Target, mut output: Output) -> Result<Output, Stop> {
+fn read_request_overrides(
+    returned: &Object<'_>,
+    target: &TransformTarget,
+    mut output: TransformOutput,
+) -> Result<TransformOutput, EvalError> {
     let url: Option<String> = returned.get("url")?;
     output.url = url.filter(|url| *url != target.url).unwrap_or_default();
     let method: Option<String> = returned.get("method")?;
@@ -132,7 +149,11 @@ mod tests {
 
     #[test]
     fn rejects_program_that_hides_handler_name() {
-        let loads = |source: &str| new_context(0).unwrap().with(|ctx| load(&ctx, source).is_ok());
+        let loads = |source: &str| {
+            new_context(0)
+                .unwrap()
+                .with(|ctx| load_handler(&ctx, source).is_ok())
+        };
 
         for source in [
             "globalThis['hand' + 'ler'] = w => w;",

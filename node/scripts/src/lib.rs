@@ -13,8 +13,8 @@ mod engine;
 mod failure;
 mod handler;
 mod limits;
+mod lint;
 mod messages;
-mod mistakes;
 mod runtime;
 mod syntax;
 mod watchdog;
@@ -24,50 +24,55 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 pub use child::WORKER_ARGUMENT;
-use dispatcher::{Dispatcher, Job};
+use dispatcher::{ScriptDispatcher, ScriptJob};
 pub use failure::ScriptError;
 pub use limits::SOURCE_BYTES_MAX;
-pub use messages::{Output, ScriptEvent, ScriptKind, Target};
-pub use worker::work;
+pub use messages::{ScriptEvent, ScriptKind, TransformOutput, TransformTarget};
+pub use worker::run_script_process;
 
 /// Runs filters and transforms in child processes. The processes start on first use, and exit when the last clone of
 /// this value is dropped. All its futures are cancel-safe.
 #[derive(Clone)]
-pub struct Scripts {
+pub struct ScriptRunner {
     // Filters have their own child process, because publishing waits for them and must not be delayed by transforms.
-    filters: Arc<Dispatcher>,
-    transforms: Arc<Dispatcher>,
+    filters: Arc<ScriptDispatcher>,
+    transforms: Arc<ScriptDispatcher>,
 }
 
-impl Default for Scripts {
+impl Default for ScriptRunner {
     fn default() -> Self {
         // `/proc/self/exe` refers to the running binary even after an upgrade has replaced the file on disk.
         Self::with_program("/proc/self/exe")
     }
 }
 
-impl Scripts {
-    /// Creates a handle that runs the executable `program` as its child processes. That program must call [`work`] when
+impl ScriptRunner {
+    /// Creates a handle that runs the executable `program` as its child processes. That program must call [`run_script_process`] when
     /// it is started with [`WORKER_ARGUMENT`].
     pub fn with_program(program: impl Into<PathBuf>) -> Self {
         let program = program.into();
         Self {
-            filters: Arc::new(Dispatcher::new(program.clone())),
-            transforms: Arc::new(Dispatcher::new(program)),
+            filters: Arc::new(ScriptDispatcher::new(program.clone())),
+            transforms: Arc::new(ScriptDispatcher::new(program)),
         }
     }
 
     /// Checks a script's length and syntax. Also checks that a program defines `handler`, and that a filter contains no
     /// accidental assignment or undefined name.
-    pub async fn check(&self, tenant: &str, kind: ScriptKind, source: &str) -> Result<(), ScriptError> {
-        let job = Job {
+    pub async fn check_script(
+        &self,
+        tenant: &str,
+        kind: ScriptKind,
+        source: &str,
+    ) -> Result<(), ScriptError> {
+        let job = ScriptJob {
             kind,
             source: source.into(),
             target: None,
             event: None,
         };
         self.transforms
-            .run(tenant, vec![job])
+            .run_jobs(tenant, vec![job])
             .await
             .into_iter()
             .try_for_each(|result| result.map(drop))
@@ -75,7 +80,7 @@ impl Scripts {
 
     /// Evaluates the filters that are listed with each event. Returns one list for each event, with one result for each
     /// of its filters, in the same order.
-    pub async fn filter(
+    pub async fn run_filters(
         &self,
         tenant: &str,
         events: Vec<(ScriptEvent, Vec<Arc<str>>)>,
@@ -85,7 +90,7 @@ impl Scripts {
         for (event, sources) in events {
             let event = Some(Arc::new(event));
             for source in sources {
-                jobs.push(Job {
+                jobs.push(ScriptJob {
                     kind: ScriptKind::Filter,
                     source,
                     target: None,
@@ -93,8 +98,8 @@ impl Scripts {
                 });
             }
         }
-        let answers = self.filters.run(tenant, jobs).await;
-        let mut results = answers.into_iter().map(|answer| Ok(answer?.matched));
+        let responses = self.filters.run_jobs(tenant, jobs).await;
+        let mut results = responses.into_iter().map(|response| Ok(response?.matched));
         counts
             .into_iter()
             .map(|count| results.by_ref().take(count).collect())
@@ -103,27 +108,27 @@ impl Scripts {
 
     /// Runs a transform on each event. If an output has a new URL, the caller must check that the URL's address is
     /// allowed before connecting to it.
-    pub async fn transform(
+    pub async fn run_transform(
         &self,
         tenant: &str,
         source: &str,
-        target: &Target,
+        target: &TransformTarget,
         events: Vec<ScriptEvent>,
-    ) -> Vec<Result<Output, ScriptError>> {
+    ) -> Vec<Result<TransformOutput, ScriptError>> {
         let (source, target) = (Arc::<str>::from(source), Arc::new(target.clone()));
-        let job = |event| Job {
+        let job = |event| ScriptJob {
             kind: ScriptKind::Transform,
             source: Arc::clone(&source),
             target: Some(Arc::clone(&target)),
             event: Some(Arc::new(event)),
         };
         let jobs = events.into_iter().map(job).collect();
-        let answers = self.transforms.run(tenant, jobs).await;
+        let responses = self.transforms.run_jobs(tenant, jobs).await;
         // Validate each output again. The child has already done so, but a script could have taken control of the
         // child.
-        answers
+        responses
             .into_iter()
-            .map(|answer| Ok(answer?.output.unwrap_or_default().validate()?))
+            .map(|response| Ok(response?.output.unwrap_or_default().validate()?))
             .collect()
     }
 }

@@ -39,19 +39,19 @@ pub(crate) const BATCH_BYTES: usize = 256 * KIB;
 /// The maximum size of a reply from the child. It has room for `BATCH_BYTES` plus one more transform output.
 pub(crate) const REPLY_BYTES_MAX: usize = 2 * MIB;
 /// The child ends a tenant's batch once it has used this much CPU time, so that other tenants get their turn.
-pub(crate) const TURN_TIME: Duration = Duration::from_millis(20);
+pub(crate) const TIME_SLICE: Duration = Duration::from_millis(20);
 /// A child that does not reply within this time is replaced. The timeout is short enough that the script can be retried
 /// before the publish call times out.
 pub(crate) const REPLY_TIMEOUT: Duration = Duration::from_secs(2);
 /// If a filter hits a limit on this many consecutive events, it fails for all waiting events without being run. This
 /// lets the publish call return in time.
-pub(crate) const LIMITS_IN_A_ROW_MAX: usize = 8;
+pub(crate) const CONSECUTIVE_LIMIT_HITS_MAX: usize = 8;
 /// The CPU time allowed for creating a runtime and parsing a payload. This work does not count towards the script's own
 /// time limit.
 pub(crate) const SETUP_TIME: Duration = Duration::from_secs(2);
 
 /// The CPU time limit for checking a filter for common mistakes. If the check takes longer, the filter is accepted.
-pub(crate) const MISTAKES_TIME: Duration = Duration::from_millis(250);
+pub(crate) const LINT_TIME: Duration = Duration::from_millis(250);
 
 /// Returns the CPU time limit of one script run: 50 ms, plus 50 ms for each full 256 KiB of payload.
 pub(crate) fn cpu_time_max(payload_bytes: usize) -> Duration {

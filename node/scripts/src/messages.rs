@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use prost::Message;
 
-use super::failure::Failure;
+use super::failure::ScriptFailure;
 use super::limits::{BODY_BYTES_MAX, HEAD_BYTES_MAX, MIB};
 
 /// The purpose of a script.
@@ -43,7 +43,7 @@ pub struct ScriptEvent {
 
 /// The URL and method of a destination. They are empty for types other than webhooks.
 #[derive(Clone, PartialEq, Message)]
-pub struct Target {
+pub struct TransformTarget {
     /// The destination's URL.
     #[prost(string, tag = "1")]
     pub url: String,
@@ -54,7 +54,7 @@ pub struct Target {
 
 /// The result of a transform.
 #[derive(Clone, PartialEq, Message)]
-pub struct Output {
+pub struct TransformOutput {
     /// The body to send instead of the event's payload.
     #[prost(bytes = "bytes", tag = "1")]
     pub body: Bytes,
@@ -75,9 +75,9 @@ pub struct Output {
     pub cancel: bool,
 }
 
-impl Output {
+impl TransformOutput {
     /// Rejects an output that is too large or is not valid in HTTP.
-    pub(crate) fn validate(self) -> Result<Self, Failure> {
+    pub(crate) fn validate(self) -> Result<Self, ScriptFailure> {
         let is_token =
             |c: u8| c.is_ascii_lowercase() || c.is_ascii_digit() || b"!#$%&'*+-.^_`|~".contains(&c);
         let header_bytes: usize = self
@@ -87,29 +87,29 @@ impl Output {
             .sum();
         let has_control = |text: &String| text.contains(char::is_control);
         Err(if self.body.len() > BODY_BYTES_MAX {
-            Failure::new(format!(
+            ScriptFailure::new(format!(
                 "the script's result is larger than {} MiB",
                 BODY_BYTES_MAX / MIB
             ))
         } else if header_bytes + self.url.len() + self.content_type.len() > HEAD_BYTES_MAX {
-            Failure::new(format!(
+            ScriptFailure::new(format!(
                 "the returned URL and headers are longer than {HEAD_BYTES_MAX} bytes in total"
             ))
         } else if !["", "POST", "PUT", "PATCH"].contains(&self.method.as_str()) {
-            Failure::new("the returned method must be POST, PUT or PATCH").with_message(&self.method)
+            ScriptFailure::new("the returned method must be POST, PUT or PATCH").with_message(&self.method)
         } else if let Some(name) = self
             .headers
             .keys()
             .find(|name| name.is_empty() || !name.bytes().all(is_token))
         {
-            Failure::new("the script returned an invalid header name").with_message(name)
+            ScriptFailure::new("the script returned an invalid header name").with_message(name)
         } else if self
             .headers
             .values()
             .chain([&self.url, &self.content_type])
             .any(has_control)
         {
-            Failure::new("the returned URL or a header contains a control character")
+            ScriptFailure::new("the returned URL or a header contains a control character")
         } else {
             return Ok(self);
         })
@@ -118,7 +118,7 @@ impl Output {
 
 /// A batch of script runs for one tenant, which the node sends to the child. Runs on the same event are adjacent.
 #[derive(Message)]
-pub(crate) struct Request {
+pub(crate) struct BatchRequest {
     #[prost(string, tag = "1")]
     pub tenant: String,
     /// If true, the child discards the tenant's JavaScript runtime and runs this request in a new runtime.
@@ -129,13 +129,13 @@ pub(crate) struct Request {
     #[prost(message, repeated, tag = "4")]
     pub events: Vec<ScriptEvent>,
     #[prost(message, repeated, tag = "5")]
-    pub runs: Vec<Run>,
+    pub runs: Vec<ScriptRun>,
 }
 
 /// One run of a script. `source` and `event` are indexes into the request's `sources` and `events`. A run without an
 /// event only checks that the script is valid.
 #[derive(Message)]
-pub(crate) struct Run {
+pub(crate) struct ScriptRun {
     #[prost(enumeration = "ScriptKind", tag = "1")]
     pub kind: i32,
     #[prost(uint32, tag = "2")]
@@ -143,7 +143,7 @@ pub(crate) struct Run {
     #[prost(uint32, optional, tag = "3")]
     pub event: Option<u32>,
     #[prost(message, required, tag = "4")]
-    pub target: Target,
+    pub target: TransformTarget,
 }
 
 /// The child's reply to a request. It has the results of the runs that the child completed, in order. The child always
@@ -151,9 +151,9 @@ pub(crate) struct Run {
 ///
 /// A new child also sends one empty reply at startup, to signal that it has confined itself.
 #[derive(Message)]
-pub(crate) struct Reply {
+pub(crate) struct BatchResponse {
     #[prost(message, repeated, tag = "1")]
-    pub answers: Vec<Answer>,
+    pub results: Vec<RunResult>,
     /// If set, the child exits after sending this reply, and the value explains why.
     #[prost(string, optional, tag = "2")]
     pub exit_reason: Option<String>,
@@ -161,17 +161,17 @@ pub(crate) struct Reply {
 
 /// The result of one script run.
 #[derive(Message)]
-pub(crate) struct Answer {
+pub(crate) struct RunResult {
     #[prost(bool, tag = "1")]
     pub matched: bool,
     #[prost(message, optional, tag = "2")]
-    pub output: Option<Output>,
+    pub output: Option<TransformOutput>,
     #[prost(message, optional, tag = "3")]
-    pub failure: Option<Failure>,
+    pub failure: Option<ScriptFailure>,
 }
 
-impl From<Failure> for Answer {
-    fn from(failure: Failure) -> Self {
+impl From<ScriptFailure> for RunResult {
+    fn from(failure: ScriptFailure) -> Self {
         Self {
             failure: Some(failure),
             ..Self::default()
@@ -180,7 +180,7 @@ impl From<Failure> for Answer {
 }
 
 /// Encodes a message with a four-byte, big-endian length prefix.
-pub(crate) fn frame(message: &impl Message) -> Vec<u8> {
+pub(crate) fn encode_frame(message: &impl Message) -> Vec<u8> {
     let length = message.encoded_len();
     let mut frame = Vec::with_capacity(4 + length);
     frame.extend(

@@ -4,9 +4,9 @@
 use rquickjs::context::EvalOptions;
 use rquickjs::{Coerced, Context, Ctx, FromJs, Function, Runtime, Value};
 
-use super::failure::Failure;
+use super::failure::ScriptFailure;
 use super::limits::{STACK_BYTES_MAX, memory_bytes_max};
-use super::messages::{Output, ScriptKind};
+use super::messages::{ScriptKind, TransformOutput};
 use super::watchdog;
 
 /// The name of the customer's script in stack traces.
@@ -27,31 +27,31 @@ const PARSE_EXACTLY: &str = r"text => JSON.parse(text, (key, value, { source }) 
 
 /// The reason why an operation in the JavaScript engine failed. If it threw an exception, the exception has not yet
 /// been taken from the context.
-pub(crate) enum Stop {
+pub(crate) enum EvalError {
     Engine(rquickjs::Error),
-    Refused(&'static str),
+    Rejected(&'static str),
 }
 
-impl From<rquickjs::Error> for Stop {
+impl From<rquickjs::Error> for EvalError {
     fn from(error: rquickjs::Error) -> Self {
         Self::Engine(error)
     }
 }
 
 /// Creates a context in a runtime of its own.
-pub(crate) fn new_context(payload_bytes: usize) -> Result<Context, Failure> {
-    let runtime = Runtime::new().map_err(|_| Failure::out_of_memory())?;
+pub(crate) fn new_context(payload_bytes: usize) -> Result<Context, ScriptFailure> {
+    let runtime = Runtime::new().map_err(|_| ScriptFailure::out_of_memory())?;
     runtime.set_memory_limit(memory_bytes_max(payload_bytes));
     runtime.set_max_stack_size(STACK_BYTES_MAX);
     runtime.set_interrupt_handler(Some(Box::new(watchdog::is_expired)));
-    let context = Context::full(&runtime).map_err(|_| Failure::out_of_memory())?;
-    context.with(|ctx| attempt(&ctx, "", || Ok(ctx.eval::<(), _>(PRELUDE)?)))?;
+    let context = Context::full(&runtime).map_err(|_| ScriptFailure::out_of_memory())?;
+    context.with(|ctx| catch_errors(&ctx, "", || Ok(ctx.eval::<(), _>(PRELUDE)?)))?;
     Ok(context)
 }
 
 /// Evaluates the customer's code `text`, wrapped between `before` and `after`.
 ///
-/// Invariant: `text` begins on line 2 of the evaluated source. [`position`] relies on this to compute line numbers.
+/// Invariant: `text` begins on line 2 of the evaluated source. [`error_position`] relies on this to compute line numbers.
 pub(crate) fn evaluate<'js>(
     ctx: &Ctx<'js>,
     before: &str,
@@ -64,61 +64,62 @@ pub(crate) fn evaluate<'js>(
     ctx.eval_with_options(format!("{before}\n{text}\n{after}"), options)
 }
 
-/// Runs `step`, and converts any error to a `Failure`. Then runs all pending promise callbacks, so that none of them
+/// Runs `step`, and converts any error to a `ScriptFailure`. Then runs all pending promise callbacks, so that none of them
 /// can run later, during another event.
-pub(crate) fn attempt<T>(
+pub(crate) fn catch_errors<T>(
     ctx: &Ctx<'_>,
     source: &str,
-    step: impl FnOnce() -> Result<T, Stop>,
-) -> Result<T, Failure> {
+    step: impl FnOnce() -> Result<T, EvalError>,
+) -> Result<T, ScriptFailure> {
     let result = step().map_err(|stop| match stop {
-        Stop::Refused(what) => Failure::new(what),
-        Stop::Engine(rquickjs::Error::Exception) => describe(&ctx.catch(), source),
-        Stop::Engine(rquickjs::Error::Allocation) => Failure::out_of_memory(),
-        Stop::Engine(error) => {
-            Failure::new("the script's result is invalid").with_message(&error.to_string())
+        EvalError::Rejected(summary) => ScriptFailure::new(summary),
+        EvalError::Engine(rquickjs::Error::Exception) => describe_exception(&ctx.catch(), source),
+        EvalError::Engine(rquickjs::Error::Allocation) => ScriptFailure::out_of_memory(),
+        EvalError::Engine(error) => {
+            ScriptFailure::new("the script's result is invalid").with_message(&error.to_string())
         }
     });
-    run_jobs(ctx);
+    run_pending_jobs(ctx);
     drop(ctx.catch());
     result
 }
 
 /// If `value` is a promise, returns the promise's result. Returns any other value unchanged.
-pub(crate) fn resolve(value: Value<'_>) -> Result<Value<'_>, Stop> {
+pub(crate) fn resolve_promise(value: Value<'_>) -> Result<Value<'_>, EvalError> {
     let Some(promise) = value.as_promise() else {
         return Ok(value);
     };
-    run_jobs(value.ctx());
-    Ok(promise.result().ok_or(Stop::Refused(
+    run_pending_jobs(value.ctx());
+    Ok(promise.result().ok_or(EvalError::Rejected(
         "the script's promise never settles (it is neither resolved nor rejected)",
     ))??)
 }
 
 /// Runs all pending promise callbacks. It stops early only if the time limit has passed, in which case the runtime is
 /// dropped along with the remaining callbacks.
-fn run_jobs(ctx: &Ctx<'_>) {
+fn run_pending_jobs(ctx: &Ctx<'_>) {
     while ctx.drain_jobs().is_err() && !watchdog::is_expired() {}
 }
 
-/// Converts a thrown JavaScript value to a `Failure`. Reading the value may run getters that the script defined, so
+/// Converts a thrown JavaScript value to a `ScriptFailure`. Reading the value may run getters that the script defined, so
 /// this function counts towards the script's time limit.
-pub(crate) fn describe(thrown: &Value<'_>, source: &str) -> Failure {
+pub(crate) fn describe_exception(thrown: &Value<'_>, source: &str) -> ScriptFailure {
     let message = to_text(thrown.clone()).unwrap_or_default();
     // QuickJS throws null if it has too little memory left to create an error object.
     if thrown.is_null() || message.starts_with("InternalError: out of memory") {
-        return Failure::out_of_memory();
+        return ScriptFailure::out_of_memory();
     }
     if message.starts_with("RangeError: Maximum call stack size") {
-        return Failure::limit("the script recursed too deeply");
+        return ScriptFailure::limit_exceeded("the script recursed too deeply");
     }
-    let what = position(thrown, source).map(|(line, column)| format!("line {line}, column {column}"));
-    Failure::new(what.as_deref().unwrap_or("the script threw an exception")).with_message(&message)
+    let summary =
+        error_position(thrown, source).map(|(line, column)| format!("line {line}, column {column}"));
+    ScriptFailure::new(summary.as_deref().unwrap_or("the script threw an exception")).with_message(&message)
 }
 
 /// Returns an error's line and column within `source`. The engine reports the column in bytes, which is converted to
 /// characters.
-pub(crate) fn position(thrown: &Value<'_>, source: &str) -> Option<(usize, usize)> {
+pub(crate) fn error_position(thrown: &Value<'_>, source: &str) -> Option<(usize, usize)> {
     let stack: String = thrown.as_object()?.get("stack").ok()?;
     let mut numbers = stack
         .split_once(FILE_NAME)?
@@ -138,11 +139,11 @@ pub(crate) fn position(thrown: &Value<'_>, source: &str) -> Option<(usize, usize
 }
 
 /// Parses a payload, or returns `None` if it is not JSON.
-pub(crate) fn parse<'js>(
+pub(crate) fn parse_payload<'js>(
     ctx: &Ctx<'js>,
     kind: ScriptKind,
     payload: &[u8],
-) -> Result<Option<Value<'js>>, Stop> {
+) -> Result<Option<Value<'js>>, EvalError> {
     let Some(text) = str::from_utf8(payload).ok().filter(|text| !text.contains('\0')) else {
         return Ok(None);
     };
@@ -190,19 +191,19 @@ pub(crate) fn to_text(value: Value<'_>) -> rquickjs::Result<String> {
 }
 
 /// Returns an output with `value` as its JSON body.
-pub(crate) fn json_output(value: Value<'_>) -> Result<Output, Stop> {
+pub(crate) fn json_output(value: Value<'_>) -> Result<TransformOutput, EvalError> {
     let json = value.ctx().clone().json_stringify(value)?;
-    let json = json.ok_or(Stop::Refused(
+    let json = json.ok_or(EvalError::Rejected(
         "the script returned undefined or a function instead of a payload",
     ))?;
     text_output(json.into_value(), "application/json")
 }
 
 /// Returns an output with the string `value` as its body.
-pub(crate) fn text_output(value: Value<'_>, content_type: &str) -> Result<Output, Stop> {
-    Ok(Output {
+pub(crate) fn text_output(value: Value<'_>, content_type: &str) -> Result<TransformOutput, EvalError> {
+    Ok(TransformOutput {
         body: to_text(value)?.into(),
         content_type: content_type.into(),
-        ..Output::default()
+        ..TransformOutput::default()
     })
 }

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use rustix::time::{ClockId, clock_gettime};
 
-use super::failure::Failure;
+use super::failure::ScriptFailure;
 
 /// How often the watchdog thread checks the running script. The thread also waits this long after a deadline, so that
 /// the JavaScript engine has a chance to stop the script itself.
@@ -17,23 +17,26 @@ const INTERVAL: Duration = Duration::from_millis(40);
 /// filters.
 const PRECISION: Duration = Duration::from_millis(1);
 
-static TIMER: Mutex<Option<Timer>> = Mutex::new(None);
+static TIMER: Mutex<Option<CpuTimer>> = Mutex::new(None);
 
 #[derive(Clone, Copy)]
-struct Timer {
+struct CpuTimer {
     budget: Duration,
     deadline: Duration,
 }
 
 /// Runs `work` with a CPU time limit of `budget`. Fails if the limit was exceeded, even if the script caught the
 /// interruption and `work` succeeded.
-pub(crate) fn within<T>(budget: Duration, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+pub(crate) fn with_cpu_limit<T>(
+    budget: Duration,
+    work: impl FnOnce() -> Result<T, ScriptFailure>,
+) -> Result<T, ScriptFailure> {
     let deadline = cpu_time() + budget;
-    let outer = timer().replace(Timer { budget, deadline });
+    let outer = lock_timer().replace(CpuTimer { budget, deadline });
     let result = work();
-    *timer() = outer;
+    *lock_timer() = outer;
     if cpu_time() > deadline {
-        Err(Failure::out_of_time(budget))
+        Err(ScriptFailure::out_of_time(budget))
     } else {
         result
     }
@@ -41,21 +44,21 @@ pub(crate) fn within<T>(budget: Duration, work: impl FnOnce() -> Result<T, Failu
 
 /// Whether the running script has used up its time.
 pub(crate) fn is_expired() -> bool {
-    timer().is_some_and(|timer| cpu_time() > timer.deadline)
+    lock_timer().is_some_and(|timer| cpu_time() > timer.deadline)
 }
 
 /// The loop of the watchdog thread. If a script runs past its deadline and the engine cannot stop it, calls `report`
 /// and exits the process.
-pub(crate) fn watch(report: impl FnOnce(Failure)) -> ! {
+pub(crate) fn run_watchdog(report: impl FnOnce(ScriptFailure)) -> ! {
     loop {
         std::thread::park_timeout(INTERVAL);
         // Invariant: the timer's lock is held until the process exits. Otherwise the slow script could still finish,
         // and the timeout would be attributed to the next script.
-        let guard = timer();
+        let guard = lock_timer();
         if let Some(timer) = *guard
             && cpu_time() > timer.deadline + INTERVAL
         {
-            report(Failure::out_of_time(timer.budget));
+            report(ScriptFailure::out_of_time(timer.budget));
             std::process::exit(1);
         }
     }
@@ -77,6 +80,6 @@ pub(crate) fn cpu_time() -> Duration {
     used
 }
 
-fn timer() -> MutexGuard<'static, Option<Timer>> {
+fn lock_timer() -> MutexGuard<'static, Option<CpuTimer>> {
     TIMER.lock().unwrap_or_else(PoisonError::into_inner)
 }

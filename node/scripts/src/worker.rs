@@ -13,14 +13,14 @@ use std::sync::{Arc, Barrier, Mutex, MutexGuard, PoisonError};
 use bytes::Bytes;
 use prost::Message;
 
-use super::confinement::confine;
-use super::engine::Engine;
-use super::limits::{BATCH_BYTES, RUNTIMES_MAX, TURN_TIME};
-use super::messages::{Answer, Reply, Request, frame};
+use super::confinement::confine_process;
+use super::engine::TenantEngine;
+use super::limits::{BATCH_BYTES, RUNTIMES_MAX, TIME_SLICE};
+use super::messages::{BatchRequest, BatchResponse, RunResult, encode_frame};
 use super::watchdog;
 
 /// The entry point of the child process. Runs scripts for the parent process until standard input is closed.
-pub fn work() -> ExitCode {
+pub fn run_script_process() -> ExitCode {
     match serve() {
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => ExitCode::SUCCESS,
         _ => ExitCode::FAILURE,
@@ -31,20 +31,20 @@ fn serve() -> io::Result<()> {
     // Write to a duplicate of the stdout descriptor. Rust's `Stdout` is line-buffered, and would hold back the part of
     // a reply after its last line feed.
     let pipe = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-    let outbox = Arc::new(Outbox {
+    let outbox = Arc::new(ResultOutbox {
         pipe,
-        answers: Mutex::default(),
+        results: Mutex::default(),
     });
     start_watchdog(Arc::clone(&outbox))?;
-    if let Err(error) = confine(outbox.pipe.as_raw_fd()) {
+    if let Err(error) = confine_process(outbox.pipe.as_raw_fd()) {
         return outbox.send(Some(format!("failed to set up the sandbox: {error}")));
     }
     let mut input = io::stdin().lock();
     // The tenants' engines, ordered from the most recently used to the least recently used.
-    let mut engines = VecDeque::<(String, Engine)>::new();
+    let mut engines = VecDeque::<(String, TenantEngine)>::new();
     loop {
         outbox.send(None)?;
-        let request = read(&mut input)?;
+        let request = read_request(&mut input)?;
         let index = engines.iter().position(|(tenant, _)| *tenant == request.tenant);
         let kept = index
             .and_then(|index| engines.remove(index))
@@ -57,12 +57,12 @@ fn serve() -> io::Result<()> {
     }
 }
 
-fn start_watchdog(outbox: Arc<Outbox>) -> io::Result<()> {
+fn start_watchdog(outbox: Arc<ResultOutbox>) -> io::Result<()> {
     static STARTED: Barrier = Barrier::new(2);
     std::thread::Builder::new().spawn(move || {
         STARTED.wait();
-        watchdog::watch(|failure| {
-            outbox.answers().push(failure.into());
+        watchdog::run_watchdog(|failure| {
+            outbox.lock_results().push(failure.into());
             drop(outbox.send(Some("a script could not be interrupted".into())));
         })
     })?;
@@ -72,53 +72,59 @@ fn start_watchdog(outbox: Arc<Outbox>) -> io::Result<()> {
     Ok(())
 }
 
-fn read(input: &mut impl Read) -> io::Result<Request> {
+fn read_request(input: &mut impl Read) -> io::Result<BatchRequest> {
     let mut length = [0; 4];
     input.read_exact(&mut length)?;
     let mut bytes = vec![0; u32::from_be_bytes(length) as usize];
     input.read_exact(&mut bytes)?;
-    Request::decode(Bytes::from(bytes)).map_err(io::Error::other)
+    BatchRequest::decode(Bytes::from(bytes)).map_err(io::Error::other)
 }
 
 /// Executes the request's runs until all are done, or the batch reaches its time or size limit. Returns the engine if
 /// it can be reused.
-fn run_batch(mut engine: Engine, request: &Request, outbox: &Outbox) -> Option<Engine> {
+fn run_batch(
+    mut engine: TenantEngine,
+    request: &BatchRequest,
+    outbox: &ResultOutbox,
+) -> Option<TenantEngine> {
     let started = watchdog::cpu_time();
     let mut bytes = 0;
     for (index, run) in request.runs.iter().enumerate() {
         let next = request.runs.get(index + 1);
         let is_shared = run.event.is_some() && next.is_some_and(|next| next.event == run.event);
-        let answer = engine.run(request, run, is_shared).unwrap_or_else(Answer::from);
-        let hit_limit = answer.failure.as_ref().is_some_and(|failure| failure.is_limit);
-        bytes += answer.encoded_len();
-        outbox.answers().push(answer);
+        let response = engine
+            .run(request, run, is_shared)
+            .unwrap_or_else(RunResult::from);
+        let hit_limit = response.failure.as_ref().is_some_and(|failure| failure.is_limit);
+        bytes += response.encoded_len();
+        outbox.lock_results().push(response);
         if hit_limit {
             return None;
         }
         // Allow more time if the next run uses the same event, because stopping here would mean parsing that event
         // again in the next batch.
-        let turn_time = if is_shared { 5 * TURN_TIME } else { TURN_TIME };
-        if bytes >= BATCH_BYTES || watchdog::cpu_time() > started + turn_time {
+        let time_slice = if is_shared { 5 * TIME_SLICE } else { TIME_SLICE };
+        if bytes >= BATCH_BYTES || watchdog::cpu_time() > started + time_slice {
             break;
         }
     }
-    engine.end_turn(watchdog::cpu_time().saturating_sub(started))
+    engine.finish_batch(watchdog::cpu_time().saturating_sub(started))
 }
 
 /// Collects the results of a batch and sends them to the node. The watchdog thread also has access to the outbox, so
 /// that it can send the completed results before it ends the process.
-struct Outbox {
+struct ResultOutbox {
     pipe: File,
-    answers: Mutex<Vec<Answer>>,
+    results: Mutex<Vec<RunResult>>,
 }
 
-impl Outbox {
+impl ResultOutbox {
     fn send(&self, exit_reason: Option<String>) -> io::Result<()> {
-        let answers = std::mem::take(&mut *self.answers());
-        (&self.pipe).write_all(&frame(&Reply { answers, exit_reason }))
+        let results = std::mem::take(&mut *self.lock_results());
+        (&self.pipe).write_all(&encode_frame(&BatchResponse { results, exit_reason }))
     }
 
-    fn answers(&self) -> MutexGuard<'_, Vec<Answer>> {
-        self.answers.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_results(&self) -> MutexGuard<'_, Vec<RunResult>> {
+        self.results.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

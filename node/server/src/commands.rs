@@ -128,7 +128,7 @@ pub fn main() -> ExitCode {
     // A node runs scripts and third-party drivers in child processes of this same binary. The first argument identifies
     // such a child.
     match std::env::args_os().nth(1).unwrap_or_default().to_str() {
-        Some(pushrail_scripts::WORKER_ARGUMENT) => return pushrail_scripts::work(),
+        Some(pushrail_scripts::WORKER_ARGUMENT) => return pushrail_scripts::run_script_process(),
         Some(pushrail_adapters::drivers::WORKER_ARGUMENT) => {
             return pushrail_adapters::drivers::run_driver_process();
         }

@@ -6,7 +6,8 @@ use std::process::{Command, Stdio};
 
 use pushrail_scripts::ScriptKind::{Filter, Transform};
 use pushrail_scripts::{
-    Output, SOURCE_BYTES_MAX, ScriptError, ScriptEvent, Scripts, Target, WORKER_ARGUMENT,
+    SOURCE_BYTES_MAX, ScriptError, ScriptEvent, ScriptRunner, TransformOutput, TransformTarget,
+    WORKER_ARGUMENT,
 };
 use rustix::process::{Pid, Signal, getpgid, kill_process};
 
@@ -16,7 +17,7 @@ const LOOP: &str = "(() => { for (;;); })()";
 
 #[tokio::test]
 async fn a_filter_sees_the_event_and_counts_by_truthiness() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
 
     for (source, expected) in [
         ("data.total > 100 && ['CH', 'DE'].includes(data.country)", true),
@@ -53,7 +54,7 @@ async fn a_filter_sees_the_event_and_counts_by_truthiness() {
 
 #[tokio::test]
 async fn a_check_names_the_mistake_and_its_position() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
 
     for (kind, source, expected) in [
         (Filter, "'ää' > > 1", "line 1, column 8"),
@@ -70,25 +71,29 @@ async fn a_check_names_the_mistake_and_its_position() {
         (Transform, "function handle(w) { return w }", "`handler`"),
         (Transform, "for (;;); function handler() {}", "longer than 50 ms"),
     ] {
-        assert_failed(&scripts.check("acme", kind, source).await, expected);
+        assert_failed(&scripts.check_script("acme", kind, source).await, expected);
     }
     for source in [
         "data.handler",
         "const handler = w => w",
         "// Mine\nfunction handler(w) { return w };",
     ] {
-        assert_eq!(scripts.check("acme", Transform, source).await, Ok(()));
+        assert_eq!(scripts.check_script("acme", Transform, source).await, Ok(()));
     }
 }
 
 #[tokio::test]
 async fn only_the_short_message_of_an_error_holds_payload_data() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     let source = "function handler(w) {\n throw new Error(`${w.payload.country}\\né`.repeat(999)) }";
 
     let result = transform(&scripts, source, ORDER).await;
 
-    let Err(ScriptError::Failed { what, message }) = result else {
+    let Err(ScriptError::Failed {
+        summary: what,
+        message,
+    }) = result
+    else {
         panic!("{result:?}")
     };
     assert!(
@@ -103,7 +108,7 @@ async fn only_the_short_message_of_an_error_holds_payload_data() {
 
 #[tokio::test]
 async fn a_transform_gives_json_or_text_and_rounds_no_integer() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     let (json, text) = ("application/json", "text/plain; charset=utf-8");
     let large = r#"{"n":9007199254740993,"m":[-18446744073709551615,1.5]}"#;
 
@@ -125,10 +130,10 @@ async fn a_transform_gives_json_or_text_and_rounds_no_integer() {
             json,
         ),
     ] {
-        let expected = Output {
+        let expected = TransformOutput {
             body: body.into(),
             content_type: content_type.into(),
-            ..Output::default()
+            ..TransformOutput::default()
         };
         assert_eq!(
             transform(&scripts, source, payload).await,
@@ -140,7 +145,7 @@ async fn a_transform_gives_json_or_text_and_rounds_no_integer() {
 
 #[tokio::test]
 async fn a_handler_written_for_svix_redirects_rewrites_and_cancels() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     let source = "
         const form = (order) => 'total=' + order.total
         function handler(webhook) {
@@ -157,7 +162,7 @@ async fn a_handler_written_for_svix_redirects_rewrites_and_cancels() {
     let sent = transform(&scripts, source, ORDER).await;
     let cancelled = transform(&scripts, source, "{}").await;
 
-    let expected = Output {
+    let expected = TransformOutput {
         body: "total=120".into(),
         content_type: "text/form".into(),
         url: "https://shop.example/CH".into(),
@@ -168,16 +173,16 @@ async fn a_handler_written_for_svix_redirects_rewrites_and_cancels() {
     assert_eq!(sent, Ok(expected));
     assert_eq!(
         cancelled,
-        Ok(Output {
+        Ok(TransformOutput {
             cancel: true,
-            ..Output::default()
+            ..TransformOutput::default()
         })
     );
 }
 
 #[tokio::test]
 async fn an_unusable_result_is_refused() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
 
     for (source, expected) in [
         ("data.missing", "undefined"),
@@ -201,14 +206,14 @@ async fn an_unusable_result_is_refused() {
 
 #[tokio::test]
 async fn a_mebibyte_of_json_passes() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     let payload = format!(
         "[{}9007199254740993]",
         r#"{"id":12345,"tags":["a"],"n":"b"},"#.repeat(30_800)
     );
 
     let results = scripts
-        .filter(
+        .run_filters(
             "acme",
             vec![(event(&payload), vec!["data[9].id".into(), "!data".into()])],
         )
@@ -227,7 +232,7 @@ async fn a_mebibyte_of_json_passes() {
 
 #[tokio::test]
 async fn a_limit_fails_its_event_and_no_neighbour() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
 
     for (code, expected) in [
         ("for (;;) try { for (;;); } catch {}", "longer than 50 ms"),
@@ -272,9 +277,9 @@ async fn a_limit_fails_its_event_and_no_neighbour() {
 
 #[tokio::test]
 async fn a_filter_that_always_loops_is_cut_short_and_others_get_their_turns() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     let events = vec![(event(ORDER), vec![LOOP.into(), "true".into()]); 500];
-    let mut looping = Box::pin(scripts.filter("looper", events));
+    let mut looping = Box::pin(scripts.run_filters("looper", events));
 
     tokio::select! {
         biased;
@@ -290,7 +295,7 @@ async fn a_filter_that_always_loops_is_cut_short_and_others_get_their_turns() {
 
 #[tokio::test]
 async fn concurrent_calls_get_their_own_answers_though_some_are_cancelled() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     let call = |number: usize| {
         let scripts = scripts.clone();
         tokio::spawn(async move { transform(&scripts, "data", &number.to_string()).await })
@@ -310,7 +315,7 @@ async fn concurrent_calls_get_their_own_answers_though_some_are_cancelled() {
 
 #[tokio::test]
 async fn no_event_sees_what_another_left_behind() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     let places = [
         "globalThis.left",
         "console.log.left",
@@ -365,7 +370,12 @@ async fn no_event_sees_what_another_left_behind() {
     }
     let counter = "let n = 0; handler = w => ({ payload: [++n, Object.prototype.m = (w.m ?? 0) + 1] })";
     for output in scripts
-        .transform("acme", counter, &Target::default(), vec![event(ORDER); 2])
+        .run_transform(
+            "acme",
+            counter,
+            &TransformTarget::default(),
+            vec![event(ORDER); 2],
+        )
         .await
     {
         assert_eq!(output.map(|output| output.body), Ok("[1,1]".into()));
@@ -374,7 +384,7 @@ async fn no_event_sees_what_another_left_behind() {
 
 #[tokio::test]
 async fn no_filter_changes_what_the_next_one_sees() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     let unchanged = "data.items.join() === '3,1,2' && attributes.region === 'eu'";
     let changes = [
         "data.items.sort()[0] === 1",
@@ -389,7 +399,7 @@ async fn no_filter_changes_what_the_next_one_sees() {
         .collect();
 
     let results = scripts
-        .filter(
+        .run_filters(
             "acme",
             vec![(event(ORDER), sources), (event("7"), vec!["data === 7".into()])],
         )
@@ -400,7 +410,7 @@ async fn no_filter_changes_what_the_next_one_sees() {
 
 #[tokio::test]
 async fn a_script_cannot_reach_out_and_its_process_is_confined() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     let source =
         "['fetch', 'require', 'process', 'std', 'os', 'setTimeout'].some(name => name in globalThis)";
 
@@ -431,7 +441,7 @@ async fn a_script_cannot_reach_out_and_its_process_is_confined() {
 
 #[tokio::test]
 async fn a_killed_crashed_or_stopped_child_is_replaced_and_fails_no_event() {
-    let scripts = Scripts::with_program(PROGRAM);
+    let scripts = ScriptRunner::with_program(PROGRAM);
     filter(&scripts, "data", &["1"]).await;
 
     for signal in [Signal::KILL, Signal::TERM, Signal::ABORT, Signal::STOP] {
@@ -458,7 +468,7 @@ fn a_child_ends_when_the_pipe_from_the_node_closes() {
 
 #[tokio::test]
 async fn a_child_that_cannot_start_is_not_the_fault_of_the_script() {
-    let scripts = Scripts::with_program(format!("{PROGRAM}-missing"));
+    let scripts = ScriptRunner::with_program(format!("{PROGRAM}-missing"));
 
     let results = filter(&scripts, "true", &[ORDER]).await;
 
@@ -468,21 +478,25 @@ async fn a_child_that_cannot_start_is_not_the_fault_of_the_script() {
     );
 }
 
-async fn filter(scripts: &Scripts, source: &str, payloads: &[&str]) -> Vec<Result<bool, ScriptError>> {
+async fn filter(scripts: &ScriptRunner, source: &str, payloads: &[&str]) -> Vec<Result<bool, ScriptError>> {
     let events = payloads
         .iter()
         .map(|payload| (event(payload), vec![source.into()]))
         .collect();
-    scripts.filter("acme", events).await.concat()
+    scripts.run_filters("acme", events).await.concat()
 }
 
-async fn transform(scripts: &Scripts, source: &str, payload: &str) -> Result<Output, ScriptError> {
-    let target = Target {
+async fn transform(
+    scripts: &ScriptRunner,
+    source: &str,
+    payload: &str,
+) -> Result<TransformOutput, ScriptError> {
+    let target = TransformTarget {
         url: "https://shop.example/".into(),
         method: "POST".into(),
     };
     scripts
-        .transform("acme", source, &target, vec![event(payload)])
+        .run_transform("acme", source, &target, vec![event(payload)])
         .await
         .remove(0)
 }
@@ -510,6 +524,7 @@ fn child() -> Pid {
 
 #[track_caller]
 fn assert_failed<T: std::fmt::Debug>(result: &Result<T, ScriptError>, expected: &str) {
-    let is_expected = matches!(result, Err(ScriptError::Failed { what, .. }) if what.contains(expected));
+    let is_expected =
+        matches!(result, Err(ScriptError::Failed { summary: what, .. }) if what.contains(expected));
     assert!(is_expected, "expected {expected:?}, got {result:?}");
 }

@@ -23,7 +23,7 @@ use pushrail_model::retry::Jitter;
 use pushrail_model::time::{Span, Timestamp};
 use pushrail_model::verdict::{DeathReason, Verdict};
 use pushrail_raft::replica::Replica;
-use pushrail_scripts::Scripts;
+use pushrail_scripts::ScriptRunner;
 
 use crate::delivery::batch_reply::{SentBatch, SplitReply, is_unknown_code};
 use crate::delivery::fence::FenceGuard;
@@ -46,7 +46,7 @@ pub(crate) struct AttemptContext {
     pub(crate) node: NodeId,
     pub(crate) replica: Replica,
     pub(crate) attempt_timeout: Duration,
-    pub(crate) scripts: Scripts,
+    pub(crate) scripts: ScriptRunner,
     pub(crate) keyring: Arc<Keyring>,
 }
 

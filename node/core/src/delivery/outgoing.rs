@@ -6,7 +6,7 @@ use pushrail_adapters::webhooks::overrides::RequestOverrides;
 use pushrail_machine::query::due::DueDelivery;
 use pushrail_model::outcome::{Cause, Failure, FailureClass};
 use pushrail_model::payload::TransformResult;
-use pushrail_scripts::{Output, ScriptError, Scripts};
+use pushrail_scripts::{ScriptError, ScriptRunner, TransformOutput};
 
 use crate::delivery::sealing::Sealing;
 use crate::keyring::Keyring;
@@ -77,7 +77,7 @@ pub(super) fn runs_transform(due: &DueDelivery) -> bool {
 /// Builds the content for each of a destination's deliveries, in order. `withheld` lists, by index, the deliveries that
 /// must not be sent because of a replay's filters.
 pub(super) async fn make<'a>(
-    scripts: &Scripts,
+    scripts: &ScriptRunner,
     keyring: &Keyring,
     tenant: &str,
     batch: &'a [DueDelivery],
@@ -142,7 +142,7 @@ fn stored<'a>(keyring: &Keyring, due: &'a DueDelivery) -> Result<Outgoing<'a>, W
 }
 
 /// Builds a delivery's content from the output of a transform that has just run.
-fn fresh<'a>(output: Output, kind: &str, sealing: Sealing<'a>) -> Option<Outgoing<'a>> {
+fn fresh<'a>(output: TransformOutput, kind: &str, sealing: Sealing<'a>) -> Option<Outgoing<'a>> {
     let request = Request::of(&output);
     let transformed = TransformResult {
         body: sealing.keep(output.body.clone())?,

@@ -15,7 +15,7 @@ use pushrail_model::event::NewEvent;
 use pushrail_model::hint::QueueKey;
 use pushrail_model::route::{NOTICE_PREFIX, Pattern, Route};
 use pushrail_raft::replica::Replica;
-use pushrail_scripts::{ScriptError, ScriptEvent, Scripts};
+use pushrail_scripts::{ScriptError, ScriptEvent, ScriptRunner};
 
 use crate::delivery::outgoing::{Withheld, unreadable};
 use crate::delivery::sealing::Sealing;
@@ -30,7 +30,7 @@ pub(super) fn applies(due: &DueDelivery) -> bool {
 
 /// Returns the deliveries that must not be sent, each with its index in `batch` and the reason.
 pub(super) async fn withheld(
-    (replica, scripts, keyring): (&Replica, &Scripts, &Keyring),
+    (replica, scripts, keyring): (&Replica, &ScriptRunner, &Keyring),
     tenant: &str,
     queue: QueueKey,
     batch: &[DueDelivery],
@@ -70,7 +70,9 @@ pub(super) async fn withheld(
         }
     }
     if !events.is_empty() {
-        for ((place, is_private), results) in places.into_iter().zip(scripts.filter(tenant, events).await) {
+        for ((place, is_private), results) in
+            places.into_iter().zip(scripts.run_filters(tenant, events).await)
+        {
             withheld.extend(conclude(results, is_private).map(|why| (place, why)));
         }
     }
@@ -130,7 +132,7 @@ fn conclude(results: Vec<Result<bool, ScriptError>>, is_private: bool) -> Option
             Ok(false) => {}
             Err(ScriptError::Unavailable(why)) => unavailable = Some(Withheld::Unavailable(why)),
             // For a private event, keep only the summary of the error, because the full message may quote the payload.
-            Err(ScriptError::Failed { what, .. }) if is_private => failed = failed.or(Some(what)),
+            Err(ScriptError::Failed { summary: what, .. }) if is_private => failed = failed.or(Some(what)),
             Err(error) => failed = failed.or(Some(error.to_string())),
         }
     }

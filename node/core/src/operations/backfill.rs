@@ -166,7 +166,7 @@ impl Operations {
         if events.is_empty() {
             return Ok(results);
         }
-        let answers = self.inner.scripts.filter(tenant.as_str(), events).await;
+        let answers = self.inner.scripts.run_filters(tenant.as_str(), events).await;
         for (place, answers) in places.into_iter().zip(answers) {
             for answer in answers {
                 results[place].push(match answer {

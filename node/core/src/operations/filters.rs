@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use futures::future::join_all;
 use pushrail_model::time::Timestamp;
-use pushrail_scripts::{ScriptError, ScriptEvent, Scripts};
+use pushrail_scripts::{ScriptError, ScriptEvent, ScriptRunner};
 use tokio::time::{Instant, timeout_at};
 
 use crate::convert;
@@ -20,7 +20,7 @@ type Group = (Vec<usize>, Vec<(ScriptEvent, Vec<Arc<str>>)>);
 
 /// Returns the filter results for each event, in order. An error means that this node could not run them.
 pub(super) async fn evaluate(
-    scripts: &Scripts,
+    scripts: &ScriptRunner,
     log: &impl Log,
     events: &[(&Prepared, &Routing)],
     are_notices: bool,
@@ -44,7 +44,7 @@ pub(super) async fn evaluate(
         // Tell the replica that proposals are coming, so that it waits to combine them. The script process returns
         // results a few at a time, so the events would otherwise be proposed in many small batches.
         let _announcement = log.announce();
-        let answers = timeout_at(until, scripts.filter(tenant, group)).await;
+        let answers = timeout_at(until, scripts.run_filters(tenant, group)).await;
         places.into_iter().zip(answers.unwrap_or_default())
     });
     for (place, answers) in join_all(calls).await.into_iter().flatten() {
@@ -53,7 +53,7 @@ pub(super) async fn evaluate(
             Ok(passes) => Ok(Ok(passes)),
             Err(ScriptError::Unavailable(why)) => Err(ApiError::ScriptsUnavailable { why }),
             // For a private event, keep only the summary of the error, because the full message may quote the payload.
-            Err(ScriptError::Failed { what, .. }) if is_private => Ok(Err(what)),
+            Err(ScriptError::Failed { summary: what, .. }) if is_private => Ok(Err(what)),
             Err(error) => Ok(Err(error.to_string())),
         });
         results[place] = answers.collect();

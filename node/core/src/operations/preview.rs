@@ -17,7 +17,7 @@ use pushrail_model::ids::{DestinationId, TenantId};
 use pushrail_model::route::{Patterns, Route};
 use pushrail_model::tenant::Tenant;
 use pushrail_raft::state::view::Freshness;
-use pushrail_scripts::{Output, SOURCE_BYTES_MAX, ScriptError, ScriptEvent, ScriptKind};
+use pushrail_scripts::{SOURCE_BYTES_MAX, ScriptError, ScriptEvent, ScriptKind, TransformOutput};
 
 use crate::operations::Operations;
 use crate::operations::error::{ApiError, ObjectType};
@@ -56,7 +56,11 @@ impl Operations {
                        condition, such as `data.total > 100`";
             return Err(ApiError::invalid(field, why));
         }
-        let checked = self.inner.scripts.check(tenant.as_str(), kind, source).await;
+        let checked = self
+            .inner
+            .scripts
+            .check_script(tenant.as_str(), kind, source)
+            .await;
         checked.map_err(|error| match error {
             ScriptError::Unavailable(why) => ApiError::ScriptsUnavailable { why },
             ScriptError::Failed { .. } => ApiError::invalid(field, error.to_string()),
@@ -266,7 +270,7 @@ impl Operations {
         let results = self
             .inner
             .scripts
-            .filter(tenant.as_str(), events.iter().map(with_filters).collect())
+            .run_filters(tenant.as_str(), events.iter().map(with_filters).collect())
             .await;
         let any = |results: Vec<Result<bool, ScriptError>>| match results
             .iter()
@@ -308,7 +312,11 @@ fn count(recent: &mut RecentEvents, events: &[ScriptEvent], results: Vec<Result<
 }
 
 /// Returns the request that would carry a transform's output to a webhook.
-fn request_head(spec: &DestinationSpec, event: &ScriptEvent, output: &Output) -> Option<RequestHead> {
+fn request_head(
+    spec: &DestinationSpec,
+    event: &ScriptEvent,
+    output: &TransformOutput,
+) -> Option<RequestHead> {
     if spec.kind != transform::WEBHOOK || output.cancel {
         return None;
     }
@@ -330,7 +338,7 @@ fn request_head(spec: &DestinationSpec, event: &ScriptEvent, output: &Output) ->
     })
 }
 
-fn result(output: Output) -> TransformResult {
+fn result(output: TransformOutput) -> TransformResult {
     TransformResult {
         payload: output.body,
         content_type: output.content_type,

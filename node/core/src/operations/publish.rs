@@ -19,7 +19,7 @@ use pushrail_model::response::{AcceptResult, Response};
 use pushrail_model::shard::Partition;
 use pushrail_model::token::ConsistencyToken;
 use pushrail_model::trace::TraceContext;
-use pushrail_scripts::Scripts;
+use pushrail_scripts::ScriptRunner;
 use tokio::time::{Instant, timeout_at};
 
 use crate::keyring::Keyring;
@@ -79,7 +79,7 @@ pub(crate) struct Publisher<'a, L> {
     pub(crate) routing: &'a RoutingTables,
     pub(crate) quotas: &'a Quotas,
     pub(crate) hash_key: &'a OnceLock<u64>,
-    pub(crate) scripts: &'a Scripts,
+    pub(crate) scripts: &'a ScriptRunner,
     pub(crate) keyring: &'a Keyring,
     /// Whether the events are Pushrail's own notices, which do not count toward quotas.
     pub(crate) are_notices: bool,

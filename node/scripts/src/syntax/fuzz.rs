@@ -5,17 +5,17 @@ use pushrail_fuzzer::Fuzzer;
 
 use super::*;
 use crate::limits::{SOURCE_BYTES_MAX, cpu_time_max};
-use crate::watchdog::within;
+use crate::watchdog::with_cpu_limit;
 
-fn check(source: &str) {
+fn check_classification(source: &str) {
     let kind = [ScriptKind::Filter, ScriptKind::Transform][source.len() % 2];
-    if let Ok(Form::Expression(text)) = within(cpu_time_max(0), || classify(kind, source)) {
-        assert_eq!(skip_filler(source.strip_prefix(text).unwrap()), "");
+    if let Ok(ScriptForm::Expression(text)) = with_cpu_limit(cpu_time_max(0), || classify(kind, source)) {
+        assert_eq!(skip_trivia(source.strip_prefix(text).unwrap()), "");
     }
 }
 
 #[test]
-fn any_source_is_classified_within_limits() {
+fn classifies_any_source_within_limits() {
     let samples = [
         "data.total > 1 && type == 'a;b'; // why; /* not */\n;",
         "/* a */ ({ id, items: [data.a, `${time}`, /;/] });;",
@@ -24,12 +24,12 @@ fn any_source_is_classified_within_limits() {
     ];
 
     let fuzzer = Fuzzer::new(samples).cases(300).bytes_max(SOURCE_BYTES_MAX);
-    fuzzer.run_text(check);
+    fuzzer.run_text(check_classification);
 }
 
 #[test]
-fn the_search_for_a_final_semicolon_stops_at_the_time_limit() {
+fn semicolon_search_stops_at_time_limit() {
     let source = format!("1 +{} x", ";".repeat(10_000));
 
-    Fuzzer::new([source]).cases(0).run_text(check);
+    Fuzzer::new([source]).cases(0).run_text(check_classification);
 }

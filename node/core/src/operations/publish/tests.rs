@@ -112,7 +112,7 @@ impl Cluster {
             hash_key: &OnceLock::new(),
             are_notices: false,
             trace,
-            scripts: &Scripts::default(),
+            scripts: &ScriptRunner::default(),
             keyring: &Keyring::default(),
         };
         publisher.publish(events, Instant::now() + ANSWER_WITHIN).await

@@ -29,12 +29,16 @@ const LEGITIMATE: &[&str] = &[
 fn legitimate_filters_are_accepted() {
     for source in LEGITIMATE {
         assert!(classify(ScriptKind::Filter, source).is_ok(), "{source}");
-        assert_eq!(check(source).err().map(|failure| failure.what), None, "{source}");
+        assert_eq!(
+            check_filter(source).err().map(|failure| failure.summary),
+            None,
+            "{source}"
+        );
     }
 }
 
 #[test]
-fn a_mistake_is_rejected_with_what_to_write_instead() {
+fn rejects_mistake_with_suggested_fix() {
     for (source, advice) in [
         (r#"data.country = "CH""#, "write `data.country === …`"),
         ("type='order.paid';", "write `type === …`"),
@@ -75,16 +79,16 @@ fn a_mistake_is_rejected_with_what_to_write_instead() {
         ),
         ("`${country}` === 'CH'", "`country` is not defined"),
     ] {
-        let found = check(source)
+        let found = check_filter(source)
             .err()
-            .map(|failure| failure.what)
+            .map(|failure| failure.summary)
             .unwrap_or_default();
         assert!(found.contains(advice), "{source}: {found}");
     }
 }
 
 #[test]
-fn fuzzed_filters_are_searched_within_limits() {
+fn fuzzed_filters_lint_within_limits() {
     let fuzzer = Fuzzer::new(LEGITIMATE.iter().copied()).cases(200).bytes_max(1024);
-    fuzzer.run_text(|source| drop(check(source)));
+    fuzzer.run_text(|source| drop(check_filter(source)));
 }

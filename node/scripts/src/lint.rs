@@ -10,12 +10,12 @@ use std::rc::Rc;
 use rquickjs::function::Rest;
 use rquickjs::{Ctx, Function, Value};
 
-use super::failure::Failure;
-use super::limits::MISTAKES_TIME;
+use super::failure::ScriptFailure;
+use super::limits::LINT_TIME;
 use super::messages::ScriptKind;
 use super::runtime::{evaluate, new_context};
-use super::syntax::{Form, classify, parse};
-use super::watchdog::{is_expired, within};
+use super::syntax::{ScriptForm, check_syntax, classify};
+use super::watchdog::{is_expired, with_cpu_limit};
 
 /// The variables that a filter can use.
 const VARIABLES: [&str; 4] = ["data", "type", "attributes", "time"];
@@ -30,24 +30,24 @@ const PREDICATES: [&str; 7] = [
     "findLastIndex",
 ];
 /// The number of names that are resolved in one compilation. Compilation time is quadratic in this number.
-const NAMES_AT_ONCE: usize = 256;
+const NAMES_PER_COMPILATION: usize = 256;
 /// A name that no filter uses. If the engine reports it as used, the filter calls `eval`, which can access every name.
 const UNUSED_NAME: &str = "$unused$name$";
 
 /// Checks a filter whose syntax is valid.
-pub(crate) fn check(source: &str) -> Result<(), Failure> {
-    let found = within(MISTAKES_TIME, || {
-        let Form::Expression(text) = classify(ScriptKind::Filter, source)? else {
+pub(crate) fn check_filter(source: &str) -> Result<(), ScriptFailure> {
+    let found = with_cpu_limit(LINT_TIME, || {
+        let ScriptForm::Expression(text) = classify(ScriptKind::Filter, source)? else {
             return Ok(None);
         };
         Ok(new_context(0)?.with(|ctx| {
-            assignment(&ctx, text)
-                .or_else(|| function(&ctx, text))
-                .or_else(|| unknown_name(&ctx, text))
+            find_mistaken_assignment(&ctx, text)
+                .or_else(|| detect_arrow_function(&ctx, text))
+                .or_else(|| find_undefined_name(&ctx, text))
         }))
     });
     match found {
-        Ok(Some(mistake)) => Err(Failure::new(mistake)),
+        Ok(Some(mistake)) => Err(ScriptFailure::new(mistake)),
         // Accept the filter if the search ran out of time. The result is then unreliable, because an interrupted parse
         // looks like a syntax error.
         Ok(None) | Err(_) => Ok(()),
@@ -55,8 +55,8 @@ pub(crate) fn check(source: &str) -> Result<(), Failure> {
 }
 
 /// Whether `text` is an expression in the body of a function that is introduced by `keyword`.
-fn parses_in(ctx: &Ctx<'_>, keyword: &str, text: &str) -> bool {
-    parse(
+fn is_expression_in(ctx: &Ctx<'_>, keyword: &str, text: &str) -> bool {
+    check_syntax(
         ctx,
         &format!("'use strict'; throw 0; ({keyword} () {{ ("),
         text,
@@ -69,12 +69,12 @@ fn parses_in(ctx: &Ctx<'_>, keyword: &str, text: &str) -> bool {
 ///
 /// Each candidate is replaced by a `yield`. If the result still parses in an ordinary function, the candidate is in a
 /// string, a comment or a regular expression. If it parses only in a generator, it is outside all nested functions.
-fn assignment(ctx: &Ctx<'_>, text: &str) -> Option<String> {
-    if !parses_in(ctx, "function", text) {
+fn find_mistaken_assignment(ctx: &Ctx<'_>, text: &str) -> Option<String> {
+    if !is_expression_in(ctx, "function", text) {
         return None;
     }
-    let is_code = |probe: &str| !parses_in(ctx, "function", probe);
-    let is_outermost = |probe: &str| parses_in(ctx, "function*", probe);
+    let is_code = |probe: &str| !is_expression_in(ctx, "function", probe);
+    let is_outermost = |probe: &str| is_expression_in(ctx, "function*", probe);
     for (index, _) in text.match_indices('=').take_while(|_| !is_expired()) {
         let (before, after) = (text.get(..index)?, text.get(index + 1..)?);
         let is_shift = before.ends_with("<<") || before.ends_with(">>");
@@ -82,7 +82,7 @@ fn assignment(ctx: &Ctx<'_>, text: &str) -> Option<String> {
             continue;
         }
         let probe = format!("{before}=(yield)?0:{after}");
-        let (context, target) = split_target(before);
+        let (context, target) = split_assignment_target(before);
         if is_code(&probe) && (is_outermost(&probe) || is_condition(context, target, after)) {
             return Some(match target {
                 "" => "a filter must not assign a value; to compare, write `===`, `!==`, `<=` or `>=`"
@@ -108,14 +108,14 @@ fn assignment(ctx: &Ctx<'_>, text: &str) -> Option<String> {
 
 /// Splits the text before an `=` into two parts: everything before the assignment's target, and the target itself, such
 /// as `item.tags[0]`.
-fn split_target(before: &str) -> (&str, &str) {
+fn split_assignment_target(before: &str) -> (&str, &str) {
     let before = before.trim_end();
     let mut depth = 0_usize;
-    let context = before.trim_end_matches(|letter: char| {
-        match letter {
+    let context = before.trim_end_matches(|character: char| {
+        match character {
             ']' => depth += 1,
             '[' if depth > 0 => depth -= 1,
-            _ => return depth > 0 || letter == '.' || is_name_part(letter),
+            _ => return depth > 0 || character == '.' || is_identifier_char(character),
         }
         true
     });
@@ -131,7 +131,7 @@ fn is_condition(context: &str, target: &str, value: &str) -> bool {
     if let Some(head) = context.strip_suffix("=>").map(str::trim_end) {
         let call = match head.strip_suffix(')') {
             Some(parameters) => parameters.rsplit_once('(').map_or("", |(call, _)| call),
-            None => head.trim_end_matches(is_name_part),
+            None => head.trim_end_matches(is_identifier_char),
         };
         let method = call.trim_end().strip_suffix('(').map(last_word);
         return method.is_some_and(|method| PREDICATES.contains(&method));
@@ -140,7 +140,7 @@ fn is_condition(context: &str, target: &str, value: &str) -> bool {
     let value = value.trim_start();
     let is_literal = value.starts_with(|first: char| first.is_ascii_digit() || matches!(first, '"' | '\''))
         || matches!(
-            value.split(|letter| !is_name_part(letter)).next(),
+            value.split(|character| !is_identifier_char(character)).next(),
             Some("true" | "false" | "null")
         );
     is_tested && is_literal && !target.ends_with(']')
@@ -148,34 +148,36 @@ fn is_condition(context: &str, target: &str, value: &str) -> bool {
 
 /// Detects a filter that is an arrow function. The test is that an arrow function cannot follow an operator, so `0 +
 /// filter` does not parse.
-fn function(ctx: &Ctx<'_>, text: &str) -> Option<String> {
-    let is_function = text.contains("=>") && !parses_in(ctx, "function", &format!("0 + {text}"));
-    let why =
+fn detect_arrow_function(ctx: &Ctx<'_>, text: &str) -> Option<String> {
+    let is_function = text.contains("=>") && !is_expression_in(ctx, "function", &format!("0 + {text}"));
+    let reason =
         "a filter must be a condition, not a function; write only the condition, such as `data.total >= 100`";
-    (is_function && parses_in(ctx, "function", text)).then(|| why.to_owned())
+    (is_function && is_expression_in(ctx, "function", text)).then(|| reason.to_owned())
 }
 
 /// Finds an undefined name: one that is not a predefined filter variable, not a global, and not declared in the filter.
-fn unknown_name(ctx: &Ctx<'_>, text: &str) -> Option<String> {
+fn find_undefined_name(ctx: &Ctx<'_>, text: &str) -> Option<String> {
     let mut seen: BTreeSet<&str> = VARIABLES.into_iter().chain([UNUSED_NAME]).collect();
-    seen.extend(tested_names(text));
-    let words = text.split(|letter| !is_name_part(letter));
+    seen.extend(typeof_operands(text));
+    let words = text.split(|character| !is_identifier_char(character));
     let names: Vec<&str> = words
         .filter(|word| !word.is_empty() && seen.insert(*word))
         .take_while(|_| !is_expired())
         .filter(|word| !ctx.globals().contains_key(*word).unwrap_or(true))
         // Skip numbers and reserved words, which cannot be the name of a parameter.
-        .filter(|word| parse(ctx, "'use strict'; throw 0; (function (", word, ") {})").is_ok())
+        .filter(|word| check_syntax(ctx, "'use strict'; throw 0; (function (", word, ") {})").is_ok())
         .collect();
-    let mut chunks = names.chunks(NAMES_AT_ONCE).take_while(|_| !is_expired());
-    chunks.find_map(|names| first_free(ctx, text, names)).map(advice)
+    let mut chunks = names.chunks(NAMES_PER_COMPILATION).take_while(|_| !is_expired());
+    chunks
+        .find_map(|names| first_free_variable(ctx, text, names))
+        .map(undefined_name_message)
 }
 
 /// Returns the names that the filter tests with `typeof`, which is allowed for a name that is not defined.
-fn tested_names(text: &str) -> impl Iterator<Item = &str> {
+fn typeof_operands(text: &str) -> impl Iterator<Item = &str> {
     text.split("typeof").skip(1).filter_map(|rest| {
-        let rest = rest.trim_start_matches(|letter: char| letter.is_whitespace() || letter == '(');
-        let after = rest.trim_start_matches(is_name_part);
+        let rest = rest.trim_start_matches(|character: char| character.is_whitespace() || character == '(');
+        let after = rest.trim_start_matches(is_identifier_char);
         let is_read = after.trim_start().starts_with(['.', '[', '(']) || after.trim_start().starts_with("?.");
         rest.strip_suffix(after).filter(|_| !is_read)
     })
@@ -186,7 +188,7 @@ fn tested_names(text: &str) -> impl Iterator<Item = &str> {
 /// The filter is compiled as a closure inside a function whose parameters are `names`. The closure keeps alive only the
 /// arguments that it refers to, and the engine's reference counting releases the others immediately. The arguments that
 /// remain alive therefore show which names the filter uses.
-fn first_free<'a>(ctx: &Ctx<'_>, text: &str, names: &[&'a str]) -> Option<&'a str> {
+fn first_free_variable<'a>(ctx: &Ctx<'_>, text: &str, names: &[&'a str]) -> Option<&'a str> {
     let before = format!(
         "'use strict'; (function ({}, {UNUSED_NAME}) {{ return () => (",
         names.join(", ")
@@ -216,7 +218,7 @@ fn first_free<'a>(ctx: &Ctx<'_>, text: &str, names: &[&'a str]) -> Option<&'a st
 }
 
 /// Returns the message for an unknown name, which says what to write instead.
-fn advice(name: &str) -> String {
+fn undefined_name_message(name: &str) -> String {
     let lowercase = name.to_lowercase();
     let instead = match lowercase.as_str() {
         "payload" | "body" | "event" | "webhook" | "message" | "data" => {
@@ -237,14 +239,14 @@ fn advice(name: &str) -> String {
 }
 
 fn last_word(text: &str) -> &str {
-    let mut words = text.trim_end().rsplit(|letter| !is_name_part(letter));
+    let mut words = text.trim_end().rsplit(|character| !is_identifier_char(character));
     words.next().unwrap_or_default()
 }
 
 /// Whether a character can be part of a name. This also accepts words that are not valid names, which the engine
 /// rejects later.
-fn is_name_part(letter: char) -> bool {
-    letter.is_alphanumeric() || matches!(letter, '_' | '$')
+fn is_identifier_char(character: char) -> bool {
+    character.is_alphanumeric() || matches!(character, '_' | '$')
 }
 
 #[cfg(test)]
