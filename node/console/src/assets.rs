@@ -26,7 +26,7 @@ const FILES: &[(&str, &str, &[u8])] = files! {
 
 /// Serves one file. The response tells browsers to revalidate every cached file except the fonts, so that they load the
 /// new files immediately after Pushrail is upgraded.
-pub(super) async fn file(Path(name): Path<String>, request: HeaderMap) -> Response {
+pub(super) async fn serve_file(Path(name): Path<String>, request: HeaderMap) -> Response {
     let Some(&(_, content_type, bytes)) = FILES.iter().find(|(known, ..)| *known == name) else {
         return StatusCode::NOT_FOUND.into_response();
     };

@@ -18,16 +18,16 @@ pub struct Session {
     /// The only tenant that the visitor may see. `None` means all tenants.
     pub tenant: Option<String>,
     /// Whether the visitor may make changes.
-    pub writes: bool,
+    pub can_write: bool,
     /// The origins whose pages may embed the console.
     pub origins: Vec<String>,
     /// The options of the portal link that began the session.
-    pub link: Link,
+    pub link: PortalLinkOptions,
 }
 
 /// The options of a portal link.
 #[derive(Clone, Default)]
-pub struct Link {
+pub struct PortalLinkOptions {
     /// The theme. If it is unspecified, the portal's settings apply.
     pub theme: Theme,
     /// The page that the link opens, as a path below the tenant's pages. Empty for the default.
@@ -49,7 +49,7 @@ pub struct SignOnStart {
 }
 
 /// The request with which the browser returns from the sign-on provider. Missing parameters are empty.
-pub struct Callback<'a> {
+pub struct SignOnCallback<'a> {
     /// The browser's values for [`SignOnStart::cookie`].
     pub cookies: &'a [String],
     /// The `state` parameter.
@@ -72,11 +72,11 @@ pub struct SignOnFinish {
 
 /// The visitor who submits a form.
 #[derive(Clone, Copy)]
-pub enum Visitor<'a> {
+pub enum FormSubmitter<'a> {
     /// A visitor who is signing in or out.
-    Unknown,
+    Anonymous,
     /// A visitor who may use the console. The session is `None` if the node does not require API keys.
-    Admitted(Option<&'a Session>),
+    Authorized(Option<&'a Session>),
 }
 
 /// The node that serves the console. In each method, `from` is the head of the browser's HTTP request. The node uses it
@@ -105,7 +105,11 @@ pub trait Backend: Send + Sync {
     async fn start_sign_on(&self, next: &str) -> Result<SignOnStart, Status>;
 
     /// Exchanges the sign-on provider's response for a session token.
-    async fn finish_sign_on(&self, callback: &Callback<'_>, from: &Parts) -> Result<SignOnFinish, Status>;
+    async fn finish_sign_on(
+        &self,
+        callback: &SignOnCallback<'_>,
+        from: &Parts,
+    ) -> Result<SignOnFinish, Status>;
 
     /// Exchanges a portal link's token for a session. Returns `None` if the link is invalid or has expired. If `in_tab`
     /// is true, the session is for a separate browser tab: its pages cannot be embedded, and they show the navigation.
@@ -114,7 +118,7 @@ pub trait Backend: Send + Sync {
     /// Returns the session that a portal link or cookie describes. The signature must be valid, but the session may
     /// have expired. Use the result only to render the page that says that the session has ended, never to authorize a
     /// visitor.
-    fn former_session(&self, token: &str) -> Option<Session>;
+    fn describe_session(&self, token: &str) -> Option<Session>;
 
     /// Checks a session token. Returns `None` if it is invalid or has expired.
     fn session(&self, token: &str) -> Result<Option<Session>, Status>;
@@ -124,7 +128,7 @@ pub trait Backend: Send + Sync {
     async fn read_form(
         &self,
         form: Body,
-        visitor: Visitor<'_>,
+        visitor: FormSubmitter<'_>,
         from: &Parts,
     ) -> Result<Bytes, (StatusCode, String)>;
 

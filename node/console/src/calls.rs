@@ -4,15 +4,15 @@ use pushrail_api::client::ApiRequest;
 use pushrail_api::v1::{self, Consistency};
 
 /// An API request that a page may send.
-pub(super) trait Call: ApiRequest {
+pub(super) trait ApiCall: ApiRequest {
     /// Sets the request's tenant to the page's tenant. For a read, also sets the required consistency.
-    fn complete(&mut self, tenant: &str, consistency: Option<Consistency>);
+    fn set_scope(&mut self, tenant: &str, consistency: Option<Consistency>);
 }
 
 macro_rules! calls {
     ($complete:expr; $($request:ident,)+) => {
-        $(impl Call for v1::$request {
-            fn complete(&mut self, tenant: &str, consistency: Option<Consistency>) {
+        $(impl ApiCall for v1::$request {
+            fn set_scope(&mut self, tenant: &str, consistency: Option<Consistency>) {
                 let complete: fn(&mut Self, String, Option<Consistency>) = $complete;
                 complete(self, tenant.to_owned(), consistency);
             }

@@ -6,44 +6,46 @@ use std::slice;
 use pushrail_api::v1::{KindField, Presence};
 use tonic::Status;
 
-use crate::kind_fields::{self, Object};
-use crate::params::{Params, invalid};
-use crate::view::form::{Control, Field};
+use crate::kind_fields::{self, JsonObject};
+use crate::params::{Params, invalid_field_error};
+use crate::view::form::{Field, InputControl};
 
 /// Builds the inputs and their checkboxes. `suffix` is appended to the label of each input.
-pub(super) fn draw(fields: &[KindField], suffix: &str) -> Vec<Field> {
-    let mut drawn = Vec::new();
+pub(super) fn build_inputs(fields: &[KindField], suffix: &str) -> Vec<Field> {
+    let mut inputs = Vec::new();
     for field in fields {
-        for mut input in kind_fields::draw("credential", slice::from_ref(field)) {
+        for mut input in kind_fields::build_inputs("credential", slice::from_ref(field)) {
             let label = format!("Remove the stored value of {}", input.label);
             input.is_required = false;
             input.label.push_str(suffix);
-            drawn.push(input);
-            drawn.extend(removal(field).map(|name| Field::new(&name, &label, Control::Check)));
+            inputs.push(input);
+            inputs.extend(
+                removal_checkbox_name(field).map(|name| Field::new(&name, &label, InputControl::Checkbox)),
+            );
         }
     }
-    drawn
+    inputs
 }
 
 /// Returns the fields that the form changes. A field is removed by setting it to its default.
-pub(super) fn read(fields: &[KindField], form: &Params) -> Result<Object, Status> {
-    let mut object = kind_fields::read("credential", fields, form)?;
+pub(super) fn read_changes(fields: &[KindField], form: &Params) -> Result<JsonObject, Status> {
+    let mut object = kind_fields::read_form("credential", fields, form)?;
     for field in fields {
-        let is_removed = removal(field).is_some_and(|name| form.has(&name));
+        let is_removed = removal_checkbox_name(field).is_some_and(|name| form.has(&name));
         if is_removed
             && object
                 .insert(field.name.clone(), field.default_value.as_str().into())
                 .is_some()
         {
-            let why = "cannot be both replaced and removed; clear the field or the checkbox";
-            return Err(invalid(&format!("credential.{}", field.name), why));
+            let reason = "cannot be both replaced and removed; clear the field or the checkbox";
+            return Err(invalid_field_error(&format!("credential.{}", field.name), reason));
         }
     }
     Ok(object)
 }
 
 /// Returns the name of the checkbox that removes a field, unless the credential needs that field.
-fn removal(field: &KindField) -> Option<String> {
+fn removal_checkbox_name(field: &KindField) -> Option<String> {
     (field.presence() == Presence::Default).then(|| format!("remove.{}", field.name))
 }
 
@@ -54,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_an_optional_field_without_a_new_value_is_removed() {
+    fn removes_only_blank_optional_fields() {
         let fields =
             [("user", Presence::Required), ("key", Presence::Default)].map(|(name, presence)| KindField {
                 name: name.to_owned(),
@@ -62,7 +64,7 @@ mod tests {
                 ..KindField::default()
             });
         let changes = |form: &str| {
-            read(&fields, &Params::parse(form.as_bytes()))
+            read_changes(&fields, &Params::parse(form.as_bytes()))
                 .map(Value::Object)
                 .ok()
         };

@@ -9,31 +9,31 @@ use base64::engine::general_purpose::STANDARD;
 pub(super) const WITH_KEY: &str = " -H \"authorization: Bearer $PUSHRAIL_API_KEY\"";
 
 /// Returns a shell command that sends the request with curl.
-pub(super) fn command(method: &str, url: &str, headers: &[(String, String)], body: &[u8]) -> String {
+pub(super) fn format_command(method: &str, url: &str, headers: &[(String, String)], body: &[u8]) -> String {
     let source = match str::from_utf8(body) {
-        Ok(text) if !text.contains(is_unsafe) => format!("printf %s {}", quoted(text)),
+        Ok(text) if !text.contains(is_control_char) => format!("printf %s {}", shell_quote(text)),
         Ok(_) | Err(_) => format!("printf %s {} | base64 -d", STANDARD.encode(body)),
     };
     // Omit headers that start with `@`, because curl would treat such a header as the name of a file to read.
     let headers = headers.iter().filter(|(name, _)| !name.starts_with('@'));
     let headers: String = headers
-        .map(|(name, value)| format!(" -H {}", quoted(&format!("{name}: {value}"))))
+        .map(|(name, value)| format!(" -H {}", shell_quote(&format!("{name}: {value}"))))
         .collect();
     format!(
         "{source} | curl --globoff -X {} --url {}{headers} --data-binary @-",
-        quoted(method),
-        quoted(url)
+        shell_quote(method),
+        shell_quote(url)
     )
 }
 
 /// Returns whether a terminal would treat this character as a control code when it is pasted. A line feed counts as
 /// safe.
-fn is_unsafe(letter: char) -> bool {
-    letter.is_control() && letter != '\n'
+fn is_control_char(character: char) -> bool {
+    character.is_control() && character != '\n'
 }
 
-fn quoted(text: &str) -> String {
-    format!("'{}'", text.replace(is_unsafe, " ").replace('\'', r"'\''"))
+fn shell_quote(text: &str) -> String {
+    format!("'{}'", text.replace(is_control_char, " ").replace('\'', r"'\''"))
 }
 
 #[cfg(test)]
@@ -41,14 +41,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_shell_passes_any_payload_to_curl_unchanged() {
+    fn payload_survives_shell_quoting() {
         for body in [
             &b"it's $(echo a) `echo b` \\n %s\n\""[..],
             b"@file",
             b"\x00\xff\x1b[2J",
             b"",
         ] {
-            let script = format!("curl() {{ cat; }}; {}", command("POST", "http://a/'b", &[], body));
+            let script = format!(
+                "curl() {{ cat; }}; {}",
+                format_command("POST", "http://a/'b", &[], body)
+            );
 
             let output = std::process::Command::new("sh")
                 .args(["-c", &script])

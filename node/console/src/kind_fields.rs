@@ -5,12 +5,12 @@ use pushrail_api::v1::{FieldType, Kind, KindField, Presence};
 use serde_json::{Map, Value};
 use tonic::Status;
 
-use crate::params::{Params, invalid};
-use crate::view::form::{Control, Field};
-use crate::view::words;
+use crate::params::{Params, invalid_field_error};
+use crate::view::display;
+use crate::view::form::{Field, InputControl};
 
 /// A JSON object.
-pub(super) type Object = Map<String, Value>;
+pub(super) type JsonObject = Map<String, Value>;
 
 /// The optional fields that many destinations need. A form shows them with the main fields instead of the advanced
 /// ones.
@@ -49,37 +49,41 @@ const COMMON: &[&str] = &[
 ];
 
 /// Parses settings or a credential that the API returned.
-pub(super) fn object(json: &str) -> Object {
+pub(super) fn parse_object(json: &str) -> JsonObject {
     pushrail_model::json::parse_object(json).unwrap_or_default()
 }
 
 /// Formats a JSON value as a user would type it into a form: a string has no quotes.
-pub(super) fn text(value: &Value) -> String {
+pub(super) fn to_form_value(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 
 /// Removes the settings that the cluster does not offer at the moment. A setting in `stored` is kept, so that a
 /// destination can stop using it.
-pub(super) fn drop_unavailable(kind: &mut Kind, stored: &Object) {
+pub(super) fn drop_unavailable(kind: &mut Kind, stored: &JsonObject) {
     kind.settings
         .retain(|field| !field.unavailable || stored.contains_key(&field.name));
 }
 
 /// Builds a destination type's form fields in two groups: main and advanced. Required fields come first in the main
 /// group.
-pub(super) fn by_importance(kind: &Kind, prefix: &str, fields: &[KindField]) -> (Vec<Field>, Vec<Field>) {
+pub(super) fn build_main_and_advanced(
+    kind: &Kind,
+    prefix: &str,
+    fields: &[KindField],
+) -> (Vec<Field>, Vec<Field>) {
     let (mut main, advanced): (Vec<KindField>, Vec<KindField>) = fields.iter().cloned().partition(|field| {
         let is_common =
             kind.family != "webhooks" && COMMON.contains(&format!("{prefix}.{}", field.name).as_str());
         is_common || field.presence() == Presence::Required
     });
     main.sort_by_key(|field| field.presence() != Presence::Required);
-    (draw(prefix, &main), draw(prefix, &advanced))
+    (build_inputs(prefix, &main), build_inputs(prefix, &advanced))
 }
 
 /// Builds the form's fields. Each is named after its path, such as `settings.batch.events`.
-pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
-    let mut drawn = Vec::new();
+pub(super) fn build_inputs(prefix: &str, fields: &[KindField]) -> Vec<Field> {
+    let mut inputs = Vec::new();
     // Skip the fields that exist only so that the API accepts a whole key file.
     for field in fields
         .iter()
@@ -88,39 +92,39 @@ pub(super) fn draw(prefix: &str, fields: &[KindField]) -> Vec<Field> {
         let path = format!("{prefix}.{}", field.name);
         let control = match field.r#type() {
             FieldType::Group => {
-                drawn.extend(draw(&path, &field.fields));
+                inputs.extend(build_inputs(&path, &field.fields));
                 continue;
             }
             // Use a multi-line input, because a single-line input would drop the line breaks of a key or a certificate.
-            _ if field.example.contains("-----") || field.form.contains("PEM") => Control::Lines,
-            FieldType::Map => Control::Lines,
-            FieldType::Secret => Control::Secret,
-            FieldType::Number => Control::Number,
-            FieldType::Choice => Control::Choice(field.choices.clone()),
-            FieldType::Flag => Control::Choice(vec!["true".to_owned(), "false".to_owned()]),
+            _ if field.example.contains("-----") || field.form.contains("PEM") => InputControl::TextArea,
+            FieldType::Map => InputControl::TextArea,
+            FieldType::Secret => InputControl::Secret,
+            FieldType::Number => InputControl::Number,
+            FieldType::Choice => InputControl::Choice(field.choices.clone()),
+            FieldType::Flag => InputControl::Choice(vec!["true".to_owned(), "false".to_owned()]),
             FieldType::Text
             | FieldType::Url
             | FieldType::Server
             | FieldType::Duration
             | FieldType::Size
-            | FieldType::Unspecified => Control::Line,
+            | FieldType::Unspecified => InputControl::Text,
         };
-        let mut one = Field::new(&path, &label(&path), control)
-            .hint(&hint(field))
-            .placeholder(&field.default_value);
-        one.is_required = field.presence() == Presence::Required;
-        drawn.push(one);
+        let mut input = Field::new(&path, &label_from_path(&path), control)
+            .with_hint(&hint(field))
+            .with_placeholder(&field.default_value);
+        input.is_required = field.presence() == Presence::Required;
+        inputs.push(input);
     }
-    drawn
+    inputs
 }
 
 /// Derives a label from a path, such as "Token URL" from `settings.token_url`.
-fn label(path: &str) -> String {
+fn label_from_path(path: &str) -> String {
     let parts = path.split(['.', '_']).skip(1).map(|word| match word {
         "url" | "uri" | "id" | "ca" | "api" | "tls" | "sasl" | "kms" => word.to_uppercase(),
         word => word.to_owned(),
     });
-    words::capital(&parts.collect::<Vec<_>>().join(" "))
+    display::capitalize(&parts.collect::<Vec<_>>().join(" "))
 }
 
 /// Returns a field's example. For an account, it is the name that the setup steps create while the field is empty.
@@ -146,29 +150,29 @@ fn hint(field: &KindField) -> String {
 }
 
 /// Converts the submitted values of these fields to a JSON object. Empty fields are omitted.
-pub(super) fn read(prefix: &str, fields: &[KindField], form: &Params) -> Result<Object, Status> {
-    let mut object = Object::new();
+pub(super) fn read_form(prefix: &str, fields: &[KindField], form: &Params) -> Result<JsonObject, Status> {
+    let mut object = JsonObject::new();
     for field in fields {
         let path = format!("{prefix}.{}", field.name);
         let value = match (field.r#type(), form.get(&path)) {
-            (FieldType::Group, _) => Some(read(&path, &field.fields, form)?)
+            (FieldType::Group, _) => Some(read_form(&path, &field.fields, form)?)
                 .filter(|group| !group.is_empty())
                 .map(Value::Object),
             (_, "") => None,
-            (FieldType::Map, given) => {
+            (FieldType::Map, entered) => {
                 // Report only the position of a syntax error, because the JSON parser's message may quote a secret.
-                let map = pushrail_model::json::parse_object(given).map_err(|error| {
+                let map = pushrail_model::json::parse_object(entered).map_err(|error| {
                     let (line, column) = (error.line(), error.column());
-                    invalid(
+                    invalid_field_error(
                         &path,
                         &format!("must be a JSON object (error at line {line}, column {column})"),
                     )
                 })?;
                 Some(Value::Object(map))
             }
-            (FieldType::Number, _) => Some(form.number::<u64>(&path)?.into()),
-            (FieldType::Flag, given) => Some((given == "true").into()),
-            (_, given) => Some(given.into()),
+            (FieldType::Number, _) => Some(form.parse_number::<u64>(&path)?.into()),
+            (FieldType::Flag, entered) => Some((entered == "true").into()),
+            (_, entered) => Some(entered.into()),
         };
         object.extend(value.map(|value| (field.name.clone(), value)));
     }
@@ -176,26 +180,30 @@ pub(super) fn read(prefix: &str, fields: &[KindField], form: &Params) -> Result<
 }
 
 /// Fills a form with stored settings.
-pub(super) fn fill(prefix: &str, fields: &[KindField], stored: &Object, form: &mut Params) {
+pub(super) fn fill_form(prefix: &str, fields: &[KindField], stored: &JsonObject, form: &mut Params) {
     for field in fields {
         let path = format!("{prefix}.{}", field.name);
         match stored.get(&field.name) {
             None | Some(Value::Null) => {}
             Some(Value::Object(group)) if field.r#type() == FieldType::Group => {
-                fill(&path, &field.fields, group, form)
+                fill_form(&path, &field.fields, group, form)
             }
-            Some(value) => form.set(&path, text(value)),
+            Some(value) => form.set(&path, to_form_value(value)),
         }
     }
 }
 
 /// Returns the settings that the form changes. A field that was cleared is reset to its default.
-pub(super) fn changes(fields: &[KindField], stored: &Object, form: &Params) -> Result<Object, Status> {
+pub(super) fn changed_settings(
+    fields: &[KindField],
+    stored: &JsonObject,
+    form: &Params,
+) -> Result<JsonObject, Status> {
     let mut untouched = Params::default();
-    fill("settings", fields, stored, &mut untouched);
+    fill_form("settings", fields, stored, &mut untouched);
     let (before, after) = (
-        read("settings", fields, &untouched)?,
-        read("settings", fields, form)?,
+        read_form("settings", fields, &untouched)?,
+        read_form("settings", fields, form)?,
     );
     let changed = fields
         .iter()
@@ -213,10 +221,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_edit_changes_only_the_modified_fields() {
-        let field = |name: &str, of: FieldType, fields| KindField {
+    fn edit_changes_only_modified_fields() {
+        let field = |name: &str, field_type: FieldType, fields| KindField {
             name: name.to_owned(),
-            r#type: of.into(),
+            r#type: field_type.into(),
             fields,
             ..KindField::default()
         };
@@ -230,16 +238,16 @@ mod tests {
             field("key", FieldType::Text, vec![]),
             field("tls", FieldType::Flag, vec![]),
         ];
-        let stored = object(
+        let stored = parse_object(
             r#"{"batch": {"events": 5, "wait": "1s"}, "headers": {"a": "b"}, "key": "", "tls": true}"#,
         );
         let mut form = Params::default();
-        fill("settings", &fields, &stored, &mut form);
+        fill_form("settings", &fields, &stored, &mut form);
 
         form.set("settings.batch.events", 9);
         form.set("settings.tls", "");
 
-        let changes = Value::Object(changes(&fields, &stored, &form).unwrap());
+        let changes = Value::Object(changed_settings(&fields, &stored, &form).unwrap());
         assert_eq!(
             changes,
             json!({"batch": {"events": 9, "wait": "1s"}, "tls": null})

@@ -8,20 +8,20 @@
 pub mod backend;
 
 mod assets;
+mod browser_security;
 mod calls;
 mod credential_fields;
 mod curl;
-mod frame;
+mod entered_secrets;
 mod kind_fields;
+mod page_layout;
 mod pages;
 mod params;
-mod policy;
 mod portal;
+mod request;
 mod session;
 mod sign_on;
-mod typed_secrets;
 mod view;
-mod visit;
 
 use std::sync::Arc;
 
@@ -33,11 +33,11 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use tonic::Status;
 
-use crate::backend::{Backend, Visitor};
-use crate::frame::{Outcome, Reply};
+use crate::backend::{Backend, FormSubmitter};
+use crate::page_layout::{PageReply, PageResult};
 use crate::params::Params;
 use crate::portal::{accent, entry, layout, logo};
-use crate::visit::Visit;
+use crate::request::ConsoleRequest;
 
 pub use crate::portal::layout::start_pages;
 pub use crate::sign_on::{SIGN_ON_CALLBACK, SIGN_ON_SECONDS_MAX, SIGN_ON_START};
@@ -58,72 +58,77 @@ pub struct Console {
 /// Returns the router for all paths under `/console`.
 pub fn router(console: Console) -> Router {
     Router::new()
-        .route("/console/assets/{name}", get(assets::file))
-        .route("/console/accents/{name}", get(accent::style_sheet))
-        .route("/console/logo", get(logo::image))
-        .route("/console", get(answer))
-        .route("/console/", get(answer))
-        .route("/console/{*page}", get(answer).post(answer))
+        .route("/console/assets/{name}", get(assets::serve_file))
+        .route("/console/accents/{name}", get(accent::serve_style_sheet))
+        .route("/console/logo", get(logo::serve_image))
+        .route("/console", get(handle_request))
+        .route("/console/", get(handle_request))
+        .route("/console/{*page}", get(handle_request).post(handle_request))
         .with_state(console)
 }
 
-async fn answer(State(console): State<Console>, request: Request) -> Response {
+async fn handle_request(State(console): State<Console>, request: Request) -> Response {
     let (parts, body) = request.into_parts();
-    if let Err(why) = policy::check(&parts, console.is_local) {
-        return (StatusCode::FORBIDDEN, why).into_response();
+    if let Err(reason) = browser_security::check_csrf(&parts, console.is_local) {
+        return (StatusCode::FORBIDDEN, reason).into_response();
     }
     let params = match parts.method == Method::POST {
         true => Params::default(),
         false => Params::parse(parts.uri.query().unwrap_or_default().as_bytes()),
     };
-    let mut visit = Visit::new(console, parts, params);
-    let outcome = dispatch(&mut visit, body).await;
-    if !matches!(outcome, Ok(Reply::Bare(_))) {
-        visit.account = layout::account(&visit).await;
+    let mut request = ConsoleRequest::new(console, parts, params);
+    let outcome = dispatch(&mut request, body).await;
+    if !matches!(outcome, Ok(PageReply::Raw(_))) {
+        request.account = layout::load_account_name(&request).await;
     }
-    let mut response = frame::respond(&visit, outcome);
-    policy::protect(response.headers_mut(), &visit.ancestors);
+    let mut response = page_layout::respond(&request, outcome);
+    browser_security::add_security_headers(response.headers_mut(), &request.ancestors);
     response
 }
 
-async fn dispatch(visit: &mut Visit, body: Body) -> Outcome {
-    let path = visit.parts.uri.path().to_owned();
+async fn dispatch(request: &mut ConsoleRequest, body: Body) -> PageResult {
+    let path = request.parts.uri.path().to_owned();
     let path: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).skip(1).collect();
     let is_open = matches!(
         path.as_slice(),
         ["sign-in" | "sign-out" | "enter"] | ["sign-on", ..] | ["t", _, "sign-out" | "enter"]
     );
-    if !is_open && !session::admit(visit)? {
-        return session::turn_away(visit);
+    if !is_open && !session::authenticate(request)? {
+        return session::handle_unauthenticated(request);
     }
     // Order: the form's body is read only after the visitor's session and role have been checked.
-    if visit.is_post() {
+    if request.is_post() {
         let visitor = match is_open {
-            true => Visitor::Unknown,
-            false if visit.writes() => Visitor::Admitted(visit.session.as_ref()),
+            true => FormSubmitter::Anonymous,
+            false if request.can_write() => FormSubmitter::Authorized(request.session.as_ref()),
             false => {
                 return Err(Status::permission_denied(
                     "this session is read-only, so you cannot make changes",
                 ));
             }
         };
-        match visit.console.backend.read_form(body, visitor, &visit.parts).await {
-            Ok(form) => visit.set_params(Params::parse(&form)),
-            Err(rejection) => return Ok(Reply::Bare(rejection.into_response())),
+        match request
+            .console
+            .backend
+            .read_form(body, visitor, &request.parts)
+            .await
+        {
+            Ok(form) => request.set_params(Params::parse(&form)),
+            Err(rejection) => return Ok(PageReply::Raw(rejection.into_response())),
         }
     }
     match path.as_slice() {
-        ["sign-in"] => return session::sign_in(visit),
-        ["sign-on"] if !visit.is_post() => return sign_on::start(visit).await,
-        ["sign-on", "callback"] if !visit.is_post() => return sign_on::finish(visit).await,
-        ["sign-out"] if visit.is_post() => return session::sign_out(visit),
-        ["t", _, "sign-out"] if visit.is_post() => return session::leave_portal(visit),
-        ["enter"] => return entry::enter(visit),
-        ["t", _, "enter"] => return entry::confirm(visit),
+        ["sign-in"] => return session::sign_in(request),
+        ["sign-on"] if !request.is_post() => return sign_on::start(request).await,
+        ["sign-on", "callback"] if !request.is_post() => return sign_on::finish(request).await,
+        ["sign-out"] if request.is_post() => return session::sign_out(request),
+        ["t", _, "sign-out"] if request.is_post() => return session::leave_portal(request),
+        ["enter"] => return entry::open_link(request),
+        ["t", _, "enter"] => return entry::confirm_cookie(request),
         _ if is_open => return Err(Status::not_found("this page does not exist")),
         _ => {}
     }
-    let page = pages::find(visit, &path);
+    let page = pages::find_handler(request, &path);
     page.ok_or_else(|| Status::not_found("this page does not exist"))?
         .await
 }

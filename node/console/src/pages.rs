@@ -23,87 +23,87 @@ mod replay;
 mod replay_choices;
 mod route;
 mod search;
-mod sent;
+mod sent_request;
 mod setup;
-mod story;
 mod tenants;
+mod timeline;
 
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 
-use crate::frame::Outcome;
-use crate::visit::Visit;
+use crate::page_layout::PageResult;
+use crate::request::ConsoleRequest;
 
-type Page<'a> = BoxFuture<'a, Outcome>;
+type PageFuture<'a> = BoxFuture<'a, PageResult>;
 
 /// Returns the handler for a path below `/console`.
-pub(super) fn find<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
+pub(super) fn find_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
     match path {
-        [] | ["t", _] => Some(tenants::home(visit).boxed()),
-        ["tenants"] => Some(tenants::list(visit).boxed()),
-        ["portal"] => Some(portal_settings::edit(visit).boxed()),
-        ["t", _, "catalogue", kind, ..] if !visit.is_post() && !visit.offers_kind(kind) => None,
-        ["cluster"] => Some(cluster::show(visit).boxed()),
-        ["t", _, rest @ ..] if !visit.tenant.is_empty() => {
-            form(visit, rest).or_else(|| match visit.is_post() {
-                true => action(visit, rest),
-                false => view(visit, rest),
+        [] | ["t", _] => Some(tenants::redirect_home(request).boxed()),
+        ["tenants"] => Some(tenants::list(request).boxed()),
+        ["portal"] => Some(portal_settings::edit(request).boxed()),
+        ["t", _, "catalogue", kind, ..] if !request.is_post() && !request.offers_kind(kind) => None,
+        ["cluster"] => Some(cluster::show(request).boxed()),
+        ["t", _, rest @ ..] if !request.tenant.is_empty() => {
+            form_handler(request, rest).or_else(|| match request.is_post() {
+                true => action_handler(request, rest),
+                false => view_handler(request, rest),
             })
         }
         _ => None,
     }
 }
 
-fn view<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
+fn view_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
     Some(match *path {
-        ["live"] => live::show(visit).boxed(),
-        ["live", "rows"] => live::rows(visit).boxed(),
-        ["live", "figures"] => live::headline(visit).boxed(),
-        ["waiting"] => events::waiting(visit).boxed(),
-        ["events"] => search::list(visit).boxed(),
-        ["events", id] => event::show(visit, id).boxed(),
-        ["events", id, "curl"] => event::as_curl(visit, id).boxed(),
-        ["event-types"] => event_types::list(visit).boxed(),
-        ["event-types", name] => event_types::show(visit, name).boxed(),
-        ["destinations"] => destinations::list(visit).boxed(),
-        ["destinations", id] => destination::show(visit, id).boxed(),
-        ["catalogue"] => catalogue::list(visit).boxed(),
-        ["dead-letters"] => dead_letters::list(visit).boxed(),
-        ["recover"] => recover::show(visit).boxed(),
-        ["backfill"] => backfill::show(visit).boxed(),
-        ["replay"] => replay::show(visit).boxed(),
-        ["replay", "counts"] => replay::counts(visit).boxed(),
-        ["jobs", id] => jobs::show(visit, id).boxed(),
-        ["changes"] => changes::list(visit).boxed(),
+        ["live"] => live::show(request).boxed(),
+        ["live", "rows"] => live::rows_fragment(request).boxed(),
+        ["live", "figures"] => live::metrics_fragment(request).boxed(),
+        ["waiting"] => events::list_waiting(request).boxed(),
+        ["events"] => search::list(request).boxed(),
+        ["events", id] => event::show(request, id).boxed(),
+        ["events", id, "curl"] => event::show_curl_command(request, id).boxed(),
+        ["event-types"] => event_types::list(request).boxed(),
+        ["event-types", name] => event_types::show(request, name).boxed(),
+        ["destinations"] => destinations::list(request).boxed(),
+        ["destinations", id] => destination::show(request, id).boxed(),
+        ["catalogue"] => catalogue::list(request).boxed(),
+        ["dead-letters"] => dead_letters::list(request).boxed(),
+        ["recover"] => recover::show(request).boxed(),
+        ["backfill"] => backfill::show(request).boxed(),
+        ["replay"] => replay::show(request).boxed(),
+        ["replay", "counts"] => replay::counts_json(request).boxed(),
+        ["jobs", id] => jobs::show(request, id).boxed(),
+        ["changes"] => changes::list(request).boxed(),
         _ => return None,
     })
 }
 
 /// Returns a handler that shows a form on GET and processes it on POST.
-fn form<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
+fn form_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
     Some(match *path {
-        ["catalogue", kind] => add::page(visit, kind).boxed(),
-        ["destinations", id, "edit"] => destination_edit::edit(visit, id).boxed(),
-        ["destinations", id, "rotate"] => credential::rotate(visit, id).boxed(),
-        ["destinations", id, "route"] => route::add(visit, id).boxed(),
-        ["routes", id] => route::edit(visit, id).boxed(),
+        ["catalogue", kind] => add::handle(request, kind).boxed(),
+        ["destinations", id, "edit"] => destination_edit::edit(request, id).boxed(),
+        ["destinations", id, "rotate"] => credential::rotate(request, id).boxed(),
+        ["destinations", id, "route"] => route::add(request, id).boxed(),
+        ["routes", id] => route::edit(request, id).boxed(),
         _ => return None,
     })
 }
 
-fn action<'a>(visit: &'a Visit, path: &[&'a str]) -> Option<Page<'a>> {
+fn action_handler<'a>(request: &'a ConsoleRequest, path: &[&'a str]) -> Option<PageFuture<'a>> {
     Some(match *path {
-        ["events", id, "replay"] => event::send_again(visit, id).boxed(),
-        ["events", id, "retry"] => event::try_now(visit, id).boxed(),
-        ["catalogue", kind, "setup"] => setup::fragment(visit, kind).boxed(),
-        ["event-types", _] => event_types::send_test(visit).boxed(),
-        ["destinations", id] => destination::act(visit, id).boxed(),
-        ["dead-letters"] => dead_letters::start(visit).boxed(),
-        ["recover"] => recover::start(visit).boxed(),
-        ["recover", "retry"] => recover::retry_all(visit).boxed(),
-        ["backfill"] => backfill::start(visit).boxed(),
-        ["replay"] => replay::start(visit).boxed(),
-        ["jobs", id] => jobs::act(visit, id).boxed(),
+        ["events", id, "replay"] => event::replay(request, id).boxed(),
+        ["events", id, "retry"] => event::retry_now(request, id).boxed(),
+        ["catalogue", kind, "setup"] => setup::steps_fragment(request, kind).boxed(),
+        ["event-types", _] => event_types::send_test(request).boxed(),
+        ["destinations", id] => destination::handle_action(request, id).boxed(),
+        ["dead-letters"] => dead_letters::start_job(request).boxed(),
+        ["recover"] => recover::start(request).boxed(),
+        ["recover", "retry"] => recover::retry_all(request).boxed(),
+        ["backfill"] => backfill::start(request).boxed(),
+        ["replay"] => replay::start(request).boxed(),
+        ["jobs", id] => jobs::handle_action(request, id).boxed(),
         _ => return None,
     })
 }

@@ -44,66 +44,69 @@ impl Params {
     }
 
     /// Returns a field without leading and trailing whitespace.
-    pub(super) fn text(&self, name: &str) -> String {
+    pub(super) fn get_trimmed(&self, name: &str) -> String {
         self.get(name).trim().to_owned()
     }
 
-    /// Like `text`, but returns `None` if the form does not have the field at all.
-    pub(super) fn given(&self, name: &str) -> Option<String> {
-        self.0.contains_key(name).then(|| self.text(name))
+    /// Like `get_trimmed`, but returns `None` if the form does not have the field at all.
+    pub(super) fn get_optional(&self, name: &str) -> Option<String> {
+        self.0.contains_key(name).then(|| self.get_trimmed(name))
     }
 
     /// Parses a field as an integer. An empty field is zero.
-    pub(super) fn number<T: FromStr + Default>(&self, name: &str) -> Result<T, Status> {
+    pub(super) fn parse_number<T: FromStr + Default>(&self, name: &str) -> Result<T, Status> {
         match self.get(name).trim() {
             "" => Ok(T::default()),
-            text => text.parse().map_err(|_| invalid(name, "must be a whole number")),
+            text => text
+                .parse()
+                .map_err(|_| invalid_field_error(name, "must be a whole number")),
         }
     }
 
-    pub(super) fn duration(&self, name: &str) -> Result<Option<prost_types::Duration>, Status> {
+    pub(super) fn parse_duration(&self, name: &str) -> Result<Option<prost_types::Duration>, Status> {
         match self.get(name).trim() {
             "" => Ok(None),
             text => {
                 let length = duration::parse(text).and_then(|length| length.try_into().ok());
                 length
                     .map(Some)
-                    .ok_or_else(|| invalid(name, "must be a duration, such as 30m or 24h"))
+                    .ok_or_else(|| invalid_field_error(name, "must be a duration, such as 30m or 24h"))
             }
         }
     }
 
     /// Parses a field as a time in microseconds since the Unix epoch.
-    pub(super) fn time(&self, name: &str) -> Result<Option<prost_types::Timestamp>, Status> {
-        let micros = pushrail_model::time::Timestamp(self.number(name)?);
+    pub(super) fn parse_time(&self, name: &str) -> Result<Option<prost_types::Timestamp>, Status> {
+        let micros = pushrail_model::time::Timestamp(self.parse_number(name)?);
         Ok(pushrail_api::convert::moment(micros).filter(|_| self.has(name)))
     }
 
-    /// Parses the field `cause`. An unknown cause is rejected, because ignoring it would select all causes.
-    pub(super) fn cause(&self) -> Result<Cause, Status> {
+    /// Parses the field `parse_cause`. An unknown cause is rejected, because ignoring it would select all causes.
+    pub(super) fn parse_cause(&self) -> Result<Cause, Status> {
         match self.get("cause") {
             "" => Ok(Cause::Unspecified),
-            name => Cause::from_str_name(&format!("CAUSE_{}", name.to_uppercase()))
-                .ok_or_else(|| invalid("cause", "must be a failure cause, such as `network` or `auth`")),
+            name => Cause::from_str_name(&format!("CAUSE_{}", name.to_uppercase())).ok_or_else(|| {
+                invalid_field_error("cause", "must be a failure cause, such as `network` or `auth`")
+            }),
         }
     }
 
     /// Returns the query string for another page of the same list, or an empty string if the page token is empty.
-    pub(super) fn at_page(&self, token: &str) -> String {
+    pub(super) fn page_query(&self, token: &str) -> String {
         if token.is_empty() {
             return String::new();
         }
         let kept = self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()));
         let kept = kept.filter(|(name, _)| !["page", "done", "unless"].contains(name));
-        address("", &kept.chain([("page", token)]).collect::<Vec<_>>())
+        build_url("", &kept.chain([("page", token)]).collect::<Vec<_>>())
     }
 }
 
 /// Builds a URL from a path and query parameters. Empty parameters are omitted.
-pub(super) fn address(path: &str, fields: &[(&str, &str)]) -> String {
-    let given = fields.iter().filter(|(_, value)| !value.is_empty());
+pub(super) fn build_url(path: &str, fields: &[(&str, &str)]) -> String {
+    let non_empty = fields.iter().filter(|(_, value)| !value.is_empty());
     match form_urlencoded::Serializer::new(String::new())
-        .extend_pairs(given)
+        .extend_pairs(non_empty)
         .finish()
         .as_str()
     {
@@ -113,7 +116,7 @@ pub(super) fn address(path: &str, fields: &[(&str, &str)]) -> String {
 }
 
 /// Returns an error for an invalid field, in the same format as the API.
-pub(super) fn invalid(field: &str, why: &str) -> Status {
-    let details = ErrorDetails::with_bad_request_violation(field, why);
-    Status::with_error_details(Code::InvalidArgument, format!("{field}: {why}"), details)
+pub(super) fn invalid_field_error(field: &str, reason: &str) -> Status {
+    let details = ErrorDetails::with_bad_request_violation(field, reason);
+    Status::with_error_details(Code::InvalidArgument, format!("{field}: {reason}"), details)
 }

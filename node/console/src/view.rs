@@ -4,11 +4,11 @@
 
 pub(super) mod backlog;
 pub(super) mod chart;
+pub(super) mod display;
 pub(super) mod form;
-pub(super) mod marks;
 pub(super) mod rules;
 pub(super) mod schema_fields;
 pub(super) mod table;
 pub(super) mod type_names;
 pub(super) mod type_picker;
-pub(super) mod words;
+pub(super) mod widgets;

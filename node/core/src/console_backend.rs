@@ -7,7 +7,9 @@ use axum::http::request::Parts;
 use axum::{Extension, Router};
 use bytes::Bytes;
 use pushrail_api::v1::{PortalLogo, PortalSettings, Theme};
-use pushrail_console::backend::{Backend, Callback, Link, Session, SignOnFinish, SignOnStart, Visitor};
+use pushrail_console::backend::{
+    Backend, FormSubmitter, PortalLinkOptions, Session, SignOnCallback, SignOnFinish, SignOnStart,
+};
 use pushrail_machine::query::portal;
 use pushrail_raft::replica::Replica;
 use tonic::Status;
@@ -69,7 +71,7 @@ impl Backend for ConsoleBackend {
         Ok(message(settings).logo.zip(image))
     }
 
-    fn former_session(&self, token: &str) -> Option<Session> {
+    fn describe_session(&self, token: &str) -> Option<Session> {
         let grant = self.admission.guard.former_grant(token)?;
         Some(session(grant, String::new()))
     }
@@ -91,7 +93,11 @@ impl Backend for ConsoleBackend {
         Ok(self.sign_on()?.start(next).await?)
     }
 
-    async fn finish_sign_on(&self, callback: &Callback<'_>, from: &Parts) -> Result<SignOnFinish, Status> {
+    async fn finish_sign_on(
+        &self,
+        callback: &SignOnCallback<'_>,
+        from: &Parts,
+    ) -> Result<SignOnFinish, Status> {
         let guard = &self.admission.guard;
         let (person, next) = self.sign_on()?.finish(callback).await.inspect_err(|_| {
             guard.deny(None, "console/sign-on", address_of(from), ApiError::KeyInvalid);
@@ -118,11 +124,11 @@ impl Backend for ConsoleBackend {
     async fn read_form(
         &self,
         form: Body,
-        visitor: Visitor<'_>,
+        visitor: FormSubmitter<'_>,
         from: &Parts,
     ) -> Result<Bytes, (StatusCode, String)> {
         let rejected = |problem: Problem| problem.into_text();
-        let Visitor::Admitted(session) = visitor else {
+        let FormSubmitter::Authorized(session) = visitor else {
             let form = body::read(form, Framing::Http, OPEN_REQUEST_BYTES_MAX, None).await;
             return form.map_err(|error| rejected(Problem::of_body(error)));
         };
@@ -177,9 +183,9 @@ fn session(grant: Grant, token: String) -> Session {
         token,
         is_portal: grant.purpose != Purpose::Console,
         tenant: grant.tenant,
-        writes: grant.writes,
+        can_write: grant.writes,
         origins: grant.origins,
-        link: Link {
+        link: PortalLinkOptions {
             theme: Theme::try_from(grant.options.theme).unwrap_or_default(),
             start_page: grant.options.start_page,
             hide_navigation: grant.options.hide_navigation,

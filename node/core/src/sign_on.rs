@@ -9,7 +9,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use pushrail_console::SIGN_ON_START;
-use pushrail_console::backend::{Callback, SignOnStart};
+use pushrail_console::backend::{SignOnCallback, SignOnStart};
 use tokio::sync::Semaphore;
 use tracing::{info, warn};
 
@@ -102,7 +102,10 @@ impl SignOn {
     }
 
     /// Finishes a sign-in. Returns the person, who has a role, and the console page to open.
-    pub(crate) async fn finish(&self, callback: &Callback<'_>) -> Result<(Person, String), SignOnError> {
+    pub(crate) async fn finish(
+        &self,
+        callback: &SignOnCallback<'_>,
+    ) -> Result<(Person, String), SignOnError> {
         // Order: check the state first. Until then, the request may be a link that another site made the browser open.
         let pending = callback
             .cookies

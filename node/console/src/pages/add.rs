@@ -9,16 +9,16 @@ use pushrail_api::v1::{
 use pushrail_api::{failure, reasons};
 use tonic::Status;
 
-use crate::frame::{self, Outcome, Reply};
-use crate::pages::draft_test::{self, Tested};
-use crate::pages::setup::{self, Steps};
+use crate::page_layout::{self, PageReply, PageResult};
+use crate::pages::draft_test::{self, DraftTestResult};
+use crate::pages::setup::{self, SetupSteps};
 use crate::pages::{credential, route};
 use crate::params::Params;
-use crate::view::form::{Control, Field, Form, Section};
+use crate::request::ConsoleRequest;
+use crate::view::form::{Field, Form, FormSection, InputControl};
 use crate::view::table::Table;
 use crate::view::{rules, type_names, type_picker};
-use crate::visit::Visit;
-use crate::{kind_fields, typed_secrets};
+use crate::{entered_secrets, kind_fields};
 
 const PATTERNS: &str = "subscription.patterns";
 const FILTER: &str = "subscription.filter";
@@ -29,38 +29,38 @@ struct AddPage<'a> {
     href: String,
     /// The name of the system that the visitor has to prepare, such as "PostgreSQL" or "your endpoint".
     receiver: &'a str,
-    steps: Steps,
+    steps: SetupSteps,
     /// The form sections for the settings and the credential. The sections for selecting events are in `form`.
-    settings: Vec<Section>,
+    settings: Vec<FormSection>,
     form: Form,
     test_type: &'a str,
     known_types: Vec<EventType>,
-    test: Option<Tested>,
+    test: Option<DraftTestResult>,
     repeats: String,
     rules: Table,
 }
 
-pub(super) async fn page(visit: &Visit, kind: &str) -> Outcome {
-    let request = GetKindRequest {
+pub(super) async fn handle(request: &ConsoleRequest, kind: &str) -> PageResult {
+    let api_request = GetKindRequest {
         kind: kind.to_owned(),
     };
-    let mut kind = visit.call(request).await?.kind.unwrap_or_default();
-    kind_fields::drop_unavailable(&mut kind, &kind_fields::Object::new());
-    let known_types = route::known_types(visit).await?;
-    let (mut test, mut refusal) = (None, None);
-    let (values, notice) = if visit.is_post() {
-        if visit.params.has("try") {
-            match draft_test::run(visit, &kind, &known_types).await {
+    let mut kind = request.call(api_request).await?.kind.unwrap_or_default();
+    kind_fields::drop_unavailable(&mut kind, &kind_fields::JsonObject::new());
+    let known_types = route::load_known_types(request).await?;
+    let (mut test, mut rejection) = (None, None);
+    let (values, notice) = if request.is_post() {
+        if request.params.has("try") {
+            match draft_test::run(request, &kind, &known_types).await {
                 Ok(tested) => test = Some(tested),
-                Err(error) => refusal = Some(error),
+                Err(error) => rejection = Some(error),
             }
         } else {
-            match create(visit, &kind).await {
+            match create(request, &kind).await {
                 Ok(reply) => return Ok(reply),
-                Err(error) => refusal = Some(error),
+                Err(error) => rejection = Some(error),
             }
         }
-        typed_secrets::without_secrets(&kind, &visit.params, &Params::default())
+        entered_secrets::strip_secrets(&kind, &request.params, &Params::default())
     } else {
         // Ignore the query parameters, so that a link cannot prefill the form.
         let mut values = Params::default();
@@ -68,61 +68,64 @@ pub(super) async fn page(visit: &Visit, kind: &str) -> Outcome {
         (values, "")
     };
 
-    let mut form = form(visit, &kind, known_types.clone());
+    let mut form = build_form(request, &kind, known_types.clone());
     form.notice = notice;
-    let status = form.fill(&values, refusal);
-    let events = form.sections.iter().position(|section| section.has(PATTERNS));
+    let status = form.fill(&values, rejection);
+    let events = form
+        .sections
+        .iter()
+        .position(|section| section.has_field(PATTERNS));
     let page = AddPage {
-        href: visit.object("catalogue", &kind.kind),
+        href: request.object_url("catalogue", &kind.kind),
         receiver: match kind.family.as_str() {
             "webhooks" => "your endpoint",
-            _ => type_names::of(&kind.kind),
+            _ => type_names::display_name(&kind.kind),
         },
-        steps: setup::steps(visit, &kind.kind, &values).await?,
+        steps: setup::load_steps(request, &kind.kind, &values).await?,
         settings: form.sections.drain(..events.unwrap_or_default()).collect(),
         form,
         test_type: values.get("event_type"),
         known_types,
         test,
         repeats: kind.repeats.clone(),
-        rules: rules::table(&kind.rules),
+        rules: rules::build_table(&kind.rules),
     };
-    Ok(Reply::Page {
+    Ok(PageReply::Page {
         html: page.to_string(),
         title: page.form.title,
         status,
     })
 }
 
-fn form(visit: &Visit, kind: &Kind, known_types: Vec<EventType>) -> Form {
-    let name = Field::new("destination", "Name", Control::Line)
+fn build_form(request: &ConsoleRequest, kind: &Kind, known_types: Vec<EventType>) -> Form {
+    let name = Field::new("destination", "Name", InputControl::Text)
         .required()
-        .hint("A name of your choice. It can contain letters, digits, `-`, `_` and `.`");
-    let (mut main, advanced) = kind_fields::by_importance(kind, "settings", &kind.settings);
-    let (credential, optional) = kind_fields::by_importance(kind, "credential", &kind.credential);
+        .with_hint("A name of your choice. It can contain letters, digits, `-`, `_` and `.`");
+    let (mut main, advanced) = kind_fields::build_main_and_advanced(kind, "settings", &kind.settings);
+    let (credential, optional) = kind_fields::build_main_and_advanced(kind, "credential", &kind.credential);
     main.insert(0, name);
     main.extend(credential);
-    let filter = Field::new(FILTER, "Filter", Control::Lines)
-        .hint("A JavaScript expression that an event must satisfy, such as `data.total > 100`.");
-    let title = format!("Add destination: {}", type_names::of(&kind.kind));
+    let filter = Field::new(FILTER, "Filter", InputControl::TextArea)
+        .with_hint("A JavaScript expression that an event must satisfy, such as `data.total > 100`.");
+    let title = format!("Add destination: {}", type_names::display_name(&kind.kind));
     let mut form = Form::new(title, "")
-        .section("", main)
-        .folded("Credential options", optional)
-        .folded("Advanced settings", advanced)
-        .section("", vec![type_picker::field(PATTERNS, known_types)])
-        .folded(
+        .with_section("", main)
+        .with_collapsed_section("Credential options", optional)
+        .with_collapsed_section("Advanced settings", advanced)
+        .with_section("", vec![type_picker::build_field(PATTERNS, known_types)])
+        .with_collapsed_section(
             "Filter by content",
-            Vec::from_iter(visit.offers_filters().then_some(filter)),
+            Vec::from_iter(request.offers_filters().then_some(filter)),
         );
     form.lead = kind.description.replace('`', "");
-    form.back = visit.list("catalogue", &[]);
+    form.back = request.list_url("catalogue", &[]);
     form
 }
 
-async fn create(visit: &Visit, kind: &Kind) -> Outcome {
-    let form = &visit.params;
-    let (settings, credential) = draft_test::entered(kind, form)?;
-    let patterns = type_picker::submitted(form, PATTERNS, &[])?;
+async fn create(request: &ConsoleRequest, kind: &Kind) -> PageResult {
+    let form = &request.params;
+    let (settings, credential) = draft_test::read_settings_and_credential(kind, form)?;
+    let patterns = type_picker::patterns_to_save(form, PATTERNS, &[])?;
     let mut lead = match patterns.as_slice() {
         all if all.iter().any(|pattern| pattern == "**") => {
             "The destination will receive all new events.".to_owned()
@@ -136,39 +139,39 @@ async fn create(visit: &Visit, kind: &Kind) -> Outcome {
     if form.has(FILTER) {
         lead.push_str(" Only events that match your filter are sent.");
     }
-    let request = CreateDestinationRequest {
-        destination: form.text("destination"),
+    let api_request = CreateDestinationRequest {
+        destination: form.get_trimmed("destination"),
         kind: kind.kind.clone(),
         settings,
         credential,
         subscription: Some(Subscription {
             patterns,
-            filter: form.text(FILTER),
+            filter: form.get_trimmed(FILTER),
             ..Default::default()
         }),
-        request_id: form.text("request_id"),
+        request_id: form.get_trimmed("request_id"),
         ..Default::default()
     };
-    let made = match visit.call(request.clone()).await {
+    let created = match request.call(api_request.clone()).await {
         Err(error) if failure::reason(&error).as_deref() == Some(reasons::FORMAT_NEEDED.name) => {
-            create_in_two_steps(visit, request, &mut lead).await?
+            create_in_two_steps(request, api_request, &mut lead).await?
         }
-        made => made?,
+        created => created?,
     };
-    let id = made.destination.unwrap_or_default().destination;
+    let id = created.destination.unwrap_or_default().destination;
     let title = format!("Destination {id} created");
-    let mut page = credential::made(visit, kind, &id, title, lead, &made.credential);
-    page.backfill = visit.list("backfill", &[("destination", &id)]);
-    frame::page(&page.title, &page)
+    let mut page = credential::render_new_credential(request, kind, &id, title, lead, &created.credential);
+    page.backfill = request.list_url("backfill", &[("destination", &id)]);
+    page_layout::render_page(&page.title, &page)
 }
 
 /// Creates the destination and then its route, because a cluster below data format 3 cannot create both at once.
 async fn create_in_two_steps(
-    visit: &Visit,
-    mut request: CreateDestinationRequest,
+    request: &ConsoleRequest,
+    mut api_request: CreateDestinationRequest,
     lead: &mut String,
 ) -> Result<CreateDestinationResponse, Status> {
-    let Subscription { patterns, filter, .. } = request.subscription.take().unwrap_or_default();
+    let Subscription { patterns, filter, .. } = api_request.subscription.take().unwrap_or_default();
     // Order: an invalid pattern or filter is rejected before anything is created.
     for pattern in &patterns {
         let test = TestRouteRequest {
@@ -176,11 +179,11 @@ async fn create_in_two_steps(
             filter: Some(filter.clone()),
             ..Default::default()
         };
-        visit.call(test).await?;
+        request.call(test).await?;
     }
-    let request_id = request.request_id.clone();
-    let made = visit.call(request).await?;
-    let destination = made.destination.clone().unwrap_or_default().destination;
+    let request_id = api_request.request_id.clone();
+    let created = request.call(api_request).await?;
+    let destination = created.destination.clone().unwrap_or_default().destination;
     for (index, pattern) in patterns.into_iter().enumerate() {
         let route = CreateRouteRequest {
             pattern,
@@ -191,7 +194,7 @@ async fn create_in_two_steps(
         };
         // Only the next page shows the generated secret, so report a failure on that page instead of returning an error
         // page.
-        if let Err(error) = visit.call(route).await {
+        if let Err(error) = request.call(route).await {
             *lead = format!(
                 "The destination will not receive all the events that you selected, because a route could not \
                  be created: {}",
@@ -200,5 +203,5 @@ async fn create_in_two_steps(
             break;
         }
     }
-    Ok(made)
+    Ok(created)
 }

@@ -9,11 +9,11 @@ use pushrail_api::{convert, random_id};
 use pushrail_model::format::FORMAT_V3;
 use pushrail_model::time::Timestamp;
 
-use crate::frame::{self, Outcome};
+use crate::page_layout::{self, PageResult};
 use crate::pages::{destinations, jobs};
-use crate::view::table::Filters;
-use crate::view::{chart, words};
-use crate::visit::Visit;
+use crate::request::ConsoleRequest;
+use crate::view::table::FilterForm;
+use crate::view::{chart, display};
 
 /// The maximum number of API calls that one page view makes to count events. Each call takes up to half a second.
 const COUNT_PAGES_MAX: usize = 4;
@@ -21,8 +21,8 @@ const COUNT_PAGES_MAX: usize = 4;
 #[derive(Template)]
 #[template(path = "console/backfill.html")]
 struct BackfillPage<'a> {
-    visit: &'a Visit,
-    filters: Filters,
+    request: &'a ConsoleRequest,
+    filters: FilterForm,
     is_available: bool,
     /// The selected destination, or empty if there is none.
     id: &'a str,
@@ -38,71 +38,71 @@ struct BackfillPage<'a> {
     request_id: String,
 }
 
-pub(super) async fn show(visit: &Visit) -> Outcome {
-    let (params, id) = (&visit.params, visit.params.get("destination"));
+pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
+    let (params, id) = (&request.params, request.params.get("destination"));
     let now = jiff::Timestamp::now().as_microsecond();
     let micros = |micros: i64| u64::try_from(micros).unwrap_or_default();
     let since_micros = micros(now - chart::range_minutes(params) * 60_000_000);
-    let is_available = visit.console.backend.data_format() >= FORMAT_V3;
+    let is_available = request.console.backend.data_format() >= FORMAT_V3;
     let mut counted = CountBackfillResponse::default();
     for _ in (0..COUNT_PAGES_MAX).filter(|_| is_available && !id.is_empty()) {
-        let request = CountBackfillRequest {
+        let api_request = CountBackfillRequest {
             destination: id.to_owned(),
             since: convert::moment(Timestamp(since_micros)),
             until: convert::moment(Timestamp(micros(now))),
             page_token: counted.next_page_token.clone(),
             ..Default::default()
         };
-        counted = visit.call(request).await?.plus(&counted);
+        counted = request.call(api_request).await?.plus(&counted);
         if counted.next_page_token.is_empty() {
             break;
         }
     }
     let is_partial = !counted.next_page_token.is_empty();
-    let all = destinations::first(visit).await?.destinations;
+    let all = destinations::load_first_page(request).await?.destinations;
     let names = all
         .iter()
-        .map(|one| (one.destination.as_str(), one.destination.as_str()));
+        .map(|item| (item.destination.as_str(), item.destination.as_str()));
     let options = [("", "Select a destination")].into_iter().chain(names);
     let page = BackfillPage {
-        visit,
-        filters: chart::range_filter(params).select("destination", "Destination", options),
+        request,
+        filters: chart::range_filter(params).with_select("destination", "Destination", options),
         is_available,
         id,
         since_micros,
         until_micros: micros(now),
         is_partial,
-        to_send: words::number(counted.to_send),
+        to_send: display::format_number(counted.to_send),
         action: match (is_partial, counted.to_send) {
             (true, _) => Some("Send all matching events".to_owned()),
             (false, 0) => None,
-            (false, count) => Some(format!("Send {}", words::count(count, "event", "events"))),
+            (false, count) => Some(format!("Send {}", display::pluralize(count, "event", "events"))),
         },
         filter_failed: counted.filter_failed,
-        skipped: skipped(counted.skipped),
+        skipped: skip_reasons(counted.skipped),
         request_id: random_id("console"),
     };
-    frame::page("Backfill", &page)
+    page_layout::render_page("Backfill", &page)
 }
 
 /// Returns the reasons for which events are skipped, each with its count.
-pub(super) fn skipped(counts: Option<BackfillSkipped>) -> Vec<(String, String)> {
+pub(super) fn skip_reasons(counts: Option<BackfillSkipped>) -> Vec<(String, String)> {
     let reasons = counts.unwrap_or_default().reasons().into_iter();
     reasons
-        .map(|(why, count)| (words::capital(why), words::number(count)))
+        .map(|(reason, count)| (display::capitalize(reason), display::format_number(count)))
         .collect()
 }
 
-pub(super) async fn start(visit: &Visit) -> Outcome {
-    let form = &visit.params;
-    let request = BackfillDeliveriesRequest {
-        destination: form.text("destination"),
-        since: form.time("since")?,
-        until: form.time("until")?,
-        rate_limit: form.number("rate_limit")?,
-        request_id: form.text("request_id"),
+pub(super) async fn start(request: &ConsoleRequest) -> PageResult {
+    let form = &request.params;
+    let api_request = BackfillDeliveriesRequest {
+        destination: form.get_trimmed("destination"),
+        since: form.parse_time("since")?,
+        until: form.parse_time("until")?,
+        rate_limit: form.parse_number("rate_limit")?,
+        request_id: form.get_trimmed("request_id"),
         ..Default::default()
     };
-    let answer = visit.call(request).await?;
-    jobs::started(visit, answer.job, &answer.token)
+    let response = request.call(api_request).await?;
+    jobs::redirect_to_job(request, response.job, &response.token)
 }

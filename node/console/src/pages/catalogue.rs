@@ -3,24 +3,24 @@
 use askama::Template;
 use pushrail_api::v1::ListKindsRequest;
 
-use crate::frame::{self, Outcome};
-use crate::view::{type_names, words};
-use crate::visit::Visit;
+use crate::page_layout::{self, PageResult};
+use crate::request::ConsoleRequest;
+use crate::view::{display, type_names};
 
 #[derive(Template)]
 #[template(path = "console/catalogue.html")]
-struct Catalogue {
-    families: Vec<(String, Vec<Card>)>,
+struct CataloguePage {
+    families: Vec<(String, Vec<KindCard>)>,
 }
 
-struct Card {
+struct KindCard {
     name: String,
     description: String,
     href: String,
 }
 
-pub(super) async fn list(visit: &Visit) -> Outcome {
-    let mut kinds = visit.call(ListKindsRequest {}).await?.kinds;
+pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
+    let mut kinds = request.call(ListKindsRequest {}).await?.kinds;
     // List the webhook types first, because most users want a webhook.
     kinds.sort_by_key(|kind| {
         (
@@ -30,18 +30,18 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
         )
     });
     let families = kinds
-        .chunk_by(|one, other| one.family == other.family)
+        .chunk_by(|first, other| first.family == other.family)
         .filter_map(|kinds| {
-            let cards = kinds.iter().map(|kind| Card {
-                name: type_names::of(&kind.kind).to_owned(),
+            let cards = kinds.iter().map(|kind| KindCard {
+                name: type_names::display_name(&kind.kind).to_owned(),
                 description: kind.description.replace('`', ""),
-                href: visit.object("catalogue", &kind.kind),
+                href: request.object_url("catalogue", &kind.kind),
             });
-            Some((words::capital(&kinds.first()?.family), cards.collect()))
+            Some((display::capitalize(&kinds.first()?.family), cards.collect()))
         });
-    frame::page(
+    page_layout::render_page(
         "Add destination",
-        &Catalogue {
+        &CataloguePage {
             families: families.collect(),
         },
     )

@@ -2,11 +2,11 @@
 
 use pushrail_api::v1::{Change, ListChangesRequest};
 
-use crate::frame::Outcome;
+use crate::page_layout::PageResult;
 use crate::pages::{destinations, search};
-use crate::view::table::{Cell, Filters, ListPage, Row, Table};
-use crate::view::words;
-use crate::visit::Visit;
+use crate::request::ConsoleRequest;
+use crate::view::display;
+use crate::view::table::{Cell, FilterForm, ListPage, Row, Table};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Time", "soft"),
@@ -17,25 +17,27 @@ const COLUMNS: &[(&str, &str)] = &[
 /// The maximum number of bytes of a value that a row shows.
 const VALUE_BYTES_MAX: usize = 200;
 
-pub(super) async fn list(visit: &Visit) -> Outcome {
-    let params = &visit.params;
+pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
+    let params = &request.params;
     // The portal hides the names of staff, so it must not let a visitor search for them either.
-    let (actor, search) = match visit.is_portal() {
+    let (actor, search) = match request.is_portal() {
         true => (String::new(), ""),
-        false => (params.text("q"), "Changed by (exact name)"),
+        false => (params.get_trimmed("q"), "Changed by (exact name)"),
     };
-    let request = ListChangesRequest {
-        destination: params.text("destination"),
+    let api_request = ListChangesRequest {
+        destination: params.get_trimmed("destination"),
         actor,
-        page_token: params.text("page"),
+        page_token: params.get_trimmed("page"),
         ..Default::default()
     };
-    let (found, warning) = search::explained(visit.call(request).await)?;
-    let filters =
-        Some(Filters::new(params, search).destinations(&destinations::first(visit).await?.destinations));
-    let table = Table::new(COLUMNS, found.changes.iter().map(row))
-        .empty("No changes match. Clear the filters to see all changes.")
-        .paged(params, &found.next_page_token);
+    let (found, warning) = search::empty_if_rejected(request.call(api_request).await)?;
+    let filters = Some(
+        FilterForm::new(params, search)
+            .with_destination_select(&destinations::load_first_page(request).await?.destinations),
+    );
+    let table = Table::new(COLUMNS, found.changes.iter().map(change_row))
+        .with_empty_message("No changes match. Clear the filters to see all changes.")
+        .with_next_page(params, &found.next_page_token);
     ListPage {
         title: "Changes",
         warning,
@@ -46,12 +48,15 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
     .show()
 }
 
-fn row(change: &Change) -> Row {
-    let what = words::capital(&words::name(change.fact().as_str_name(), "CHANGE_FACT_"))
-        .replace('_', " ")
-        .replace("Api", "API")
-        .replace("expunged", "erased")
-        .replace("Expunge", "Erasure");
+fn change_row(change: &Change) -> Row {
+    let summary = display::capitalize(&display::short_enum_name(
+        change.fact().as_str_name(),
+        "CHANGE_FACT_",
+    ))
+    .replace('_', " ")
+    .replace("Api", "API")
+    .replace("expunged", "erased")
+    .replace("Expunge", "Erasure");
     let objects = [
         &change.route,
         &change.job,
@@ -66,23 +71,26 @@ fn row(change: &Change) -> Row {
         .unwrap_or(&change.tenant);
     let value = |text: &String| match text.as_str() {
         "" => "empty".to_owned(),
-        text => words::body(text.as_bytes(), VALUE_BYTES_MAX),
+        text => display::format_body(text.as_bytes(), VALUE_BYTES_MAX),
     };
-    let fields = change.fields.iter().map(|one| match (&one.before, &one.after) {
-        (Some(before), Some(after)) => format!("{}: {} → {}", one.field, value(before), value(after)),
-        (None, Some(after)) => format!("{}: {}", one.field, value(after)),
-        (Some(before), None) => format!("{} was {}", one.field, value(before)),
-        (None, None) => format!("{}: hidden", one.field),
-    });
+    let fields = change
+        .fields
+        .iter()
+        .map(|field| match (&field.before, &field.after) {
+            (Some(before), Some(after)) => format!("{}: {} → {}", field.field, value(before), value(after)),
+            (None, Some(after)) => format!("{}: {}", field.field, value(after)),
+            (Some(before), None) => format!("{} was {}", field.field, value(before)),
+            (None, None) => format!("{}: hidden", field.field),
+        });
     let touched = (change.deliveries_touched > 0)
-        .then(|| words::count(change.deliveries_touched, "delivery", "deliveries"));
+        .then(|| display::pluralize(change.deliveries_touched, "delivery", "deliveries"));
     let actor = change.actor.clone().unwrap_or_default();
-    Row::of([
+    Row::new([
         Cell::time(change.at),
         Cell::Text(if object.is_empty() {
-            what
+            summary
         } else {
-            format!("{what}: {object}")
+            format!("{summary}: {object}")
         }),
         Cell::Text(if actor.name.is_empty() {
             actor.address

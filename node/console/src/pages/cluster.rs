@@ -2,11 +2,11 @@
 
 use pushrail_api::v1::{ClusterStatusRequest, ClusterStatusResponse, Member};
 
-use crate::frame::Outcome;
-use crate::view::marks::{Figures, Shape};
+use crate::page_layout::PageResult;
+use crate::request::ConsoleRequest;
+use crate::view::display;
 use crate::view::table::{Cell, ListPage, Row, Table};
-use crate::view::words;
-use crate::visit::Visit;
+use crate::view::widgets::{BadgeStyle, HeadlineMetrics};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Node", ""),
@@ -20,30 +20,33 @@ const COLUMNS: &[(&str, &str)] = &[
     ("Disk free", "num wide"),
 ];
 
-pub(super) async fn show(visit: &Visit) -> Outcome {
-    let status = visit.call(ClusterStatusRequest {}).await?;
+pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
+    let status = request.call(ClusterStatusRequest {}).await?;
     let (leader, warning) = match status.leader_node {
         0 => (
             "none".to_owned(),
             "The cluster has no leader, so no events are accepted or delivered.".to_owned(),
         ),
-        node => (format!("node {node}"), warning(&status)),
+        node => (format!("node {node}"), cluster_warning(&status)),
     };
-    let figures = [
+    let metrics = [
         ("Leader", leader),
-        ("Committed entries", words::number(status.committed_index)),
+        (
+            "Committed entries",
+            display::format_number(status.committed_index),
+        ),
         ("Unassigned shards", status.shards_unowned.to_string()),
         ("This node", status.answering_node.to_string()),
-        ("Raft log on this node", words::bytes(status.log_bytes)),
+        ("Raft log on this node", display::format_bytes(status.log_bytes)),
     ];
-    let figures = Figures(figures.map(|(name, value)| (name, value, String::new())).into());
-    let table = Table::new(COLUMNS, status.members.iter().map(row))
-        .empty("Nodes appear here after the cluster is initialized. For instructions, run:")
-        .command("pushrail cluster init --help".to_owned());
+    let metrics = HeadlineMetrics(metrics.map(|(name, value)| (name, value, String::new())).into());
+    let table = Table::new(COLUMNS, status.members.iter().map(member_row))
+        .with_empty_message("Nodes appear here after the cluster is initialized. For instructions, run:")
+        .with_empty_command("pushrail cluster init --help".to_owned());
     ListPage {
         title: "Cluster",
         warning,
-        figures,
+        metrics,
         table,
         refreshes: true,
         ..Default::default()
@@ -51,43 +54,50 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     .show()
 }
 
-fn warning(status: &ClusterStatusResponse) -> String {
+fn cluster_warning(status: &ClusterStatusResponse) -> String {
     if status.awaits_resume {
         "The cluster was restored from a backup. No events are accepted or delivered until you resume it."
             .to_owned()
     } else if status.disk_reserve_reached {
         "Too many nodes are low on disk space, so new events are rejected. Deliveries continue.".to_owned()
     } else {
-        words::capital(&status.clocks_apart)
+        display::capitalize(&status.clocks_apart)
     }
 }
 
-fn row(member: &Member) -> Row {
+fn member_row(member: &Member) -> Row {
     let addresses = member.addresses.clone().unwrap_or_default();
     let state = match (member.live, member.copying) {
-        (None, _) => Shape::Waiting.says("unknown"),
-        (_, Some(copy)) => Shape::Retrying.says(format!(
+        (None, _) => BadgeStyle::Waiting.badge("unknown"),
+        (_, Some(copy)) => BadgeStyle::Retrying.badge(format!(
             "copying data: {} of {}",
-            words::bytes(copy.sent_bytes),
-            words::bytes(copy.total_bytes)
+            display::format_bytes(copy.sent_bytes),
+            display::format_bytes(copy.total_bytes)
         )),
-        (Some(false), _) => Shape::Dead.says("unreachable"),
-        _ if member.disk_free_bytes < member.disk_reserve_bytes => Shape::Retrying.says("disk nearly full"),
-        _ if member.removing => Shape::Waiting.says("leaving"),
-        _ if member.joining => Shape::Retrying.says("joining"),
-        _ if member.drained => Shape::Waiting.says("drained"),
-        _ if member.leader => Shape::Delivered.says("leader"),
-        _ => Shape::Delivered.says("follower"),
+        (Some(false), _) => BadgeStyle::Dead.badge("unreachable"),
+        _ if member.disk_free_bytes < member.disk_reserve_bytes => {
+            BadgeStyle::Retrying.badge("disk nearly full")
+        }
+        _ if member.removing => BadgeStyle::Waiting.badge("leaving"),
+        _ if member.joining => BadgeStyle::Retrying.badge("joining"),
+        _ if member.drained => BadgeStyle::Waiting.badge("drained"),
+        _ if member.leader => BadgeStyle::Delivered.badge("leader"),
+        _ => BadgeStyle::Delivered.badge("follower"),
     };
-    Row::of([
+    Row::new([
         Cell::text(addresses.node),
         Cell::State(state),
         Cell::Text(addresses.client),
-        Cell::Text(words::number(member.lag_entries)),
-        Cell::Text(words::length(member.last_seen)),
+        Cell::Text(display::format_number(member.lag_entries)),
+        Cell::Text(display::format_duration(member.last_seen)),
         Cell::text(member.shards_owned),
-        Cell::Text(words::number(member.queue_depth)),
-        Cell::Text(words::length(member.oldest_due_age)),
-        Cell::Text(member.disk_free_bytes.map(words::bytes).unwrap_or_default()),
+        Cell::Text(display::format_number(member.queue_depth)),
+        Cell::Text(display::format_duration(member.oldest_due_age)),
+        Cell::Text(
+            member
+                .disk_free_bytes
+                .map(display::format_bytes)
+                .unwrap_or_default(),
+        ),
     ])
 }

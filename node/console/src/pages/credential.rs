@@ -5,17 +5,17 @@ use pushrail_api::v1::{Kind, Presence, RotateCredentialRequest};
 use serde_json::Value;
 use tonic::Status;
 
-use crate::frame::{self, Outcome};
+use crate::page_layout::{self, PageResult};
 use crate::pages::destination;
 use crate::params::Params;
-use crate::view::form::{Control, Field, Form};
-use crate::visit::Visit;
-use crate::{credential_fields, kind_fields, typed_secrets};
+use crate::request::ConsoleRequest;
+use crate::view::form::{Field, Form, InputControl};
+use crate::{credential_fields, entered_secrets, kind_fields};
 
 /// The page that confirms a new destination or credential.
 #[derive(Template)]
 #[template(path = "console/credential.html")]
-pub(super) struct Made {
+pub(super) struct NewCredentialPage {
     pub(super) title: String,
     /// The URL of the Backfill page, or empty if the page does not offer it.
     pub(super) backfill: String,
@@ -24,28 +24,28 @@ pub(super) struct Made {
     secrets: Vec<(String, String)>,
 }
 
-pub(super) async fn rotate(visit: &Visit, id: &str) -> Outcome {
-    let (_, kind) = destination::load(visit, id).await?;
-    let mut fields = credential_fields::draw(&kind.credential, "");
-    let overlap = Field::new("overlap", "Overlap", Control::Line).placeholder("24h");
+pub(super) async fn rotate(request: &ConsoleRequest, id: &str) -> PageResult {
+    let (_, kind) = destination::load_with_kind(request, id).await?;
+    let mut fields = credential_fields::build_inputs(&kind.credential, "");
+    let overlap = Field::new("overlap", "Overlap", InputControl::Text).with_placeholder("24h");
     let hint = "How long the previous credential stays valid, up to 7 days. `0s` invalidates it immediately.";
-    fields.push(overlap.hint(hint));
+    fields.push(overlap.with_hint(hint));
     let mut form =
-        Form::new(format!("Rotate the credential of {id}"), "Rotate credential").section("", fields);
+        Form::new(format!("Rotate the credential of {id}"), "Rotate credential").with_section("", fields);
     form.lead = "Fields that you leave empty keep their current values. The exception is a webhook's \
                  signing secret, for which a new value is generated."
         .to_owned();
-    form.back = visit.object("destinations", id);
-    match visit.is_post() {
-        true => save(visit, id, &kind).await.or_else(|refusal| {
-            typed_secrets::form_again(form, &kind, &visit.params, &Params::default(), Some(refusal))
+    form.back = request.object_url("destinations", id);
+    match request.is_post() {
+        true => save(request, id, &kind).await.or_else(|rejection| {
+            entered_secrets::redisplay_form(form, &kind, &request.params, &Params::default(), Some(rejection))
         }),
-        false => form.page(&Params::default(), None),
+        false => form.into_page(&Params::default(), None),
     }
 }
 
-async fn save(visit: &Visit, id: &str, kind: &Kind) -> Outcome {
-    let credential = given(kind, &visit.params)?;
+async fn save(request: &ConsoleRequest, id: &str, kind: &Kind) -> PageResult {
+    let credential = credential_from_form(kind, &request.params)?;
     if credential == "{}"
         && !kind
             .credential
@@ -56,57 +56,57 @@ async fn save(visit: &Visit, id: &str, kind: &Kind) -> Outcome {
             "enter a new value in at least one credential field",
         ));
     }
-    let request = RotateCredentialRequest {
+    let api_request = RotateCredentialRequest {
         destination: id.to_owned(),
         credential,
-        overlap: visit.params.duration("overlap")?,
-        request_id: visit.params.text("request_id"),
+        overlap: request.params.parse_duration("overlap")?,
+        request_id: request.params.get_trimmed("request_id"),
         ..Default::default()
     };
-    let answer = visit.call(request).await?;
+    let response = request.call(api_request).await?;
     let lead = "All new attempts use the new credential.".to_owned();
-    let page = made(
-        visit,
+    let page = render_new_credential(
+        request,
         kind,
         id,
         format!("Credential of {id} rotated"),
         lead,
-        &answer.credential,
+        &response.credential,
     );
-    frame::page(&page.title, &page)
+    page_layout::render_page(&page.title, &page)
 }
 
 /// Converts the form's credential fields to the JSON that the API accepts.
-pub(super) fn given(kind: &Kind, form: &Params) -> Result<String, Status> {
-    Ok(Value::Object(credential_fields::read(&kind.credential, form)?).to_string())
+pub(super) fn credential_from_form(kind: &Kind, form: &Params) -> Result<String, Status> {
+    Ok(Value::Object(credential_fields::read_changes(&kind.credential, form)?).to_string())
 }
 
 /// Returns the page that shows the secrets of a new credential that Pushrail generated.
-pub(super) fn made(
-    visit: &Visit,
+pub(super) fn render_new_credential(
+    request: &ConsoleRequest,
     kind: &Kind,
     id: &str,
     title: String,
     lead: String,
     credential: &str,
-) -> Made {
-    let credential = kind_fields::object(credential);
+) -> NewCredentialPage {
+    let credential = kind_fields::parse_object(credential);
     let generated = kind.credential.iter().filter(|field| {
-        field.presence() == Presence::Made && !visit.params.has(&format!("credential.{}", field.name))
+        field.presence() == Presence::Made && !request.params.has(&format!("credential.{}", field.name))
     });
     let secrets = generated
         .filter_map(|field| {
             Some((
                 field.name.clone(),
-                kind_fields::text(credential.get(&field.name)?),
+                kind_fields::to_form_value(credential.get(&field.name)?),
             ))
         })
         .collect();
-    Made {
+    NewCredentialPage {
         title,
         backfill: String::new(),
         lead,
-        href: visit.object("destinations", id),
+        href: request.object_url("destinations", id),
         secrets,
     }
 }

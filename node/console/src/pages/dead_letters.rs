@@ -10,14 +10,14 @@ use pushrail_api::v1::{
 };
 use tonic::Status;
 
-use crate::frame::{self, Outcome};
+use crate::page_layout::{self, PageResult};
 use crate::pages::replay_choices::ReplayChoices;
 use crate::pages::{destinations, jobs};
-use crate::params::invalid;
-use crate::view::marks::Shape;
-use crate::view::table::{Cell, Filters, Row, Table};
-use crate::view::words;
-use crate::visit::Visit;
+use crate::params::invalid_field_error;
+use crate::request::ConsoleRequest;
+use crate::view::display;
+use crate::view::table::{Cell, FilterForm, Row, Table};
+use crate::view::widgets::BadgeStyle;
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Failed at", "soft"),
@@ -29,98 +29,104 @@ const COLUMNS: &[(&str, &str)] = &[
 
 #[derive(Template)]
 #[template(path = "console/dead_letters.html")]
-struct DeadLetters<'a> {
-    visit: &'a Visit,
-    filters: Filters,
+struct DeadLettersPage<'a> {
+    request: &'a ConsoleRequest,
+    filters: FilterForm,
     causes: Table,
     letters: Table,
     /// Describes the dead letters that a replay or discard would process, such as "2 dead letters". If it is `None`,
     /// the replay and discard buttons are hidden.
-    chosen: Option<String>,
+    selection: Option<String>,
     choices: ReplayChoices,
     total: u64,
     request_id: String,
 }
 
-pub(super) async fn list(visit: &Visit) -> Outcome {
-    let params = &visit.params;
-    let (destination, cause) = (params.text("destination"), params.cause()?);
-    let mut counted = causes(visit, &destination).await?;
+pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
+    let params = &request.params;
+    let (destination, cause) = (params.get_trimmed("destination"), params.parse_cause()?);
+    let mut counted = count_by_cause(request, &destination).await?;
     let names: BTreeMap<_, _> = counted
         .iter()
-        .map(|one| (name(one.cause()), words::cause(one.cause())))
+        .map(|group| (cause_name(group.cause()), display::describe_cause(group.cause())))
         .collect();
-    counted.retain(|one| cause == Cause::Unspecified || one.cause() == cause);
-    let total: u64 = counted.iter().map(|one| one.dead).sum();
-    let chosen = (visit.writes() && !destination.is_empty() && total > 0)
-        .then(|| words::count(total, "dead letter", "dead letters"));
-    let choices = match chosen {
-        Some(_) => ReplayChoices::load(visit, &destination, None).await?,
+    counted.retain(|group| cause == Cause::Unspecified || group.cause() == cause);
+    let total: u64 = counted.iter().map(|group| group.dead).sum();
+    let selection = (request.can_write() && !destination.is_empty() && total > 0)
+        .then(|| display::pluralize(total, "dead letter", "dead letters"));
+    let choices = match selection {
+        Some(_) => ReplayChoices::load(request, &destination, None).await?,
         None => ReplayChoices::default(),
     };
-    let all = destinations::first(visit).await?.destinations;
-    let found = visit
+    let all = destinations::load_first_page(request).await?.destinations;
+    let found = request
         .call(ListDeadLettersRequest {
             destination,
             cause: cause.into(),
-            page_token: params.text("page"),
+            page_token: params.get_trimmed("page"),
             ..Default::default()
         })
         .await?;
     let rows = found.dead_letters.iter().map(|letter| {
-        Row::of([
+        Row::new([
             Cell::time(letter.died),
-            Cell::link(&letter.event_type, visit.object("events", &letter.event)),
+            Cell::link(&letter.event_type, request.object_url("events", &letter.event)),
             Cell::text(&letter.destination),
-            Cell::State(Shape::Dead.says(words::failure(letter.status, letter.cause()))),
+            Cell::State(BadgeStyle::Dead.badge(display::describe_failure(letter.status, letter.cause()))),
             Cell::text(letter.attempts_made),
         ])
     });
     let options = [("", "All causes")]
         .into_iter()
         .chain(names.iter().map(|(name, text)| (name.as_str(), *text)));
-    let page = DeadLetters {
-        visit,
-        filters: Filters::new(params, "")
-            .destinations(&all)
-            .select("cause", "Cause", options),
-        causes: by_cause(visit, &counted),
+    let page = DeadLettersPage {
+        request,
+        filters: FilterForm::new(params, "")
+            .with_destination_select(&all)
+            .with_select("cause", "Cause", options),
+        causes: causes_table(request, &counted),
         letters: Table::new(COLUMNS, rows)
-            .empty(
+            .with_empty_message(
                 "No dead letters. A delivery that fails permanently or runs out of retries is kept here until you \
                  replay it, you discard it, or it expires.",
             )
-            .paged(params, &found.next_page_token),
-        chosen,
+            .with_next_page(params, &found.next_page_token),
+        selection,
         choices,
         total,
         request_id: random_id("console"),
     };
-    frame::page("Dead letters", &page)
+    page_layout::render_page("Dead letters", &page)
 }
 
 /// Counts dead letters by cause, with the largest group first. An empty `destination` means all destinations.
-pub(super) async fn causes(visit: &Visit, destination: &str) -> Result<Vec<DeadLetterCause>, Status> {
-    let request = ListDeadLetterCausesRequest {
+pub(super) async fn count_by_cause(
+    request: &ConsoleRequest,
+    destination: &str,
+) -> Result<Vec<DeadLetterCause>, Status> {
+    let api_request = ListDeadLetterCausesRequest {
         destination: destination.to_owned(),
         page_size: 1000,
         ..Default::default()
     };
-    let mut causes = visit.call(request).await?.causes;
-    causes.sort_by_key(|one| std::cmp::Reverse(one.dead));
+    let mut causes = request.call(api_request).await?.causes;
+    causes.sort_by_key(|group| std::cmp::Reverse(group.dead));
     Ok(causes)
 }
 
-pub(super) fn by_cause(visit: &Visit, causes: &[DeadLetterCause]) -> Table {
-    let rows = causes.iter().map(|one| {
-        let href = visit.list(
+pub(super) fn causes_table(request: &ConsoleRequest, causes: &[DeadLetterCause]) -> Table {
+    let rows = causes.iter().map(|group| {
+        let href = request.list_url(
             "dead-letters",
-            &[("destination", &one.destination), ("cause", &name(one.cause()))],
+            &[
+                ("destination", &group.destination),
+                ("cause", &cause_name(group.cause())),
+            ],
         );
-        Row::of([
-            Cell::link(words::cause(one.cause()), href),
-            Cell::text(&one.destination),
-            Cell::Text(words::number(one.dead)),
+        Row::new([
+            Cell::link(display::describe_cause(group.cause()), href),
+            Cell::text(&group.destination),
+            Cell::Text(display::format_number(group.dead)),
         ])
     });
     Table::new(
@@ -129,46 +135,46 @@ pub(super) fn by_cause(visit: &Visit, causes: &[DeadLetterCause]) -> Table {
     )
 }
 
-fn name(cause: Cause) -> String {
-    words::name(cause.as_str_name(), "CAUSE_")
+fn cause_name(cause: Cause) -> String {
+    display::short_enum_name(cause.as_str_name(), "CAUSE_")
 }
 
-pub(super) async fn start(visit: &Visit) -> Outcome {
-    let form = &visit.params;
+pub(super) async fn start_job(request: &ConsoleRequest) -> PageResult {
+    let form = &request.params;
     let kind = match form.get("action") {
         "replay" => DeadLetterJobKind::Replay,
         "discard" => DeadLetterJobKind::Discard,
-        _ => return Err(invalid("action", "must be `replay` or `discard`")),
+        _ => return Err(invalid_field_error("action", "must be `replay` or `discard`")),
     };
-    if kind == DeadLetterJobKind::Discard && !is_as_shown(visit).await? {
+    if kind == DeadLetterJobKind::Discard && !is_count_unchanged(request).await? {
         let again = [
             ("destination", form.get("destination")),
             ("cause", form.get("cause")),
             ("done", "recounted"),
         ];
-        return frame::redirect(&visit.list("dead-letters", &again));
+        return page_layout::redirect(&request.list_url("dead-letters", &again));
     }
-    let request = StartDeadLetterJobRequest {
+    let api_request = StartDeadLetterJobRequest {
         kind: kind.into(),
-        destination: form.text("destination"),
-        cause: form.cause()?.into(),
+        destination: form.get_trimmed("destination"),
+        cause: form.parse_cause()?.into(),
         refilter: kind == DeadLetterJobKind::Replay && form.has("refilter"),
         retransform: kind == DeadLetterJobKind::Replay && form.has("retransform"),
-        request_id: form.text("request_id"),
+        request_id: form.get_trimmed("request_id"),
         ..Default::default()
     };
-    let answer = visit.call(request).await?;
-    jobs::started(visit, answer.job, &answer.token)
+    let response = request.call(api_request).await?;
+    jobs::redirect_to_job(request, response.job, &response.token)
 }
 
 /// Returns whether the number of dead letters still matches the number that the visitor saw on the button. A job
 /// processes all dead letters that exist when it starts, so without this check it could discard more than the visitor
 /// intended.
-async fn is_as_shown(visit: &Visit) -> Result<bool, Status> {
-    let cause = visit.params.cause()?;
-    let counted = causes(visit, visit.params.get("destination")).await?;
-    let chosen = counted
+async fn is_count_unchanged(request: &ConsoleRequest) -> Result<bool, Status> {
+    let cause = request.params.parse_cause()?;
+    let counted = count_by_cause(request, request.params.get("destination")).await?;
+    let selection = counted
         .iter()
-        .filter(|one| cause == Cause::Unspecified || one.cause() == cause);
-    Ok(visit.params.get("shown").parse() == Ok(chosen.map(|one| one.dead).sum::<u64>()))
+        .filter(|group| cause == Cause::Unspecified || group.cause() == cause);
+    Ok(request.params.get("shown").parse() == Ok(selection.map(|group| group.dead).sum::<u64>()))
 }

@@ -10,61 +10,61 @@ use pushrail_api::v1::{
 use pushrail_model::limits::CERTIFICATE_WARNING;
 use tonic::Status;
 
-use crate::frame::{self, Outcome};
 use crate::kind_fields;
+use crate::page_layout::{self, PageResult};
 use crate::pages::{dead_letters, destinations, route};
-use crate::params::invalid;
-use crate::view::backlog::Backlog;
-use crate::view::chart::{self, Bars, Window};
-use crate::view::marks::{Exchange, Figures, Shape, State, Time, micros};
-use crate::view::table::{Filters, Table};
-use crate::view::{rules, type_names, words};
-use crate::visit::Visit;
+use crate::params::invalid_field_error;
+use crate::request::ConsoleRequest;
+use crate::view::backlog::BacklogNotice;
+use crate::view::chart::{self, BarChart, TimeWindow};
+use crate::view::table::{FilterForm, Table};
+use crate::view::widgets::{BadgeStyle, ExchangeView, HeadlineMetrics, StatusBadge, TimeElement, to_micros};
+use crate::view::{display, rules, type_names};
 
 #[derive(Template)]
 #[template(path = "console/destination.html")]
 struct DestinationPage<'a> {
-    visit: &'a Visit,
+    request: &'a ConsoleRequest,
     href: String,
     type_name: String,
-    state: State,
-    why: String,
+    state: StatusBadge,
+    reason: String,
     is_active: bool,
-    backlog: Backlog,
-    test: Option<(State, Exchange)>,
+    backlog: BacklogNotice,
+    test: Option<(StatusBadge, ExchangeView)>,
     /// The event types that are suggested for a test.
     known_types: Vec<EventType>,
     /// Whether the visitor tested with an event type that has no example.
     lacks_example: bool,
-    figures: Figures,
-    range: Filters,
-    since: Time,
-    outcomes: Bars,
-    latency: Bars,
+    metrics: HeadlineMetrics,
+    range: FilterForm,
+    since: TimeElement,
+    outcomes: BarChart,
+    latency: BarChart,
     causes: Table,
     routes: Table,
     route_warnings: Vec<String>,
     settings: Vec<(String, String)>,
-    certificate: Option<Certificate>,
+    certificate: Option<CertificateExpiry>,
     rules: Table,
     destination: Destination,
 }
 
 /// The expiry of a destination's client certificate.
-struct Certificate {
-    expires: Time,
+struct CertificateExpiry {
+    expires: TimeElement,
     is_expired: bool,
     /// Whether the certificate expires soon or has expired.
     needs_renewal: bool,
 }
 
-impl Certificate {
-    fn of(destination: &Destination) -> Option<Self> {
+impl CertificateExpiry {
+    fn for_destination(destination: &Destination) -> Option<Self> {
         let expires = Some(destination.client_certificate_expires?);
         let now = u64::try_from(jiff::Timestamp::now().as_microsecond()).unwrap_or_default();
-        let left_micros = micros(expires).saturating_sub(now);
+        let left_micros = to_micros(expires).saturating_sub(now);
         Some(Self {
-            expires: Time::of(expires),
+            expires: TimeElement::new(expires),
             is_expired: left_micros == 0,
             needs_renewal: left_micros < CERTIFICATE_WARNING.0,
         })
@@ -72,9 +72,15 @@ impl Certificate {
 }
 
 /// Returns a destination and its type.
-pub(super) async fn load(visit: &Visit, id: &str) -> Result<(Destination, Kind), Status> {
-    let destination = get(visit, id).await?.destination.unwrap_or_default();
-    let kind = visit
+pub(super) async fn load_with_kind(
+    request: &ConsoleRequest,
+    id: &str,
+) -> Result<(Destination, Kind), Status> {
+    let destination = get_destination(request, id)
+        .await?
+        .destination
+        .unwrap_or_default();
+    let kind = request
         .call(GetKindRequest {
             kind: destination.kind.clone(),
         })
@@ -82,43 +88,43 @@ pub(super) async fn load(visit: &Visit, id: &str) -> Result<(Destination, Kind),
     Ok((destination, kind.kind.unwrap_or_default()))
 }
 
-async fn get(visit: &Visit, id: &str) -> Result<GetDestinationResponse, Status> {
-    let request = GetDestinationRequest {
+async fn get_destination(request: &ConsoleRequest, id: &str) -> Result<GetDestinationResponse, Status> {
+    let api_request = GetDestinationRequest {
         destination: id.to_owned(),
         ..Default::default()
     };
-    visit.call(request).await
+    request.call(api_request).await
 }
 
-pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
-    page(visit, id, None).await
+pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
+    render(request, id, None).await
 }
 
-pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
-    let (destination, href) = (id.to_owned(), visit.object("destinations", id));
-    match visit.params.get("action") {
+pub(super) async fn handle_action(request: &ConsoleRequest, id: &str) -> PageResult {
+    let (destination, href) = (id.to_owned(), request.object_url("destinations", id));
+    match request.params.get("action") {
         "pause" => {
-            let answer = visit
+            let response = request
                 .call(PauseDestinationRequest {
                     destination,
                     ..Default::default()
                 })
                 .await?;
-            frame::done(&href, "paused", &answer.token)
+            page_layout::redirect_after_change(&href, "paused", &response.token)
         }
         "resume" => {
-            let answer = visit
+            let response = request
                 .call(ResumeDestinationRequest {
                     destination,
                     ..Default::default()
                 })
                 .await?;
-            frame::done(&href, "resumed", &answer.token)
+            page_layout::redirect_after_change(&href, "resumed", &response.token)
         }
         "test" => {
-            let event_type = visit.params.text("event_type");
-            let known_types = route::known_types(visit).await?;
-            let answer = visit
+            let event_type = request.params.get_trimmed("event_type");
+            let known_types = route::load_known_types(request).await?;
+            let response = request
                 .call(TestDestinationRequest {
                     example: has_example(&known_types, &event_type),
                     event_type,
@@ -126,9 +132,12 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
                     ..Default::default()
                 })
                 .await?;
-            page(visit, id, Some(tested(answer))).await
+            render(request, id, Some(describe_test_result(response))).await
         }
-        _ => Err(invalid("action", "must be `pause`, `resume` or `test`")),
+        _ => Err(invalid_field_error(
+            "action",
+            "must be `pause`, `resume` or `test`",
+        )),
     }
 }
 
@@ -138,98 +147,102 @@ fn has_example(known_types: &[EventType], name: &str) -> bool {
         .any(|known| known.event_type == name && known.has_example)
 }
 
-async fn page(visit: &Visit, id: &str, test: Option<(State, Exchange)>) -> Outcome {
-    let found = get(visit, id).await?;
+async fn render(request: &ConsoleRequest, id: &str, test: Option<(StatusBadge, ExchangeView)>) -> PageResult {
+    let found = get_destination(request, id).await?;
     let destination = found.destination.unwrap_or_default();
-    let routes = route::load(visit, id).await?;
-    let window = Window::until(jiff::Timestamp::now(), chart::range_minutes(&visit.params), 60);
-    let stats = visit
+    let routes = route::load(request, id).await?;
+    let window = TimeWindow::ending_at(jiff::Timestamp::now(), chart::range_minutes(&request.params), 60);
+    let stats = request
         .call(GetStatsRequest {
             destination: id.to_owned(),
-            ..window.request()
+            ..window.stats_request()
         })
         .await?;
     let (total, counts) = (
         stats.total.unwrap_or_default(),
         destination.counts.unwrap_or_default(),
     );
-    let list = |page, outcome| visit.list(page, &[("destination", id), ("outcome", outcome)]);
-    let figures = Figures(vec![
+    let list = |page, outcome| request.list_url(page, &[("destination", id), ("outcome", outcome)]);
+    let metrics = HeadlineMetrics(vec![
         (
             "Delivered",
-            words::number(total.delivered),
+            display::format_number(total.delivered),
             list("live", "delivered"),
         ),
         (
             "Success rate",
-            words::success(total.delivered, total.failed_attempts),
+            display::format_success_rate(total.delivered, total.failed_attempts),
             list("live", "failed"),
         ),
-        ("Mean latency", words::length(total.mean), list("live", "")),
+        (
+            "Mean latency",
+            display::format_duration(total.mean),
+            list("live", ""),
+        ),
         (
             "Waiting now",
-            words::number(counts.scheduled),
+            display::format_number(counts.scheduled),
             list("waiting", ""),
         ),
         (
             "Dead letters now",
-            words::number(counts.dead),
+            display::format_number(counts.dead),
             list("dead-letters", ""),
         ),
     ]);
     let label = format!(
         "Mean {}, slowest {}",
-        words::length(total.mean),
-        words::length(total.slowest)
+        display::format_duration(total.mean),
+        display::format_duration(total.slowest)
     );
     let millis = |row: &StatsRow| {
         (
-            u64::try_from(words::duration(row.mean).as_millis().max(1)).unwrap_or_default(),
+            u64::try_from(display::duration_from_proto(row.mean).as_millis().max(1)).unwrap_or_default(),
             0,
         )
     };
-    let causes = dead_letters::causes(visit, id).await?;
-    let known_types = route::known_types(visit).await?;
-    let tested_type = visit.params.text("event_type");
+    let causes = dead_letters::count_by_cause(request, id).await?;
+    let known_types = route::load_known_types(request).await?;
+    let tested_type = request.params.get_trimmed("event_type");
     let page = DestinationPage {
-        visit,
-        href: visit.object("destinations", id),
-        type_name: type_names::of(&destination.kind).to_owned(),
-        state: State::of_destination(&destination),
-        why: destination
+        request,
+        href: request.object_url("destinations", id),
+        type_name: type_names::display_name(&destination.kind).to_owned(),
+        state: StatusBadge::for_destination(&destination),
+        reason: destination
             .health
             .as_ref()
             .map(|health| health.why.clone())
             .unwrap_or_default(),
-        backlog: Backlog::of(visit, std::slice::from_ref(&destination)),
+        backlog: BacklogNotice::new(request, std::slice::from_ref(&destination)),
         is_active: destination.state() == DestinationState::Active,
         test,
         lacks_example: !tested_type.is_empty() && !has_example(&known_types, &tested_type),
         known_types,
-        figures,
-        range: chart::range_filter(&visit.params),
-        since: Time::of(window.request().since),
-        outcomes: destinations::outcomes(window, &stats.rows),
-        latency: window.bars(label, &stats.rows, millis),
-        causes: dead_letters::by_cause(visit, &causes),
-        routes: route::table(visit, &routes),
-        route_warnings: route::warnings(&routes),
-        settings: settings(&destination),
-        certificate: Certificate::of(&destination),
-        rules: rules::table(&found.rules),
+        metrics,
+        range: chart::range_filter(&request.params),
+        since: TimeElement::new(window.stats_request().since),
+        outcomes: destinations::outcomes_chart(window, &stats.rows),
+        latency: window.bar_chart(label, &stats.rows, millis),
+        causes: dead_letters::causes_table(request, &causes),
+        routes: route::routes_table(request, &routes),
+        route_warnings: route::collect_warnings(&routes),
+        settings: settings_rows(&destination),
+        certificate: CertificateExpiry::for_destination(&destination),
+        rules: rules::build_table(&found.rules),
         destination,
     };
-    frame::page(id, &page)
+    page_layout::render_page(id, &page)
 }
 
-fn settings(destination: &Destination) -> Vec<(String, String)> {
-    let own = kind_fields::object(&destination.settings)
+fn settings_rows(destination: &Destination) -> Vec<(String, String)> {
+    let own = kind_fields::parse_object(&destination.settings)
         .into_iter()
-        .map(|(name, value)| (name, kind_fields::text(&value)));
+        .map(|(name, value)| (name, kind_fields::to_form_value(&value)));
     let common = [
         (
             "retry window",
-            words::length(destination.retry.as_ref().and_then(|retry| retry.window)),
+            display::format_duration(destination.retry.as_ref().and_then(|retry| retry.window)),
         ),
         ("concurrency", destination.concurrency.to_string()),
         (
@@ -246,38 +259,38 @@ fn settings(destination: &Destination) -> Vec<(String, String)> {
         .collect()
 }
 
-pub(super) fn tested(test: TestDestinationResponse) -> (State, Exchange) {
+pub(super) fn describe_test_result(test: TestDestinationResponse) -> (StatusBadge, ExchangeView) {
     let message = |first: String, headers: &[TestHeader], body: &[u8]| {
         let headers: String = headers
             .iter()
             .map(|header| format!("{}: {}\n", header.name, header.value))
             .collect();
-        format!("{first}\n{headers}\n{}", words::body(body, usize::MAX))
+        format!("{first}\n{headers}\n{}", display::format_body(body, usize::MAX))
     };
     let state = match &test.failure {
-        None => Shape::Delivered.says("The test event was delivered"),
-        Some(failure) => Shape::Dead.says(format!("The test failed: {}", failure.why)),
+        None => BadgeStyle::Delivered.badge("The test event was delivered"),
+        Some(failure) => BadgeStyle::Dead.badge(format!("The test failed: {}", failure.why)),
     };
-    let sent = test.request.map(|request| {
+    let sent = test.request.map(|api_request| {
         message(
-            format!("{} {}", request.method, request.url),
-            &request.headers,
-            &request.body,
+            format!("{} {}", api_request.method, api_request.url),
+            &api_request.headers,
+            &api_request.body,
         )
     });
-    let answer = test.answer.map(|answer| {
+    let response = test.answer.map(|response| {
         message(
-            format!("{} {}", answer.protocol, answer.status),
-            &answer.headers,
-            &answer.excerpt,
+            format!("{} {}", response.protocol, response.status),
+            &response.headers,
+            &response.excerpt,
         )
     });
     (
         state,
-        Exchange {
+        ExchangeView {
             sent: sent.unwrap_or_default(),
-            answer: answer.unwrap_or(test.detail),
-            took: words::length(test.took),
+            response: response.unwrap_or(test.detail),
+            took: display::format_duration(test.took),
         },
     )
 }

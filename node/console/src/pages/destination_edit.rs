@@ -8,45 +8,52 @@ use pushrail_model::units::format_duration;
 use serde_json::Value;
 use tonic::Status;
 
-use crate::frame::{self, Outcome};
-use crate::pages::{destination, route, sent, setup};
+use crate::page_layout::{self, PageResult};
+use crate::pages::{destination, route, sent_request, setup};
 use crate::params::Params;
-use crate::view::form::{Control, Field, Form, Setup};
-use crate::view::words;
-use crate::visit::Visit;
-use crate::{credential_fields, kind_fields, typed_secrets};
+use crate::request::ConsoleRequest;
+use crate::view::display;
+use crate::view::form::{Field, Form, InputControl, SetupPanel};
+use crate::{credential_fields, entered_secrets, kind_fields};
 
-pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
-    let (present, mut kind) = destination::load(visit, id).await?;
-    kind_fields::drop_unavailable(&mut kind, &kind_fields::object(&present.settings));
-    let stored = stored(&present, &kind);
-    let values = if visit.is_post() { &visit.params } else { &stored };
-    let mut form = form(visit, id, &kind).hidden("version", values.get("version"));
-    form.back = visit.object("destinations", id);
-    let refusal = if !visit.is_post() {
+pub(super) async fn edit(request: &ConsoleRequest, id: &str) -> PageResult {
+    let (current, mut kind) = destination::load_with_kind(request, id).await?;
+    kind_fields::drop_unavailable(&mut kind, &kind_fields::parse_object(&current.settings));
+    let stored = stored_form_values(&current, &kind);
+    let values = if request.is_post() {
+        &request.params
+    } else {
+        &stored
+    };
+    let mut form = build_form(request, id, &kind).with_hidden("version", values.get("version"));
+    form.back = request.object_url("destinations", id);
+    let rejection = if !request.is_post() {
         None
     } else if values.has("try") {
-        preview(visit, id).await.map(|tried| form.tried = tried).err()
+        preview_transform(request, id)
+            .await
+            .map(|result| form.test_result = result)
+            .err()
     } else {
-        match save(visit, &present, &kind, &stored).await {
+        match save(request, &current, &kind, &stored).await {
             Ok(reply) => return Ok(reply),
-            Err(refusal) => Some(refusal),
+            Err(rejection) => Some(rejection),
         }
     };
-    let (values, notice) = typed_secrets::without_secrets(&kind, values, &stored);
+    let (values, notice) = entered_secrets::strip_secrets(&kind, values, &stored);
     form.notice = notice;
     // The form is useful without the steps, so it is shown even if they cannot be loaded.
-    let steps = setup::steps(visit, &kind.kind, &values).await;
-    form.setup = steps.ok().map(|steps| Setup {
-        href: format!("{}/setup", visit.object("catalogue", &kind.kind)),
+    let steps = setup::load_steps(request, &kind.kind, &values).await;
+    form.setup = steps.ok().map(|steps| SetupPanel {
+        href: format!("{}/setup", request.object_url("catalogue", &kind.kind)),
         html: steps.to_string(),
     });
-    form.page(&values, refusal)
+    form.into_page(&values, rejection)
 }
 
 /// Returns the credential fields that the edit form shows. A webhook's signing secret is excluded, because it is never
 /// sent to the receiver and can only be changed by a rotation.
-fn sent_fields(kind: &Kind) -> Vec<KindField> {
+fn editable_credential_fields(kind: &Kind) -> Vec<KindField> {
     let signs = |field: &KindField| kind.family == "webhooks" && field.name == "secret";
     kind.credential
         .iter()
@@ -55,34 +62,34 @@ fn sent_fields(kind: &Kind) -> Vec<KindField> {
         .collect()
 }
 
-fn form(visit: &Visit, id: &str, kind: &Kind) -> Form {
-    let (mut main, more) = kind_fields::by_importance(kind, "settings", &kind.settings);
-    main.push(Field::new("description", "Description", Control::Line));
+fn build_form(request: &ConsoleRequest, id: &str, kind: &Kind) -> Form {
+    let (mut main, more) = kind_fields::build_main_and_advanced(kind, "settings", &kind.settings);
+    main.push(Field::new("description", "Description", InputControl::Text));
     let transform = "JavaScript that changes what is sent. Enter an expression such as `({id: data.id})`, or a \
                      function `handler(webhook)`.";
     let mut delivery = vec![
-        Field::new("rate_limit", "Rate limit", Control::Number)
-            .hint("The maximum number of events per second. Enter 0 for no limit."),
-        Field::new("concurrency", "Concurrency", Control::Number)
-            .hint("The maximum number of concurrent requests, from 1 to 256."),
-        Field::new("retry.window", "Retry window", Control::Line)
+        Field::new("rate_limit", "Rate limit", InputControl::Number)
+            .with_hint("The maximum number of events per second. Enter 0 for no limit."),
+        Field::new("concurrency", "Concurrency", InputControl::Number)
+            .with_hint("The maximum number of concurrent requests, from 1 to 256."),
+        Field::new("retry.window", "Retry window", InputControl::Text)
             .required()
-            .hint("How long a failed delivery is retried, such as `24h`. The maximum is 7 days."),
+            .with_hint("How long a failed delivery is retried, such as `24h`. The maximum is 7 days."),
     ];
-    if visit.offers_transforms() {
-        delivery.push(Field::new("transform", "Transform", Control::Lines).hint(transform));
+    if request.offers_transforms() {
+        delivery.push(Field::new("transform", "Transform", InputControl::TextArea).with_hint(transform));
     }
-    let credential = credential_fields::draw(&sent_fields(kind), " (credential)");
+    let credential = credential_fields::build_inputs(&editable_credential_fields(kind), " (credential)");
     let mut form = Form::new(format!("Edit {id}"), "Save")
-        .section("", main)
-        .folded("Advanced settings", more)
-        .folded("Credential", credential)
-        .section("Delivery", delivery);
+        .with_section("", main)
+        .with_collapsed_section("Advanced settings", more)
+        .with_collapsed_section("Credential", credential)
+        .with_section("Delivery", delivery);
     form.lead = "If you change a setting that determines where a stored secret is sent, you must re-enter or remove the \
          secret under Credential. Empty credential fields keep their current values."
         .to_owned();
-    if visit.offers_transforms() {
-        form.trial = "Preview transform";
+    if request.offers_transforms() {
+        form.test_label = "Preview transform";
     }
     form.removal = Some((
         format!("Delete {id}"),
@@ -92,92 +99,105 @@ fn form(visit: &Visit, id: &str, kind: &Kind) -> Form {
     form
 }
 
-fn stored(present: &Destination, kind: &Kind) -> Params {
+fn stored_form_values(current: &Destination, kind: &Kind) -> Params {
     let mut values = Params::default();
-    kind_fields::fill(
+    kind_fields::fill_form(
         "settings",
         &kind.settings,
-        &kind_fields::object(&present.settings),
+        &kind_fields::parse_object(&current.settings),
         &mut values,
     );
-    values.set("version", present.version);
-    values.set("description", &present.description);
-    values.set("rate_limit", present.rate_limit);
-    values.set("concurrency", present.concurrency);
+    values.set("version", current.version);
+    values.set("description", &current.description);
+    values.set("rate_limit", current.rate_limit);
+    values.set("concurrency", current.concurrency);
     values.set(
         "retry.window",
-        format_duration(words::duration(
-            present.retry.as_ref().and_then(|retry| retry.window),
+        format_duration(display::duration_from_proto(
+            current.retry.as_ref().and_then(|retry| retry.window),
         )),
     );
-    values.set("transform", &present.transform);
+    values.set("transform", &current.transform);
     values
 }
 
-async fn save(visit: &Visit, present: &Destination, kind: &Kind, stored: &Params) -> Outcome {
-    let form = &visit.params;
-    let (destination, version) = (present.destination.clone(), form.number("version")?);
+async fn save(request: &ConsoleRequest, current: &Destination, kind: &Kind, stored: &Params) -> PageResult {
+    let form = &request.params;
+    let (destination, version) = (current.destination.clone(), form.parse_number("version")?);
     if form.has("remove") {
-        let answer = visit
+        let response = request
             .call(DeleteDestinationRequest {
                 destination,
                 version,
                 ..Default::default()
             })
             .await?;
-        return frame::done(&visit.list("destinations", &[]), "removed", &answer.token);
+        return page_layout::redirect_after_change(
+            &request.list_url("destinations", &[]),
+            "removed",
+            &response.token,
+        );
     }
-    typed_secrets::check_settings(kind, form, stored)?;
-    let credential = Value::Object(credential_fields::read(&sent_fields(kind), form)?);
-    let settings = kind_fields::changes(&kind.settings, &kind_fields::object(&present.settings), form)?;
-    let changed = |name, before: &str| (form.get(name) != before).then(|| form.text(name));
-    let request = UpdateDestinationRequest {
+    entered_secrets::check_settings(kind, form, stored)?;
+    let credential = Value::Object(credential_fields::read_changes(
+        &editable_credential_fields(kind),
+        form,
+    )?);
+    let settings = kind_fields::changed_settings(
+        &kind.settings,
+        &kind_fields::parse_object(&current.settings),
+        form,
+    )?;
+    let changed = |name, before: &str| (form.get(name) != before).then(|| form.get_trimmed(name));
+    let api_request = UpdateDestinationRequest {
         destination,
         version,
         settings: (!settings.is_empty()).then(|| Value::Object(settings).to_string()),
-        description: changed("description", &present.description),
+        description: changed("description", &current.description),
         transform: form
-            .given("transform")
-            .and(changed("transform", &present.transform)),
-        rate_limit: Some(form.number("rate_limit")?),
-        concurrency: Some(form.number("concurrency")?),
+            .get_optional("transform")
+            .and(changed("transform", &current.transform)),
+        rate_limit: Some(form.parse_number("rate_limit")?),
+        concurrency: Some(form.parse_number("concurrency")?),
         retry: Some(RetryPolicy {
-            window: form.duration("retry.window")?,
+            window: form.parse_duration("retry.window")?,
             ..Default::default()
         }),
         ..Default::default()
     };
-    let answer = visit.call_with(request, credential.to_string()).await?;
-    frame::done(
-        &visit.object("destinations", &present.destination),
+    let response = request
+        .call_with_credential(api_request, credential.to_string())
+        .await?;
+    page_layout::redirect_after_change(
+        &request.object_url("destinations", &current.destination),
         "saved",
-        &answer.token,
+        &response.token,
     )
 }
 
-async fn preview(visit: &Visit, id: &str) -> Result<String, Status> {
-    let request = PreviewTransformRequest {
+async fn preview_transform(request: &ConsoleRequest, id: &str) -> Result<String, Status> {
+    let api_request = PreviewTransformRequest {
         destination: id.to_owned(),
-        transform: visit.params.given("transform"),
+        transform: request.params.get_optional("transform"),
         ..Default::default()
     };
-    let answer = visit.call(request).await?;
-    let result = match answer.result {
+    let response = request.call(api_request).await?;
+    let result = match response.result {
         Some(result) if result.cancel => {
-            format!("The transform would cancel the delivery of {}.", answer.event)
+            format!("The transform would cancel the delivery of {}.", response.event)
         }
         Some(result) => {
-            let head = answer.request.as_ref().map_or_else(String::new, |head| {
-                let headers: Vec<String> = sent::header_lines(head).collect();
-                format!("{}\n{}\n\n", sent::request_line(head), headers.join("\n"))
+            let head = response.request.as_ref().map_or_else(String::new, |head| {
+                let headers: Vec<String> = sent_request::header_lines(head).collect();
+                format!("{}\n{}\n\n", sent_request::request_line(head), headers.join("\n"))
             });
-            let body = words::body(&result.payload, 16 * 1024);
-            format!("{} would be sent as:\n{head}{body}", answer.event)
+            let body = display::format_body(&result.payload, 16 * 1024);
+            format!("{} would be sent as:\n{head}{body}", response.event)
         }
-        None => answer.error,
+        None => response.error,
     };
     Ok(format!(
         "{}\n{result}",
-        route::recent(&answer.recent.unwrap_or_default())
+        route::summarize_recent_events(&response.recent.unwrap_or_default())
     ))
 }

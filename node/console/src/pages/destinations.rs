@@ -8,12 +8,12 @@ use pushrail_api::v1::{
 };
 use tonic::Status;
 
-use crate::frame::Outcome;
-use crate::view::chart::{Bars, Window};
-use crate::view::marks::State;
-use crate::view::table::{Cell, Filters, ListPage, Row, Table};
-use crate::view::{type_names, words};
-use crate::visit::Visit;
+use crate::page_layout::PageResult;
+use crate::request::ConsoleRequest;
+use crate::view::chart::{BarChart, TimeWindow};
+use crate::view::table::{Cell, FilterForm, ListPage, Row, Table};
+use crate::view::widgets::StatusBadge;
+use crate::view::{display, type_names};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Health", "tight"),
@@ -29,8 +29,8 @@ const COLUMNS: &[(&str, &str)] = &[
 const PAGE_SIZE: u32 = 1000;
 
 /// Returns the tenant's first 1,000 destinations. Pages use them for the destination filter and for totals.
-pub(super) async fn first(visit: &Visit) -> Result<ListDestinationsResponse, Status> {
-    visit
+pub(super) async fn load_first_page(request: &ConsoleRequest) -> Result<ListDestinationsResponse, Status> {
+    request
         .call(ListDestinationsRequest {
             page_size: PAGE_SIZE,
             ..Default::default()
@@ -38,67 +38,67 @@ pub(super) async fn first(visit: &Visit) -> Result<ListDestinationsResponse, Sta
         .await
 }
 
-pub(super) async fn list(visit: &Visit) -> Outcome {
-    let params = &visit.params;
-    let mut request = ListDestinationsRequest {
+pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
+    let params = &request.params;
+    let mut api_request = ListDestinationsRequest {
         page_size: PAGE_SIZE,
-        page_token: params.text("page"),
+        page_token: params.get_trimmed("page"),
         ..Default::default()
     };
     if params.has("health") {
-        request.health = vec![HealthStatus::Failing.into(), HealthStatus::Degraded.into()];
+        api_request.health = vec![HealthStatus::Failing.into(), HealthStatus::Degraded.into()];
     }
-    let mut found = visit.call(request).await?;
-    let query = params.text("q").to_lowercase();
-    found.destinations.retain(|one| {
-        let type_name = type_names::of(&one.kind);
+    let mut found = request.call(api_request).await?;
+    let query = params.get_trimmed("q").to_lowercase();
+    found.destinations.retain(|item| {
+        let type_name = type_names::display_name(&item.kind);
         [
-            one.destination.as_str(),
-            one.kind.as_str(),
+            item.destination.as_str(),
+            item.kind.as_str(),
             type_name,
-            one.description.as_str(),
+            item.description.as_str(),
         ]
         .iter()
         .any(|text| text.to_lowercase().contains(&query))
     });
     found
         .destinations
-        .sort_by_cached_key(|one| State::of_destination(one).shape);
-    let window = Window::until(jiff::Timestamp::now(), 60, 20);
-    let stats = visit
+        .sort_by_cached_key(|item| StatusBadge::for_destination(item).shape);
+    let window = TimeWindow::ending_at(jiff::Timestamp::now(), 60, 20);
+    let stats = request
         .call(GetStatsRequest {
             by: StatsGroup::Destination.into(),
-            ..window.request()
+            ..window.stats_request()
         })
         .await;
     // Ignore errors, such as when the statistics would exceed the API's limit of 10,000 rows. The list is still useful
     // without its charts.
     let stats = stats.map(|stats| stats.rows).unwrap_or_default();
-    let groups = stats.chunk_by(|one, other| one.destination == other.destination);
+    let groups = stats.chunk_by(|item, other| item.destination == other.destination);
     let stats: BTreeMap<_, _> = groups
         .filter_map(|rows| Some((&rows.first()?.destination, rows)))
         .collect();
-    let rows = found.destinations.iter().map(|one| {
-        row(
-            visit,
-            one,
-            outcomes(window, stats.get(&one.destination).copied().unwrap_or_default()),
+    let rows = found.destinations.iter().map(|item| {
+        destination_row(
+            request,
+            item,
+            outcomes_chart(window, stats.get(&item.destination).copied().unwrap_or_default()),
         )
     });
     let table = Table::new(COLUMNS, rows)
-        .paged(params, &found.next_page_token)
-        .empty(match params.has("q") || params.has("health") {
+        .with_next_page(params, &found.next_page_token)
+        .with_empty_message(match params.has("q") || params.has("health") {
             true => "No destinations match. Clear the filters to see all destinations.",
             false => "No destinations yet. Add one to send events to a webhook, a queue or a database.",
         });
-    let filters = Filters::new(params, "Name, type or description").select(
+    let filters = FilterForm::new(params, "Name, type or description").with_select(
         "health",
         "Health",
         [("", "All destinations"), ("trouble", "Unhealthy only")],
     );
-    let action = visit
-        .writes()
-        .then(|| ("Add destination", visit.list("catalogue", &[])));
+    let action = request
+        .can_write()
+        .then(|| ("Add destination", request.list_url("catalogue", &[])));
     ListPage {
         title: "Destinations",
         action,
@@ -110,30 +110,36 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
 }
 
 /// Draws a bar chart of the delivered and failed attempts over time.
-pub(super) fn outcomes(window: Window, rows: &[StatsRow]) -> Bars {
-    let sum = |of: fn(&StatsRow) -> u64| words::number(rows.iter().map(of).sum());
+pub(super) fn outcomes_chart(window: TimeWindow, rows: &[StatsRow]) -> BarChart {
+    let sum = |getter: fn(&StatsRow) -> u64| display::format_number(rows.iter().map(getter).sum());
     let label = format!(
         "{} delivered, {} failed",
         sum(|row| row.delivered),
         sum(|row| row.failed_attempts)
     );
-    window.bars(label, rows, |row| (row.delivered, row.failed_attempts))
+    window.bar_chart(label, rows, |row| (row.delivered, row.failed_attempts))
 }
 
-fn row(visit: &Visit, destination: &Destination, bars: Bars) -> Row {
+fn destination_row(request: &ConsoleRequest, destination: &Destination, bars: BarChart) -> Row {
     let id = &destination.destination;
     let health = destination.health.clone().unwrap_or_default();
     let counts = destination.counts.unwrap_or_default();
     let counted = |count, list| match count {
         0 => Cell::text(""),
-        count => Cell::Link(words::number(count), visit.list(list, &[("destination", id)])),
+        count => Cell::Link(
+            display::format_number(count),
+            request.list_url(list, &[("destination", id)]),
+        ),
     };
-    Row::of([
-        Cell::State(State::of_destination(destination)),
-        Cell::link(id, visit.object("destinations", id)),
-        Cell::text(type_names::of(&destination.kind)),
+    Row::new([
+        Cell::State(StatusBadge::for_destination(destination)),
+        Cell::link(id, request.object_url("destinations", id)),
+        Cell::text(type_names::display_name(&destination.kind)),
         Cell::Text(health.why),
-        Cell::Text(words::success(health.recent_delivered, health.recent_failed)),
+        Cell::Text(display::format_success_rate(
+            health.recent_delivered,
+            health.recent_failed,
+        )),
         counted(counts.scheduled, "waiting"),
         counted(counts.dead, "dead-letters"),
         Cell::Bars(bars),

@@ -6,35 +6,42 @@ use tonic::Status;
 
 use crate::pages::{credential, destination};
 use crate::params::Params;
-use crate::view::marks::{Exchange, State};
-use crate::visit::Visit;
-use crate::{kind_fields, typed_secrets};
+use crate::request::ConsoleRequest;
+use crate::view::widgets::{ExchangeView, StatusBadge};
+use crate::{entered_secrets, kind_fields};
 
 /// The result of a test.
-pub(super) struct Tested {
-    pub(super) state: State,
+pub(super) struct DraftTestResult {
+    pub(super) state: StatusBadge,
     /// The receiver's error message.
     pub(super) detail: String,
     /// What to do next.
     pub(super) advice: &'static str,
     /// The request and the response, if the destination type uses HTTP.
-    pub(super) exchange: Option<Exchange>,
+    pub(super) exchange: Option<ExchangeView>,
 }
 
 /// Returns the settings and the credential in a form, each as JSON.
-pub(super) fn entered(kind: &Kind, form: &Params) -> Result<(String, String), Status> {
-    typed_secrets::check_settings(kind, form, &Params::default())?;
-    let settings = Value::Object(kind_fields::read("settings", &kind.settings, form)?);
-    Ok((settings.to_string(), credential::given(kind, form)?))
+pub(super) fn read_settings_and_credential(kind: &Kind, form: &Params) -> Result<(String, String), Status> {
+    entered_secrets::check_settings(kind, form, &Params::default())?;
+    let settings = Value::Object(kind_fields::read_form("settings", &kind.settings, form)?);
+    Ok((
+        settings.to_string(),
+        credential::credential_from_form(kind, form)?,
+    ))
 }
 
 /// Sends a test event. Its payload is the example of its type, if the type has one.
-pub(super) async fn run(visit: &Visit, kind: &Kind, known_types: &[EventType]) -> Result<Tested, Status> {
-    let form = &visit.params;
-    let (settings, credential) = entered(kind, form)?;
-    let event_type = form.text("event_type");
-    let request = TestDraftRequest {
-        destination: form.text("destination"),
+pub(super) async fn run(
+    request: &ConsoleRequest,
+    kind: &Kind,
+    known_types: &[EventType],
+) -> Result<DraftTestResult, Status> {
+    let form = &request.params;
+    let (settings, credential) = read_settings_and_credential(kind, form)?;
+    let event_type = form.get_trimmed("event_type");
+    let api_request = TestDraftRequest {
+        destination: form.get_trimmed("destination"),
         kind: kind.kind.clone(),
         settings,
         credential,
@@ -44,12 +51,12 @@ pub(super) async fn run(visit: &Visit, kind: &Kind, known_types: &[EventType]) -
         event_type,
         ..Default::default()
     };
-    let result = visit.call(request).await?.result.unwrap_or_default();
+    let result = request.call(api_request).await?.result.unwrap_or_default();
     let has_random_secret = kind
         .credential
         .iter()
         .any(|field| field.presence() == Presence::Made && !form.has(&format!("credential.{}", field.name)));
-    let status = result.answer.as_ref().map(|answer| answer.status);
+    let status = result.answer.as_ref().map(|response| response.status);
     let advice = match result.failure.as_ref().map(|failure| failure.cause()) {
         None => "The settings work. They are saved when you create the destination.",
         Some(_) if has_random_secret && matches!(status, Some(400 | 401 | 403)) => {
@@ -73,8 +80,8 @@ pub(super) async fn run(visit: &Visit, kind: &Kind, known_types: &[EventType]) -
         None => String::new(),
     };
     let is_http = result.request.is_some();
-    let (state, exchange) = destination::tested(result);
-    Ok(Tested {
+    let (state, exchange) = destination::describe_test_result(result);
+    Ok(DraftTestResult {
         state,
         detail,
         advice,

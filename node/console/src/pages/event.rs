@@ -9,19 +9,19 @@ use pushrail_api::v1::{
 use tonic::Status;
 
 use crate::curl;
-use crate::frame::{self, Outcome, Reply};
+use crate::page_layout::{self, PageReply, PageResult};
 use crate::pages::event_replay::{self, ReplayForm};
-use crate::pages::sent::{self, Sent};
-use crate::pages::story::{self, Stop};
-use crate::view::words;
-use crate::visit::Visit;
+use crate::pages::sent_request::{self, SentRequest};
+use crate::pages::timeline::{self, TimelineEntry};
+use crate::request::ConsoleRequest;
+use crate::view::display;
 
 #[derive(Template)]
 #[template(path = "console/event.html")]
 struct EventPage<'a> {
     href: String,
     event: &'a Event,
-    stops: Vec<Stop>,
+    entries: Vec<TimelineEntry>,
     payload: String,
     /// Whether the page offers a command that publishes the payload again.
     can_publish: bool,
@@ -32,9 +32,9 @@ struct EventPage<'a> {
     is_open: bool,
 }
 
-pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
-    let (event, explained) = load(visit, id).await?;
-    let forms = event_replay::forms(visit, &event, &explained).await?;
+pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
+    let (event, explained) = load(request, id).await?;
+    let forms = event_replay::build_forms(request, &event, &explained).await?;
     let replay_all = match forms.len() {
         // If a delivery's replay form has options, that delivery must be replayed with its own button, so do not offer
         // to replay all.
@@ -42,32 +42,34 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
         1 => Some("Replay event".to_owned()),
         count => Some(format!("Replay to all {count} destinations")),
     };
-    let stops = story::stops(&event, &explained, forms);
-    let payload = sent::payload(&event);
+    let entries = timeline::build_entries(&event, &explained, forms);
+    let payload = sent_request::visible_payload(&event);
     let page = EventPage {
-        href: visit.object("events", id),
+        href: request.object_url("events", id),
         event: &event,
-        is_open: stops.iter().any(|stop| stop.is_ahead),
-        stops,
+        is_open: entries.iter().any(|stop| stop.is_upcoming),
+        entries,
         replay_all,
-        can_publish: payload.is_ok() && !visit.is_portal(),
-        payload: payload.map_or_else(|why| why, |body| words::body(body, usize::MAX)),
-        can_replay: visit.writes() && !explained.deliveries.is_empty() && event.payload_dropped.is_none(),
+        can_publish: payload.is_ok() && !request.is_portal(),
+        payload: payload.map_or_else(|reason| reason, |body| display::format_body(body, usize::MAX)),
+        can_replay: request.can_write()
+            && !explained.deliveries.is_empty()
+            && event.payload_dropped.is_none(),
     };
-    frame::page(&event.event_type, &page)
+    page_layout::render_page(&event.event_type, &page)
 }
 
 /// Returns a curl command that repeats an attempt's request. If no attempt is given, returns a curl command that
 /// publishes the event's payload.
-pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
-    let (event, explained) = load(visit, id).await?;
-    let command = if visit.params.has("attempt") {
+pub(super) async fn show_curl_command(request: &ConsoleRequest, id: &str) -> PageResult {
+    let (event, explained) = load(request, id).await?;
+    let command = if request.params.has("attempt") {
         let sent = explained.deliveries.iter().find_map(|delivery| {
             let attempt = delivery
                 .attempts
                 .iter()
-                .find(|one| one.attempt == visit.params.get("attempt"))?;
-            Some(Sent::of(&event, delivery, attempt))
+                .find(|item| item.attempt == request.params.get("attempt"))?;
+            Some(SentRequest::from_attempt(&event, delivery, attempt))
         });
         let sent = sent.ok_or_else(|| Status::not_found("this event has no attempt with that ID"))?;
         let head = sent.complete_head().ok_or_else(|| {
@@ -77,33 +79,33 @@ pub(super) async fn as_curl(visit: &Visit, id: &str) -> Outcome {
         })?;
         let headers: Vec<_> = head.headers.clone().into_iter().collect();
         let body = sent.body.map_err(Status::failed_precondition)?;
-        curl::command(&head.method, &head.url, &headers, body)
-    } else if visit.is_portal() {
+        curl::format_command(&head.method, &head.url, &headers, body)
+    } else if request.is_portal() {
         return Err(Status::not_found("this page does not exist"));
     } else {
-        let body = sent::payload(&event).map_err(Status::failed_precondition)?;
+        let body = sent_request::visible_payload(&event).map_err(Status::failed_precondition)?;
         let headers = [("content-type".to_owned(), event.content_type.clone())];
-        let key = if visit.console.backend.requires_key() {
+        let key = if request.console.backend.requires_key() {
             curl::WITH_KEY
         } else {
             ""
         };
-        curl::command("POST", &visit.publish_url(&event.event_type), &headers, body) + key
+        curl::format_command("POST", &request.publish_url(&event.event_type), &headers, body) + key
     };
-    Ok(Reply::Bare(command.into_response()))
+    Ok(PageReply::Raw(command.into_response()))
 }
 
-async fn load(visit: &Visit, id: &str) -> Result<(Event, ExplainEventResponse), Status> {
-    let explained = visit
+async fn load(request: &ConsoleRequest, id: &str) -> Result<(Event, ExplainEventResponse), Status> {
+    let explained = request
         .call(ExplainEventRequest {
             event: id.to_owned(),
             ..Default::default()
         })
         .await?;
     let event = match &explained.event {
-        Some(event) if sent::payload(event).is_err() => Some(event.clone()),
+        Some(event) if sent_request::visible_payload(event).is_err() => Some(event.clone()),
         Some(_) | None => {
-            visit
+            request
                 .call(GetEventRequest {
                     event: id.to_owned(),
                     ..Default::default()
@@ -115,38 +117,38 @@ async fn load(visit: &Visit, id: &str) -> Result<(Event, ExplainEventResponse), 
     Ok((event.unwrap_or_default(), explained))
 }
 
-pub(super) async fn send_again(visit: &Visit, id: &str) -> Outcome {
-    let request = ReplayEventRequest {
+pub(super) async fn replay(request: &ConsoleRequest, id: &str) -> PageResult {
+    let api_request = ReplayEventRequest {
         event: id.to_owned(),
-        destination: visit.params.text("destination"),
-        refilter: visit.params.has("refilter"),
-        retransform: visit.params.has("retransform"),
+        destination: request.params.get_trimmed("destination"),
+        refilter: request.params.has("refilter"),
+        retransform: request.params.has("retransform"),
         ..Default::default()
     };
-    let answer = visit.call(request).await?;
-    started(visit, id, &answer.results)?;
-    frame::done(&visit.object("events", id), "sent", &answer.token)
+    let response = request.call(api_request).await?;
+    check_any_started(request, id, &response.results)?;
+    page_layout::redirect_after_change(&request.object_url("events", id), "sent", &response.token)
 }
 
-pub(super) async fn try_now(visit: &Visit, id: &str) -> Outcome {
-    let answer = visit
+pub(super) async fn retry_now(request: &ConsoleRequest, id: &str) -> PageResult {
+    let response = request
         .call(RetryDeliveriesRequest {
-            deliveries: vec![visit.params.text("delivery")],
+            deliveries: vec![request.params.get_trimmed("delivery")],
             ..Default::default()
         })
         .await?;
-    started(visit, id, &answer.results)?;
-    frame::done(&visit.object("events", id), "retried", &answer.token)
+    check_any_started(request, id, &response.results)?;
+    page_layout::redirect_after_change(&request.object_url("events", id), "retried", &response.token)
 }
 
 /// Checks that at least one delivery was started. If none was, returns an error that lists the reasons.
-fn started(visit: &Visit, id: &str, results: &[DeliveryResult]) -> Result<(), Status> {
+fn check_any_started(request: &ConsoleRequest, id: &str, results: &[DeliveryResult]) -> Result<(), Status> {
     use pushrail_api::v1::delivery_result::Outcome as Delivery;
-    let private = match visit.is_portal() {
+    let private = match request.is_portal() {
         true => "the payload is encrypted, so it cannot be sent again without your private key".to_owned(),
         false => format!(
             "the payload is sealed (encrypted), so you must replay it with `{}`",
-            sent::with_identity("replay", &visit.tenant, id)
+            sent_request::decrypt_command("replay", &request.tenant, id)
         ),
     };
     let mut reasons = Vec::new();

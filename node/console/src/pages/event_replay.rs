@@ -7,8 +7,8 @@ use pushrail_api::v1::{
 use tonic::Status;
 
 use crate::pages::replay_choices::{self, ReplayChoices, TransformChanges};
-use crate::view::marks::micros;
-use crate::visit::Visit;
+use crate::request::ConsoleRequest;
+use crate::view::widgets::to_micros;
 
 /// The form that replays one delivery.
 pub(super) struct ReplayForm {
@@ -27,24 +27,24 @@ impl ReplayForm {
 }
 
 /// Returns the form for each of an event's deliveries, or `None` for a delivery that cannot be replayed now.
-pub(super) async fn forms(
-    visit: &Visit,
+pub(super) async fn build_forms(
+    request: &ConsoleRequest,
     event: &Event,
-    story: &ExplainEventResponse,
+    explanation: &ExplainEventResponse,
 ) -> Result<Vec<Option<ReplayForm>>, Status> {
-    let was_transformed = story
+    let was_transformed = explanation
         .deliveries
         .iter()
-        .flat_map(|one| &one.attempts)
-        .any(|one| !one.transformed_by.is_empty());
-    let changes = match was_transformed && visit.writes() {
-        true => TransformChanges::load(visit, "", event.accepted).await?,
+        .flat_map(|item| &item.attempts)
+        .any(|item| !item.transformed_by.is_empty());
+    let changes = match was_transformed && request.can_write() {
+        true => TransformChanges::load(request, "", event.accepted).await?,
         false => TransformChanges::default(),
     };
-    let can_refilter = replay_choices::can_refilter(visit);
-    let form = |one: &ExplainedDelivery| {
-        let destination = one.destination.as_ref()?;
-        let required = match one.next.as_ref()?.step.as_ref()? {
+    let can_refilter = replay_choices::can_refilter(request);
+    let form = |item: &ExplainedDelivery| {
+        let destination = item.destination.as_ref()?;
+        let required = match item.next.as_ref()?.step.as_ref()? {
             _ if destination.state() == DestinationState::Removed => return None,
             Step::Delivered(_) | Step::Dead(_) | Step::Expired(_) => "",
             Step::Cancelled(end) if end.by_filter => "refilter",
@@ -55,33 +55,39 @@ pub(super) async fn forms(
         Some(ReplayForm {
             destination: id.clone(),
             choices: ReplayChoices {
-                refilter: can_refilter && required != "refilter" && filter_failed(&story.decisions, id),
-                retransform: required != "retransform" && transform_changed(one, id, &changes),
+                refilter: can_refilter
+                    && required != "refilter"
+                    && has_filter_failed(&explanation.decisions, id),
+                retransform: required != "retransform" && has_transform_changed(item, id, &changes),
             },
             required,
         })
     };
-    Ok(story.deliveries.iter().map(form).collect())
+    Ok(explanation.deliveries.iter().map(form).collect())
 }
 
 /// Whether a filter failed on a route to this destination, and no other route selected it.
-fn filter_failed(decisions: &[RoutingDecision], destination: &str) -> bool {
+fn has_filter_failed(decisions: &[RoutingDecision], destination: &str) -> bool {
     let has = |reason| {
         decisions
             .iter()
-            .any(|one| one.destination == destination && one.reason() == reason)
+            .any(|item| item.destination == destination && item.reason() == reason)
     };
     has(DecisionReason::FilterFailed) && !has(DecisionReason::Matched)
 }
 
 /// Whether the destination's transform has changed since it produced the result that a replay would send.
-fn transform_changed(delivery: &ExplainedDelivery, destination: &str, changes: &TransformChanges) -> bool {
+fn has_transform_changed(
+    delivery: &ExplainedDelivery,
+    destination: &str,
+    changes: &TransformChanges,
+) -> bool {
     let attempts = &delivery.attempts;
     let Some(last) = attempts.last().filter(|last| !last.transformed_by.is_empty()) else {
         return false;
     };
-    let ran = attempts.iter().find(|one| one.attempt == last.transformed_by);
-    let ran_at = ran.map_or(0, |one| micros(one.started));
+    let ran = attempts.iter().find(|item| item.attempt == last.transformed_by);
+    let ran_at = ran.map_or(0, |item| to_micros(item.started));
     let changed_at = changes.latest.get(destination);
-    changed_at.map_or(changes.is_partial, |at| micros(*at) >= ran_at)
+    changed_at.map_or(changes.is_partial, |at| to_micros(*at) >= ran_at)
 }

@@ -7,12 +7,12 @@ use pushrail_api::v1::{EventType, GetEventTypeRequest};
 use pushrail_model::ids::DestinationId;
 use tonic::Code;
 
-use crate::frame::{self, Outcome, Reply};
+use crate::page_layout::{self, PageReply, PageResult};
 use crate::pages::{destinations, route};
-use crate::params::invalid;
-use crate::view::table::{Cell, Filters, ListPage, Row, Table};
-use crate::view::{schema_fields, words};
-use crate::visit::Visit;
+use crate::params::invalid_field_error;
+use crate::request::ConsoleRequest;
+use crate::view::table::{Cell, FilterForm, ListPage, Row, Table};
+use crate::view::{display, schema_fields};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Event type", "id"),
@@ -37,32 +37,32 @@ struct EventTypePage<'a> {
     destinations: Vec<String>,
 }
 
-pub(super) async fn list(visit: &Visit) -> Outcome {
-    let query = visit.params.text("q").to_lowercase();
-    let mut known = route::known_types(visit).await?;
-    known.retain(|one| {
-        [&one.event_type, &one.description]
+pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
+    let query = request.params.get_trimmed("q").to_lowercase();
+    let mut known = route::load_known_types(request).await?;
+    known.retain(|item| {
+        [&item.event_type, &item.description]
             .iter()
             .any(|text| text.to_lowercase().contains(&query))
     });
-    let table = Table::new(COLUMNS, known.iter().map(|one| row(visit, one)));
-    let table = match (query.is_empty(), visit.own_tenant()) {
-        (false, _) => table.empty("No event types match. Clear the search to see all of them."),
-        (true, Some(_)) => table.empty("No event types yet. They appear here once you have events."),
+    let table = Table::new(COLUMNS, known.iter().map(|item| event_type_row(request, item)));
+    let table = match (query.is_empty(), request.own_tenant()) {
+        (false, _) => table.with_empty_message("No event types match. Clear the search to see all of them."),
+        (true, Some(_)) => table.with_empty_message("No event types yet. They appear here once you have events."),
         (true, None) => table
-            .empty("No event types yet. To describe them to your customers, import them from your OpenAPI document:")
-            .command("pushrail event-types import openapi.yaml".to_owned()),
+            .with_empty_message("No event types yet. To describe them to your customers, import them from your OpenAPI document:")
+            .with_empty_command("pushrail event-types import openapi.yaml".to_owned()),
     };
     ListPage {
         title: "Event types",
-        filters: Some(Filters::new(&visit.params, "Name or description")),
+        filters: Some(FilterForm::new(&request.params, "Name or description")),
         table,
         ..Default::default()
     }
     .show()
 }
 
-fn row(visit: &Visit, known: &EventType) -> Row {
+fn event_type_row(request: &ConsoleRequest, known: &EventType) -> Row {
     let summary = known.description.split("\n\n").next().unwrap_or_default();
     let summary = summary.replace('`', "");
     let details = match (known.has_example, known.has_schema) {
@@ -73,9 +73,12 @@ fn row(visit: &Visit, known: &EventType) -> Row {
         (false, true) => "Schema",
         (false, false) => "",
     };
-    Row::of([
-        Cell::link(&known.event_type, visit.object("event-types", &known.event_type)),
-        Cell::Text(words::body(
+    Row::new([
+        Cell::link(
+            &known.event_type,
+            request.object_url("event-types", &known.event_type),
+        ),
+        Cell::Text(display::format_body(
             summary.as_bytes(),
             summary.floor_char_boundary(SUMMARY_BYTES_MAX),
         )),
@@ -83,21 +86,21 @@ fn row(visit: &Visit, known: &EventType) -> Row {
     ])
 }
 
-pub(super) async fn show(visit: &Visit, name: &str) -> Outcome {
-    let request = GetEventTypeRequest {
+pub(super) async fn show(request: &ConsoleRequest, name: &str) -> PageResult {
+    let api_request = GetEventTypeRequest {
         event_type: name.to_owned(),
         consistency: None,
     };
-    let found = match visit.call(request).await {
+    let found = match request.call(api_request).await {
         Ok(found) => found.event_type.unwrap_or_default(),
         Err(error) if error.code() == Code::NotFound => {
-            let mut known = route::known_types(visit).await?.into_iter();
-            known.find(|one| one.event_type == name).ok_or(error)?
+            let mut known = route::load_known_types(request).await?.into_iter();
+            known.find(|item| item.event_type == name).ok_or(error)?
         }
         Err(error) => return Err(error),
     };
-    let mut destinations = destinations::first(visit).await?.destinations;
-    destinations.retain(|_| visit.writes());
+    let mut destinations = destinations::load_first_page(request).await?.destinations;
+    destinations.retain(|_| request.can_write());
     let parsed = |json: &str| pushrail_model::json::parse(json).ok();
     let (example, schema) = (parsed(found.example()), parsed(found.schema()));
     let indented =
@@ -108,24 +111,27 @@ pub(super) async fn show(visit: &Visit, name: &str) -> Outcome {
         .filter(|text| !text.trim().is_empty());
     let page = EventTypePage {
         name,
-        href: visit.object("event-types", name),
-        events: visit.list("events", &[("q", name)]),
+        href: request.object_url("event-types", name),
+        events: request.list_url("events", &[("q", name)]),
         deprecated: found.deprecated,
         paragraphs: paragraphs
-            .map(|text| words::body(text.as_bytes(), usize::MAX))
+            .map(|text| display::format_body(text.as_bytes(), usize::MAX))
             .collect(),
         example: indented(example.as_ref()),
-        fields: schema.as_ref().map(schema_fields::table).unwrap_or_default(),
+        fields: schema
+            .as_ref()
+            .map(schema_fields::build_table)
+            .unwrap_or_default(),
         schema: indented(schema.as_ref()),
-        destinations: destinations.into_iter().map(|one| one.destination).collect(),
+        destinations: destinations.into_iter().map(|item| item.destination).collect(),
     };
-    frame::page(name, &page)
+    page_layout::render_page(name, &page)
 }
 
 /// Redirects the form submission to the selected destination's page, which sends the test event and shows the result.
-pub(super) async fn send_test(visit: &Visit) -> Outcome {
-    let id = visit.params.get("destination").parse::<DestinationId>();
-    let id = id.map_err(|_| invalid("destination", "must be the name of a destination"))?;
-    let redirect = Redirect::temporary(&visit.object("destinations", id.as_str()));
-    Ok(Reply::Bare(redirect.into_response()))
+pub(super) async fn send_test(request: &ConsoleRequest) -> PageResult {
+    let id = request.params.get("destination").parse::<DestinationId>();
+    let id = id.map_err(|_| invalid_field_error("destination", "must be the name of a destination"))?;
+    let redirect = Redirect::temporary(&request.object_url("destinations", id.as_str()));
+    Ok(PageReply::Raw(redirect.into_response()))
 }

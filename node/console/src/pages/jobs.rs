@@ -8,13 +8,13 @@ use pushrail_api::v1::{
 };
 use tonic::Status;
 
-use crate::frame::{self, Outcome};
+use crate::page_layout::{self, PageResult};
 use crate::pages::backfill;
-use crate::params::invalid;
-use crate::view::marks::{Shape, State, Time};
+use crate::params::invalid_field_error;
+use crate::request::ConsoleRequest;
+use crate::view::display;
 use crate::view::table::{Cell, Row, Table};
-use crate::view::words;
-use crate::visit::Visit;
+use crate::view::widgets::{BadgeStyle, StatusBadge, TimeElement};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Started", "soft"),
@@ -28,12 +28,12 @@ const COLUMNS: &[(&str, &str)] = &[
 #[derive(Template)]
 #[template(path = "console/job.html")]
 struct JobPage<'a> {
-    visit: &'a Visit,
+    request: &'a ConsoleRequest,
     title: String,
-    state: State,
+    state: StatusBadge,
     progress: String,
-    started: Time,
-    span: Option<(Time, Time)>,
+    started: TimeElement,
+    span: Option<(TimeElement, TimeElement)>,
     is_open: bool,
     is_paused: bool,
     /// Whether the page can still change, because the job or its deliveries have not finished.
@@ -41,7 +41,7 @@ struct JobPage<'a> {
     outcome: Vec<(&'static str, String)>,
     has_failures: bool,
     /// Why the job had nothing to send. Empty if the job selected any deliveries.
-    why_empty: &'static str,
+    empty_reason: &'static str,
     skipped: Vec<(String, String)>,
     live: String,
     recover: String,
@@ -49,27 +49,28 @@ struct JobPage<'a> {
     job: DeadLetterJob,
 }
 
-pub(super) async fn table(visit: &Visit) -> Result<Table, Status> {
-    let jobs = visit.call(ListDeadLetterJobsRequest::default()).await?.jobs;
+pub(super) async fn jobs_table(request: &ConsoleRequest) -> Result<Table, Status> {
+    let jobs = request.call(ListDeadLetterJobsRequest::default()).await?.jobs;
     let rows = jobs.iter().map(|job| {
-        Row::of([
+        Row::new([
             Cell::time(job.started),
-            Cell::Link(title(job), visit.object("jobs", &job.job)),
-            Cell::State(state(job)),
-            Cell::Text(progress(job)),
+            Cell::Link(job_title(job), request.object_url("jobs", &job.job)),
+            Cell::State(job_badge(job)),
+            Cell::Text(format_progress(job)),
             Cell::Text(
                 job.outcome
-                    .map(|outcome| words::number(outcome.delivered))
+                    .map(|outcome| display::format_number(outcome.delivered))
                     .unwrap_or_default(),
             ),
             Cell::text(&job.actor),
         ])
     });
-    Ok(Table::new(COLUMNS, rows).empty("No jobs yet. Select a time range above to start a replay."))
+    Ok(Table::new(COLUMNS, rows)
+        .with_empty_message("No jobs yet. Select a time range above to start a replay."))
 }
 
-pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
-    let job = visit
+pub(super) async fn show(request: &ConsoleRequest, id: &str) -> PageResult {
+    let job = request
         .call(GetDeadLetterJobRequest {
             job: id.to_owned(),
             ..Default::default()
@@ -79,42 +80,53 @@ pub(super) async fn show(visit: &Visit, id: &str) -> Outcome {
         .unwrap_or_default();
     let counts = job.outcome.unwrap_or_default();
     let page = JobPage {
-        visit,
-        title: title(&job),
-        state: state(&job),
-        progress: progress(&job),
-        started: Time::of(job.started),
-        span: job
-            .since
-            .map(|_| (Time::of(job.since), Time::of(job.until.or(job.started)))),
+        request,
+        title: job_title(&job),
+        state: job_badge(&job),
+        progress: format_progress(&job),
+        started: TimeElement::new(job.started),
+        span: job.since.map(|_| {
+            (
+                TimeElement::new(job.since),
+                TimeElement::new(job.until.or(job.started)),
+            )
+        }),
         is_open: matches!(
             job.state(),
             DeadLetterJobState::Running | DeadLetterJobState::Paused
         ),
         is_paused: job.state() == DeadLetterJobState::Paused,
         refreshes: job.ended.is_none() || counts.pending + counts.retrying > 0,
-        outcome: outcome(&job),
+        outcome: outcome_counts(&job),
         has_failures: counts.failed + counts.retrying > 0,
-        why_empty: why_empty(&job),
-        skipped: backfill::skipped(job.skipped),
-        recover: visit.list("recover", &[("destination", &job.destination)]),
-        backfill: visit.list("backfill", &[("destination", &job.destination)]),
-        live: visit.list("live", &[("destination", &job.destination)]),
+        empty_reason: empty_reason(&job),
+        skipped: backfill::skip_reasons(job.skipped),
+        recover: request.list_url("recover", &[("destination", &job.destination)]),
+        backfill: request.list_url("backfill", &[("destination", &job.destination)]),
+        live: request.list_url("live", &[("destination", &job.destination)]),
         job,
     };
-    frame::page(&page.title, &page)
+    page_layout::render_page(&page.title, &page)
 }
 
 /// Redirects to the page of a job that was just started.
-pub(super) fn started(visit: &Visit, job: Option<DeadLetterJob>, token: &str) -> Outcome {
-    frame::done(&visit.object("jobs", &job.unwrap_or_default().job), "", token)
+pub(super) fn redirect_to_job(
+    request: &ConsoleRequest,
+    job: Option<DeadLetterJob>,
+    token: &str,
+) -> PageResult {
+    page_layout::redirect_after_change(
+        &request.object_url("jobs", &job.unwrap_or_default().job),
+        "",
+        token,
+    )
 }
 
-pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
+pub(super) async fn handle_action(request: &ConsoleRequest, id: &str) -> PageResult {
     let job = id.to_owned();
-    let token = match visit.params.get("action") {
+    let token = match request.params.get("action") {
         "pause" => {
-            visit
+            request
                 .call(PauseDeadLetterJobRequest {
                     job,
                     ..Default::default()
@@ -123,7 +135,7 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
                 .token
         }
         "resume" => {
-            visit
+            request
                 .call(ResumeDeadLetterJobRequest {
                     job,
                     ..Default::default()
@@ -132,7 +144,7 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
                 .token
         }
         "cancel" => {
-            visit
+            request
                 .call(CancelDeadLetterJobRequest {
                     job,
                     ..Default::default()
@@ -140,13 +152,21 @@ pub(super) async fn act(visit: &Visit, id: &str) -> Outcome {
                 .await?
                 .token
         }
-        _ => return Err(invalid("action", "must be `pause`, `resume` or `cancel`")),
+        _ => {
+            return Err(invalid_field_error(
+                "action",
+                "must be `pause`, `resume` or `cancel`",
+            ));
+        }
     };
-    frame::done(&visit.object("jobs", id), "", &token)
+    page_layout::redirect_after_change(&request.object_url("jobs", id), "", &token)
 }
 
-fn title(job: &DeadLetterJob) -> String {
-    let kind = words::capital(&words::name(job.kind().as_str_name(), "DEAD_LETTER_JOB_KIND_"));
+fn job_title(job: &DeadLetterJob) -> String {
+    let kind = display::capitalize(&display::short_enum_name(
+        job.kind().as_str_name(),
+        "DEAD_LETTER_JOB_KIND_",
+    ));
     let at = if job.destination.is_empty() {
         "all destinations"
     } else {
@@ -155,29 +175,31 @@ fn title(job: &DeadLetterJob) -> String {
     format!("{kind} job for {at}")
 }
 
-fn state(job: &DeadLetterJob) -> State {
+fn job_badge(job: &DeadLetterJob) -> StatusBadge {
     let counts = job.outcome.unwrap_or_default();
     match job.state() {
-        DeadLetterJobState::Done if counts.retrying > 0 => Shape::Retrying.says("retrying"),
-        DeadLetterJobState::Done if counts.pending > 0 => Shape::Waiting.says("waiting"),
-        DeadLetterJobState::Done if counts.failed > 0 => Shape::Dead.says("done with errors"),
-        DeadLetterJobState::Running | DeadLetterJobState::Unspecified => Shape::Retrying.says("running"),
-        DeadLetterJobState::Paused => Shape::Waiting.says("paused"),
-        DeadLetterJobState::Done => Shape::Delivered.says("done"),
-        DeadLetterJobState::Cancelled => Shape::Dead.says("cancelled"),
+        DeadLetterJobState::Done if counts.retrying > 0 => BadgeStyle::Retrying.badge("retrying"),
+        DeadLetterJobState::Done if counts.pending > 0 => BadgeStyle::Waiting.badge("waiting"),
+        DeadLetterJobState::Done if counts.failed > 0 => BadgeStyle::Dead.badge("done with errors"),
+        DeadLetterJobState::Running | DeadLetterJobState::Unspecified => {
+            BadgeStyle::Retrying.badge("running")
+        }
+        DeadLetterJobState::Paused => BadgeStyle::Waiting.badge("paused"),
+        DeadLetterJobState::Done => BadgeStyle::Delivered.badge("done"),
+        DeadLetterJobState::Cancelled => BadgeStyle::Dead.badge("cancelled"),
     }
 }
 
-fn progress(job: &DeadLetterJob) -> String {
-    let taken = words::number(job.taken);
+fn format_progress(job: &DeadLetterJob) -> String {
+    let taken = display::format_number(job.taken);
     job.total.map_or_else(
         || taken.clone(),
-        |total| format!("{taken} of {}", words::number(total)),
+        |total| format!("{taken} of {}", display::format_number(total)),
     )
 }
 
 /// Returns the number of the job's deliveries with each outcome, as pairs of a label and a count.
-fn outcome(job: &DeadLetterJob) -> Vec<(&'static str, String)> {
+fn outcome_counts(job: &DeadLetterJob) -> Vec<(&'static str, String)> {
     let Some(counts) = job.outcome else {
         return Vec::new();
     };
@@ -192,11 +214,11 @@ fn outcome(job: &DeadLetterJob) -> Vec<(&'static str, String)> {
     ];
     all.extend((counts.cancelled > 0).then_some(("Not sent", counts.cancelled)));
     all.into_iter()
-        .map(|(name, count)| (name, words::number(count)))
+        .map(|(name, count)| (name, display::format_number(count)))
         .collect()
 }
 
-fn why_empty(job: &DeadLetterJob) -> &'static str {
+fn empty_reason(job: &DeadLetterJob) -> &'static str {
     if job.state() != DeadLetterJobState::Done || job.taken > 0 {
         return "";
     }

@@ -14,12 +14,12 @@ use pushrail_model::event::EventType;
 use tonic::{Code, Status};
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::frame::{self, Outcome, Reply};
+use crate::page_layout::{self, PageReply, PageResult};
 use crate::pages::{destinations, events, search};
-use crate::view::marks::{Figures, State, Track};
-use crate::view::table::{Cell, Filters, Row, Table};
-use crate::view::words;
-use crate::visit::Visit;
+use crate::request::ConsoleRequest;
+use crate::view::display;
+use crate::view::table::{Cell, FilterForm, Row, Table};
+use crate::view::widgets::{AttemptDots, HeadlineMetrics, StatusBadge};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Time", "soft"),
@@ -37,10 +37,10 @@ const OUTCOMES: [(&str, &str); 3] = [
 
 #[derive(Template)]
 #[template(path = "console/live.html")]
-struct Live {
-    figures: Figures,
-    filters: Filters,
-    rows: Rows,
+struct LivePage {
+    metrics: HeadlineMetrics,
+    filters: FilterForm,
+    rows: AttemptRows,
     is_first_page: bool,
 }
 
@@ -49,51 +49,56 @@ struct Live {
     ext = "html",
     source = r#"<div id="rows" data-version="{{ version }}">{{ table }}</div>"#
 )]
-struct Rows {
+struct AttemptRows {
     version: String,
     table: Table,
 }
 
-impl HtmlSafe for Rows {}
+impl HtmlSafe for AttemptRows {}
 
-pub(super) async fn show(visit: &Visit) -> Outcome {
-    let found = attempts(visit).await?;
+pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
+    let found = load_attempts(request).await?;
     if found.attempts.is_empty()
-        && let Some(page) = search::instead(visit).await?
+        && let Some(page) = search::fallback_search_url(request).await?
     {
-        return frame::redirect(&page);
+        return page_layout::redirect(&page);
     }
-    let all = destinations::first(visit).await?;
-    let filters = Filters::new(&visit.params, "Event type, status code, ID or any value")
-        .select("outcome", "Result", OUTCOMES)
-        .destinations(&all.destinations);
-    let page = Live {
-        figures: figures(visit, &all).await?,
+    let all = destinations::load_first_page(request).await?;
+    let filters = FilterForm::new(&request.params, "Event type, status code, ID or any value")
+        .with_select("outcome", "Result", OUTCOMES)
+        .with_destination_select(&all.destinations);
+    let page = LivePage {
+        metrics: load_metrics(request, &all).await?,
         filters,
-        rows: table(visit, &found).await?,
-        is_first_page: !visit.params.has("page"),
+        rows: build_rows(request, &found).await?,
+        is_first_page: !request.params.has("page"),
     };
-    frame::page("Live deliveries", &page)
+    page_layout::render_page("Live deliveries", &page)
 }
 
 /// Returns just the list of attempts, without the rest of the page. Responds with status 204 if the browser already has
 /// the current list.
-pub(super) async fn rows(visit: &Visit) -> Outcome {
-    let found = attempts(visit).await?;
-    Ok(Reply::Bare(match version(&found) == visit.params.get("unless") {
-        true => StatusCode::NO_CONTENT.into_response(),
-        false => Html(table(visit, &found).await?.to_string()).into_response(),
-    }))
+pub(super) async fn rows_fragment(request: &ConsoleRequest) -> PageResult {
+    let found = load_attempts(request).await?;
+    Ok(PageReply::Raw(
+        match rows_version(&found) == request.params.get("unless") {
+            true => StatusCode::NO_CONTENT.into_response(),
+            false => Html(build_rows(request, &found).await?.to_string()).into_response(),
+        },
+    ))
 }
 
 /// Returns only the headline statistics.
-pub(super) async fn headline(visit: &Visit) -> Outcome {
-    let figures = figures(visit, &destinations::first(visit).await?).await?;
-    Ok(Reply::Bare(Html(figures.to_string()).into_response()))
+pub(super) async fn metrics_fragment(request: &ConsoleRequest) -> PageResult {
+    let metrics = load_metrics(request, &destinations::load_first_page(request).await?).await?;
+    Ok(PageReply::Raw(Html(metrics.to_string()).into_response()))
 }
 
-async fn figures(visit: &Visit, all: &ListDestinationsResponse) -> Result<Figures, Status> {
-    let total = visit
+async fn load_metrics(
+    request: &ConsoleRequest,
+    all: &ListDestinationsResponse,
+) -> Result<HeadlineMetrics, Status> {
+    let total = request
         .call(GetStatsRequest::default())
         .await?
         .total
@@ -103,29 +108,32 @@ async fn figures(visit: &Visit, all: &ListDestinationsResponse) -> Result<Figure
     } else {
         " or more"
     };
-    let sum = |of: fn(&Destination) -> u64| {
-        format!("{}{more}", words::number(all.destinations.iter().map(of).sum()))
+    let sum = |getter: fn(&Destination) -> u64| {
+        format!(
+            "{}{more}",
+            display::format_number(all.destinations.iter().map(getter).sum())
+        )
     };
-    Ok(Figures(vec![
+    Ok(HeadlineMetrics(vec![
         (
             "Delivered in the last hour",
-            words::number(total.delivered),
-            visit.list("live", &[("outcome", "delivered")]),
+            display::format_number(total.delivered),
+            request.list_url("live", &[("outcome", "delivered")]),
         ),
         (
             "Success rate",
-            words::success(total.delivered, total.failed_attempts),
-            visit.list("live", &[("outcome", "failed")]),
+            display::format_success_rate(total.delivered, total.failed_attempts),
+            request.list_url("live", &[("outcome", "failed")]),
         ),
         (
             "Waiting",
             sum(|one| one.counts.unwrap_or_default().scheduled),
-            visit.list("waiting", &[]),
+            request.list_url("waiting", &[]),
         ),
         (
             "Dead letters",
             sum(|one| one.counts.unwrap_or_default().dead),
-            visit.list("dead-letters", &[]),
+            request.list_url("dead-letters", &[]),
         ),
         (
             "Unhealthy destinations",
@@ -135,36 +143,36 @@ async fn figures(visit: &Visit, all: &ListDestinationsResponse) -> Result<Figure
                     .is_some_and(|health| health.status() != HealthStatus::Healthy)
                     .into()
             }),
-            visit.list("destinations", &[("health", "trouble")]),
+            request.list_url("destinations", &[("health", "trouble")]),
         ),
     ]))
 }
 
-async fn attempts(visit: &Visit) -> Result<ListAttemptsResponse, Status> {
-    let params = &visit.params;
-    let mut request = ListAttemptsRequest {
-        destination: params.text("destination"),
-        page_token: params.text("page"),
+async fn load_attempts(request: &ConsoleRequest) -> Result<ListAttemptsResponse, Status> {
+    let params = &request.params;
+    let mut api_request = ListAttemptsRequest {
+        destination: params.get_trimmed("destination"),
+        page_token: params.get_trimmed("page"),
         ..Default::default()
     };
-    request.set_outcome(match params.get("outcome") {
+    api_request.set_outcome(match params.get("outcome") {
         "delivered" => AttemptOutcome::Delivered,
         "failed" => AttemptOutcome::Failed,
         _ => AttemptOutcome::Unspecified,
     });
-    match params.number("q") {
-        Ok(status @ 100..600) => request.status = status,
-        Ok(_) | Err(_) => request.event_type = params.text("q"),
+    match params.parse_number("q") {
+        Ok(status @ 100..600) => api_request.status = status,
+        Ok(_) | Err(_) => api_request.event_type = params.get_trimmed("q"),
     }
     // Search text that is not a valid event type cannot match any attempt. Check for this case here instead of ignoring
     // the API's errors, so that other errors do not look like an empty list.
-    if !request.event_type.is_empty() && request.event_type.parse::<EventType>().is_err() {
+    if !api_request.event_type.is_empty() && api_request.event_type.parse::<EventType>().is_err() {
         return Ok(ListAttemptsResponse::default());
     }
-    visit.call(request).await
+    request.call(api_request).await
 }
 
-fn version(found: &ListAttemptsResponse) -> String {
+fn rows_version(found: &ListAttemptsResponse) -> String {
     let ids: String = found
         .attempts
         .iter()
@@ -173,42 +181,47 @@ fn version(found: &ListAttemptsResponse) -> String {
     format!("{:x}", xxh3_64(ids.as_bytes()))
 }
 
-async fn table(visit: &Visit, found: &ListAttemptsResponse) -> Result<Rows, Status> {
-    let types = event_types(visit, &found.attempts).await?;
+async fn build_rows(request: &ConsoleRequest, found: &ListAttemptsResponse) -> Result<AttemptRows, Status> {
+    let types = load_event_types(request, &found.attempts).await?;
     let rows = found.attempts.iter().map(|attempt| Row {
         id: attempt.attempt.clone(),
         cells: vec![
             Cell::time(attempt.started),
             Cell::link(
                 types.get(&attempt.event).unwrap_or(&attempt.event),
-                visit.object("events", &attempt.event),
+                request.object_url("events", &attempt.event),
             ),
             Cell::text(&attempt.destination),
-            Cell::State(State::of_attempt(attempt)),
-            Cell::Text(words::length(attempt.took)),
-            Cell::Track(Track::of(attempt)),
+            Cell::State(StatusBadge::for_attempt(attempt)),
+            Cell::Text(display::format_duration(attempt.took)),
+            Cell::Track(AttemptDots::for_attempt(attempt)),
         ],
     });
-    let table = Table::new(COLUMNS, rows).paged(&visit.params, &found.next_page_token);
+    let table = Table::new(COLUMNS, rows).with_next_page(&request.params, &found.next_page_token);
     let is_filtered = ["q", "outcome", "destination"]
         .iter()
-        .any(|name| visit.params.has(name));
+        .any(|name| request.params.has(name));
     let table = match is_filtered {
-        true => table.empty("No attempts match yet. Clear the filters to see all attempts."),
+        true => table.with_empty_message("No attempts match yet. Clear the filters to see all attempts."),
         false => table
-            .empty("Deliveries appear here when a published event matches a destination's route.")
-            .command(events::example(visit)),
+            .with_empty_message(
+                "Deliveries appear here when a published event matches a destination's route.",
+            )
+            .with_empty_command(events::example_publish_command(request)),
     };
-    Ok(Rows {
-        version: version(found),
+    Ok(AttemptRows {
+        version: rows_version(found),
         table,
     })
 }
 
 /// Returns the event type for each attempt's event ID, because attempts do not include the type. One call lists the
 /// newest events, which provides most of the types. The remaining events are fetched individually.
-async fn event_types(visit: &Visit, attempts: &[Attempt]) -> Result<BTreeMap<String, String>, Status> {
-    let newest = visit.call(ListEventsRequest::default()).await?.events;
+async fn load_event_types(
+    request: &ConsoleRequest,
+    attempts: &[Attempt],
+) -> Result<BTreeMap<String, String>, Status> {
+    let newest = request.call(ListEventsRequest::default()).await?.events;
     let mut types: BTreeMap<_, _> = newest
         .into_iter()
         .map(|event| (event.event, event.event_type))
@@ -217,7 +230,7 @@ async fn event_types(visit: &Visit, attempts: &[Attempt]) -> Result<BTreeMap<Str
         if types.contains_key(&attempt.event) {
             continue;
         }
-        match visit
+        match request
             .call(GetEventRequest {
                 event: attempt.event.clone(),
                 ..Default::default()

@@ -9,14 +9,14 @@ use pushrail_api::v1::{
 };
 use pushrail_model::format::FORMAT_V3;
 
-use crate::frame::{self, Outcome};
+use crate::page_layout::{self, PageResult};
 use crate::pages::replay_choices::ReplayChoices;
 use crate::pages::{destination, destinations, jobs};
-use crate::view::backlog::is_behind;
-use crate::view::marks::{Figures, State};
+use crate::request::ConsoleRequest;
+use crate::view::backlog::has_backlog;
+use crate::view::display;
 use crate::view::table::{Cell, ListPage, Row, Table};
-use crate::view::words;
-use crate::visit::Visit;
+use crate::view::widgets::{HeadlineMetrics, StatusBadge};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Destination", ""),
@@ -28,13 +28,13 @@ const COLUMNS: &[(&str, &str)] = &[
 #[derive(Template)]
 #[template(path = "console/recover.html")]
 struct RecoverPage<'a> {
-    visit: &'a Visit,
+    request: &'a ConsoleRequest,
     id: String,
     href: String,
     backfill: String,
-    state: State,
-    why: String,
-    figures: Figures,
+    state: StatusBadge,
+    reason: String,
+    metrics: HeadlineMetrics,
     is_paused: bool,
     is_disabled: bool,
     /// The label of the button, or `None` if there is nothing to do.
@@ -45,27 +45,28 @@ struct RecoverPage<'a> {
 
 /// Shows the recovery page for the destination in the URL. If the URL has no destination, lists the destinations that
 /// need recovery.
-pub(super) async fn show(visit: &Visit) -> Outcome {
-    if visit.params.has("destination") {
-        let (destination, _) = destination::load(visit, visit.params.get("destination")).await?;
-        return page(visit, &destination).await;
+pub(super) async fn show(request: &ConsoleRequest) -> PageResult {
+    if request.params.has("destination") {
+        let (destination, _) =
+            destination::load_with_kind(request, request.params.get("destination")).await?;
+        return render(request, &destination).await;
     }
-    let listed = destinations::first(visit).await?;
+    let listed = destinations::load_first_page(request).await?;
     let (is_complete, mut behind) = (listed.next_page_token.is_empty(), listed.destinations);
-    behind.retain(is_behind);
+    behind.retain(has_backlog);
     if is_complete && let [only] = behind.as_slice() {
-        return page(visit, only).await;
+        return render(request, only).await;
     }
-    let rows = behind.iter().map(|one| {
-        let (id, counts) = (one.destination.as_str(), one.counts.unwrap_or_default());
-        Row::of([
-            Cell::link(id, visit.list("recover", &[("destination", id)])),
-            Cell::State(State::of_destination(one)),
-            Cell::Text(words::number(counts.scheduled)),
-            Cell::Text(words::number(counts.dead)),
+    let rows = behind.iter().map(|item| {
+        let (id, counts) = (item.destination.as_str(), item.counts.unwrap_or_default());
+        Row::new([
+            Cell::link(id, request.list_url("recover", &[("destination", id)])),
+            Cell::State(StatusBadge::for_destination(item)),
+            Cell::Text(display::format_number(counts.scheduled)),
+            Cell::Text(display::format_number(counts.dead)),
         ])
     });
-    let table = Table::new(COLUMNS, rows).empty(
+    let table = Table::new(COLUMNS, rows).with_empty_message(
         "Nothing to recover. After an outage of your endpoint, you can send the missed events from here.",
     );
     ListPage {
@@ -81,16 +82,16 @@ pub(super) async fn show(visit: &Visit) -> Outcome {
     .show()
 }
 
-async fn page(visit: &Visit, destination: &Destination) -> Outcome {
+async fn render(request: &ConsoleRequest, destination: &Destination) -> PageResult {
     let (id, counts) = (
         destination.destination.as_str(),
         destination.counts.unwrap_or_default(),
     );
-    let list = |page| visit.list(page, &[("destination", id)]);
+    let list = |page| request.list_url(page, &[("destination", id)]);
     let is_paused = destination.state() == DestinationState::Paused;
     let is_disabled = destination.state() == DestinationState::Disabled;
     let total = counts.scheduled + counts.dead;
-    let events = words::count(total, "event", "events");
+    let events = display::pluralize(total, "event", "events");
     let action = match (total, is_paused, is_disabled) {
         (0, _, true) => Some("Enable the destination".to_owned()),
         (0, _, false) => None,
@@ -99,60 +100,68 @@ async fn page(visit: &Visit, destination: &Destination) -> Outcome {
         (_, false, false) => Some(format!("Send {events} now")),
     };
     let page = RecoverPage {
-        visit,
+        request,
         id: id.to_owned(),
-        href: visit.object("destinations", id),
+        href: request.object_url("destinations", id),
         backfill: list("backfill"),
-        state: State::of_destination(destination),
-        why: destination.health.clone().unwrap_or_default().why,
-        figures: Figures(vec![
-            ("Waiting", words::number(counts.scheduled), list("waiting")),
-            ("Dead letters", words::number(counts.dead), list("dead-letters")),
+        state: StatusBadge::for_destination(destination),
+        reason: destination.health.clone().unwrap_or_default().why,
+        metrics: HeadlineMetrics(vec![
+            (
+                "Waiting",
+                display::format_number(counts.scheduled),
+                list("waiting"),
+            ),
+            (
+                "Dead letters",
+                display::format_number(counts.dead),
+                list("dead-letters"),
+            ),
         ]),
         is_paused,
         is_disabled,
         action,
-        choices: ReplayChoices::load(visit, id, None).await?,
+        choices: ReplayChoices::load(request, id, None).await?,
         request_id: random_id("console"),
     };
-    frame::page("Recover", &page)
+    page_layout::render_page("Recover", &page)
 }
 
-pub(super) async fn start(visit: &Visit) -> Outcome {
-    if visit.console.backend.data_format() < FORMAT_V3 {
-        return start_separately(visit).await;
+pub(super) async fn start(request: &ConsoleRequest) -> PageResult {
+    if request.console.backend.data_format() < FORMAT_V3 {
+        return start_as_two_jobs(request).await;
     }
-    let form = &visit.params;
-    let request = RecoverDeliveriesRequest {
-        destination: form.text("destination"),
+    let form = &request.params;
+    let api_request = RecoverDeliveriesRequest {
+        destination: form.get_trimmed("destination"),
         resume: form.has("resume"),
         retransform: form.has("retransform"),
         refilter: form.has("refilter"),
-        request_id: form.text("request_id"),
+        request_id: form.get_trimmed("request_id"),
         ..Default::default()
     };
-    let answer = visit.call(request).await?;
-    jobs::started(visit, answer.job, &answer.token)
+    let response = request.call(api_request).await?;
+    jobs::redirect_to_job(request, response.job, &response.token)
 }
 
 /// Recovers a destination with two jobs, because a cluster below data format 3 has no job that does both.
-async fn start_separately(visit: &Visit) -> Outcome {
-    let form = &visit.params;
-    let (destination, request_id) = (form.text("destination"), form.text("request_id"));
+async fn start_as_two_jobs(request: &ConsoleRequest) -> PageResult {
+    let form = &request.params;
+    let (destination, request_id) = (form.get_trimmed("destination"), form.get_trimmed("request_id"));
     if form.has("resume") || form.has("enable") {
-        let request = ResumeDestinationRequest {
+        let api_request = ResumeDestinationRequest {
             destination: destination.clone(),
             request_id: request_id.clone(),
             ..Default::default()
         };
-        visit.call(request).await?;
+        request.call(api_request).await?;
     }
     let retry = RetryAllDeliveriesRequest {
         destination: destination.clone(),
         request_id: format!("{request_id}-retry"),
         ..Default::default()
     };
-    visit.call(retry).await?;
+    request.call(retry).await?;
     let replay = StartDeadLetterJobRequest {
         kind: DeadLetterJobKind::Replay.into(),
         destination,
@@ -160,17 +169,17 @@ async fn start_separately(visit: &Visit) -> Outcome {
         request_id,
         ..Default::default()
     };
-    let token = visit.call(replay).await?.token;
-    frame::done(&visit.list("replay", &[]), "recovering", &token)
+    let token = request.call(replay).await?.token;
+    page_layout::redirect_after_change(&request.list_url("replay", &[]), "recovering", &token)
 }
 
 /// Retries all of a destination's waiting deliveries now.
-pub(super) async fn retry_all(visit: &Visit) -> Outcome {
-    let request = RetryAllDeliveriesRequest {
-        destination: visit.params.text("destination"),
-        request_id: visit.params.text("request_id"),
+pub(super) async fn retry_all(request: &ConsoleRequest) -> PageResult {
+    let api_request = RetryAllDeliveriesRequest {
+        destination: request.params.get_trimmed("destination"),
+        request_id: request.params.get_trimmed("request_id"),
         ..Default::default()
     };
-    let answer = visit.call(request).await?;
-    jobs::started(visit, answer.job, &answer.token)
+    let response = request.call(api_request).await?;
+    jobs::redirect_to_job(request, response.job, &response.token)
 }

@@ -11,7 +11,7 @@ use pushrail_model::format::FORMAT_V3;
 use tonic::Status;
 
 use crate::pages::dead_letters;
-use crate::visit::Visit;
+use crate::request::ConsoleRequest;
 
 /// The number of pages of the change log that are searched for changed transforms.
 const CHANGE_PAGES_MAX: usize = 3;
@@ -32,39 +32,39 @@ impl ReplayChoices {
     /// Returns the choices for replaying many deliveries. An empty `destination` means all destinations. `since` is
     /// when the oldest of the events was accepted, if that is known.
     pub(super) async fn load(
-        visit: &Visit,
+        request: &ConsoleRequest,
         destination: &str,
         since: Option<Timestamp>,
     ) -> Result<Self, Status> {
-        if !visit.writes() {
+        if !request.can_write() {
             return Ok(Self::default());
         }
-        let changes = TransformChanges::load(visit, destination, since).await?;
+        let changes = TransformChanges::load(request, destination, since).await?;
         Ok(Self {
-            refilter: can_refilter(visit) && may_have_failed_filters(visit, destination).await?,
+            refilter: can_refilter(request) && may_have_failed_filters(request, destination).await?,
             retransform: changes.is_partial || !changes.latest.is_empty(),
         })
     }
 }
 
 /// Whether the cluster's data format supports running the filters again.
-pub(super) fn can_refilter(visit: &Visit) -> bool {
-    visit.console.backend.data_format() >= FORMAT_V3
+pub(super) fn can_refilter(request: &ConsoleRequest) -> bool {
+    request.console.backend.data_format() >= FORMAT_V3
 }
 
 /// Whether a filter may have failed: either a route has a filter, or a script caused dead letters. The second condition
 /// detects a filter that has since been removed.
-async fn may_have_failed_filters(visit: &Visit, destination: &str) -> Result<bool, Status> {
-    let causes = dead_letters::causes(visit, destination).await?;
-    if causes.iter().any(|one| one.cause() == Cause::Script) {
+async fn may_have_failed_filters(request: &ConsoleRequest, destination: &str) -> Result<bool, Status> {
+    let causes = dead_letters::count_by_cause(request, destination).await?;
+    if causes.iter().any(|item| item.cause() == Cause::Script) {
         return Ok(true);
     }
-    let request = ListRoutesRequest {
+    let api_request = ListRoutesRequest {
         destination: destination.to_owned(),
         page_size: 1000,
         ..Default::default()
     };
-    let routes = visit.call(request).await?.routes;
+    let routes = request.call(api_request).await?.routes;
     Ok(routes.iter().any(|route| !route.filter.is_empty()))
 }
 
@@ -80,23 +80,23 @@ pub(super) struct TransformChanges {
 
 impl TransformChanges {
     pub(super) async fn load(
-        visit: &Visit,
+        request: &ConsoleRequest,
         destination: &str,
         since: Option<Timestamp>,
     ) -> Result<Self, Status> {
         let (mut latest, mut page_token) = (BTreeMap::new(), String::new());
         for _ in 0..CHANGE_PAGES_MAX {
-            let request = ListChangesRequest {
+            let api_request = ListChangesRequest {
                 destination: destination.to_owned(),
                 since,
                 page_size: 1000,
                 page_token,
                 ..Default::default()
             };
-            let page = visit.call(request).await?;
+            let page = request.call(api_request).await?;
             for change in page.changes {
                 let had_transform = change.fields.iter().any(|field| {
-                    field.field == "transform" && field.before.as_ref().is_some_and(|one| !one.is_empty())
+                    field.field == "transform" && field.before.as_ref().is_some_and(|item| !item.is_empty())
                 });
                 if had_transform && change.fact() == ChangeFact::DestinationUpdated {
                     latest.entry(change.destination).or_insert(change.at);

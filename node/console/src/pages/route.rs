@@ -7,14 +7,14 @@ use pushrail_api::v1::{
 use pushrail_model::format::FORMAT_V3;
 use tonic::Status;
 
-use crate::frame::{self, Outcome};
+use crate::page_layout::{self, PageResult};
 use crate::pages::destination;
-use crate::params::invalid;
-use crate::view::form::{Control, Field, Form};
-use crate::view::marks::Shape;
+use crate::params::invalid_field_error;
+use crate::request::ConsoleRequest;
+use crate::view::form::{Field, Form, InputControl};
 use crate::view::table::{Cell, Row, Table};
-use crate::view::{type_picker, words};
-use crate::visit::Visit;
+use crate::view::widgets::BadgeStyle;
+use crate::view::{display, type_picker};
 
 /// The name of the form field for the route's patterns.
 const PATTERNS: &str = "patterns";
@@ -22,16 +22,16 @@ const PATTERNS: &str = "patterns";
 const PATTERNS_SHOWN_MAX: usize = 6;
 
 /// Returns all routes to a destination.
-pub(super) async fn load(visit: &Visit, destination: &str) -> Result<Vec<Route>, Status> {
+pub(super) async fn load(request: &ConsoleRequest, destination: &str) -> Result<Vec<Route>, Status> {
     let (mut routes, mut page_token) = (Vec::new(), String::new());
     loop {
-        let request = ListRoutesRequest {
+        let api_request = ListRoutesRequest {
             destination: destination.to_owned(),
             page_size: 1000,
             page_token,
             ..Default::default()
         };
-        let page = visit.call(request).await?;
+        let page = request.call(api_request).await?;
         routes.extend(page.routes);
         page_token = page.next_page_token;
         if page_token.is_empty() {
@@ -41,7 +41,7 @@ pub(super) async fn load(visit: &Visit, destination: &str) -> Result<Vec<Route>,
 }
 
 /// Returns the reasons why a destination with these routes may not receive the events that its owner expects.
-pub(super) fn warnings(routes: &[Route]) -> Vec<String> {
+pub(super) fn collect_warnings(routes: &[Route]) -> Vec<String> {
     if !routes.is_empty() && routes.iter().all(|route| route.disabled) {
         return vec![
             "All routes to this destination are switched off, so it receives no new events.".to_owned(),
@@ -50,7 +50,7 @@ pub(super) fn warnings(routes: &[Route]) -> Vec<String> {
     let active = routes.iter().filter(|route| !route.disabled);
     let mut warnings: Vec<String> = active
         .flat_map(|route| &route.warnings)
-        .map(|text| words::sentence(text))
+        .map(|text| display::to_sentence(text))
         .collect();
     warnings.sort();
     warnings.dedup();
@@ -58,23 +58,23 @@ pub(super) fn warnings(routes: &[Route]) -> Vec<String> {
 }
 
 /// Lists the routes to a destination.
-pub(super) fn table(visit: &Visit, routes: &[Route]) -> Table {
+pub(super) fn routes_table(request: &ConsoleRequest, routes: &[Route]) -> Table {
     let rows = routes.iter().map(|route| {
-        let name = match visit.writes() {
-            true => Cell::link(&route.route, visit.object("routes", &route.route)),
+        let name = match request.can_write() {
+            true => Cell::link(&route.route, request.object_url("routes", &route.route)),
             false => Cell::text(&route.route),
         };
         let state = match route.disabled {
-            true => Shape::Waiting.says("Off"),
-            false => Shape::Delivered.says("On"),
+            true => BadgeStyle::Waiting.badge("Off"),
+            false => BadgeStyle::Delivered.badge("On"),
         };
         let patterns = match route.patterns.as_slice() {
             [only] if only == "**" => "** (all events)".to_owned(),
-            all => words::first_of(all, PATTERNS_SHOWN_MAX, all.len()),
+            all => display::format_truncated_list(all, PATTERNS_SHOWN_MAX, all.len()),
         };
-        Row::of([
+        Row::new([
             Cell::Text(patterns),
-            Cell::Text(words::body(route.filter.as_bytes(), 200)),
+            Cell::Text(display::format_body(route.filter.as_bytes(), 200)),
             Cell::State(state),
             name,
         ])
@@ -85,14 +85,14 @@ pub(super) fn table(visit: &Visit, routes: &[Route]) -> Table {
         ("Status", "tight"),
         ("Route", "soft"),
     ];
-    Table::new(columns, rows).empty("This destination has no routes, so it receives no events.")
+    Table::new(columns, rows).with_empty_message("This destination has no routes, so it receives no events.")
 }
 
-pub(super) async fn add(visit: &Visit, id: &str) -> Outcome {
-    let (to, _) = destination::load(visit, id).await?;
+pub(super) async fn add(request: &ConsoleRequest, id: &str) -> PageResult {
+    let (to, _) = destination::load_with_kind(request, id).await?;
     let form = Form::new(format!("Add route to {id}"), "Add route");
-    answer(
-        visit,
+    handle_form(
+        request,
         form,
         &Route {
             destination: to.destination,
@@ -102,8 +102,8 @@ pub(super) async fn add(visit: &Visit, id: &str) -> Outcome {
     .await
 }
 
-pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
-    let route = visit
+pub(super) async fn edit(request: &ConsoleRequest, id: &str) -> PageResult {
+    let route = request
         .call(GetRouteRequest {
             route: id.to_owned(),
             ..Default::default()
@@ -116,26 +116,28 @@ pub(super) async fn edit(visit: &Visit, id: &str) -> Outcome {
         "Delete route".to_owned(),
         "The route will no longer apply to new events. Deliveries that are already waiting are still sent.",
     ));
-    answer(visit, form, &route).await
+    handle_form(request, form, &route).await
 }
 
 /// Returns the form field that selects a route's patterns from the tenant's known event types. Read the submitted
-/// patterns with [`type_picker::submitted`].
-pub(super) async fn event_types(visit: &Visit, name: &str) -> Result<Field, Status> {
-    Ok(type_picker::field(name, known_types(visit).await?))
+/// patterns with [`type_picker::patterns_to_save`].
+pub(super) async fn event_types_field(request: &ConsoleRequest, name: &str) -> Result<Field, Status> {
+    Ok(type_picker::build_field(name, load_known_types(request).await?))
 }
 
 /// Returns the event types of the catalogue and of the tenant's recent events, without schemas and examples.
-pub(super) async fn known_types(visit: &Visit) -> Result<Vec<pushrail_api::v1::EventType>, Status> {
+pub(super) async fn load_known_types(
+    request: &ConsoleRequest,
+) -> Result<Vec<pushrail_api::v1::EventType>, Status> {
     let (mut known, mut page_token) = (Vec::new(), String::new());
     loop {
-        let request = ListEventTypesRequest {
+        let api_request = ListEventTypesRequest {
             brief: true,
             page_size: 1000,
             page_token,
             ..Default::default()
         };
-        let page = visit.call(request).await?;
+        let page = request.call(api_request).await?;
         known.extend(page.event_types);
         page_token = page.next_page_token;
         if page_token.is_empty() {
@@ -145,120 +147,125 @@ pub(super) async fn known_types(visit: &Visit) -> Result<Vec<pushrail_api::v1::E
 }
 
 /// Whether a route can have several patterns and can be switched off.
-fn has_lists(visit: &Visit) -> bool {
-    visit.console.backend.data_format() >= FORMAT_V3
+fn supports_pattern_lists(request: &ConsoleRequest) -> bool {
+    request.console.backend.data_format() >= FORMAT_V3
 }
 
-async fn answer(visit: &Visit, form: Form, route: &Route) -> Outcome {
-    let mut values = visit.params.clone();
-    if !visit.is_post() {
+async fn handle_form(request: &ConsoleRequest, form: Form, route: &Route) -> PageResult {
+    let mut values = request.params.clone();
+    if !request.is_post() {
         values.set(PATTERNS, route.patterns.join(","));
         values.set("filter", &route.filter);
         values.set("disabled", if route.disabled { "on" } else { "" });
         values.set("version", route.version);
     }
-    let filter = Field::new("filter", "Filter", Control::Lines).hint(
+    let filter = Field::new("filter", "Filter", InputControl::TextArea).with_hint(
         "A JavaScript condition, such as `data.total > 100`. An event is sent only if the condition is true.",
     );
-    let mut fields = vec![event_types(visit, PATTERNS).await?];
-    fields.extend(visit.offers_filters().then_some(filter));
-    if has_lists(visit) && !route.route.is_empty() {
+    let mut fields = vec![event_types_field(request, PATTERNS).await?];
+    fields.extend(request.offers_filters().then_some(filter));
+    if supports_pattern_lists(request) && !route.route.is_empty() {
         let hint = "While the route is off, it sends no new events. Events that are published in that time are not sent \
              when you switch it back on.";
-        fields.push(Field::new("disabled", "Switch this route off", Control::Check).hint(hint));
+        fields.push(Field::new("disabled", "Switch this route off", InputControl::Checkbox).with_hint(hint));
     }
-    let mut form = form.section("", fields).hidden("version", values.get("version"));
-    form.back = visit.object("destinations", &route.destination);
-    form.trial = "Test on recent events";
-    let refusal = if !visit.is_post() {
+    let mut form = form
+        .with_section("", fields)
+        .with_hidden("version", values.get("version"));
+    form.back = request.object_url("destinations", &route.destination);
+    form.test_label = "Test on recent events";
+    let rejection = if !request.is_post() {
         None
     } else if values.has("try") {
-        test(visit, route).await.map(|tried| form.tried = tried).err()
+        test_route(request, route)
+            .await
+            .map(|result| form.test_result = result)
+            .err()
     } else {
-        match save(visit, route).await {
-            Ok((what, token)) => return frame::done(&form.back, what, &token),
-            Err(refusal) => Some(refusal),
+        match save(request, route).await {
+            Ok((action, token)) => return page_layout::redirect_after_change(&form.back, action, &token),
+            Err(rejection) => Some(rejection),
         }
     };
-    form.page(&values, refusal)
+    form.into_page(&values, rejection)
 }
 
 /// Returns the submitted patterns. The route's existing patterns come first, in their original order.
-fn submitted_patterns(visit: &Visit, present: &Route) -> Result<Vec<String>, Status> {
-    let mut patterns = type_picker::submitted(&visit.params, PATTERNS, &present.patterns)?;
-    let position = |pattern: &String| present.patterns.iter().position(|own| own == pattern);
+fn submitted_patterns(request: &ConsoleRequest, current: &Route) -> Result<Vec<String>, Status> {
+    let mut patterns = type_picker::patterns_to_save(&request.params, PATTERNS, &current.patterns)?;
+    let position = |pattern: &String| current.patterns.iter().position(|own| own == pattern);
     patterns.sort_by_cached_key(|pattern| position(pattern).unwrap_or(usize::MAX));
     Ok(patterns)
 }
 
 /// Tests the submitted values on recent events, and describes the result.
-async fn test(visit: &Visit, present: &Route) -> Result<String, Status> {
-    let request = TestRouteRequest {
-        route: present.route.clone(),
-        patterns: submitted_patterns(visit, present)?,
-        filter: visit.params.given("filter"),
+async fn test_route(request: &ConsoleRequest, current: &Route) -> Result<String, Status> {
+    let api_request = TestRouteRequest {
+        route: current.route.clone(),
+        patterns: submitted_patterns(request, current)?,
+        filter: request.params.get_optional("filter"),
         ..Default::default()
     };
-    let tried = visit.call(request).await?;
-    let mut lines = vec![recent(&tried.recent.unwrap_or_default())];
+    let result = request.call(api_request).await?;
+    let mut lines = vec![summarize_recent_events(&result.recent.unwrap_or_default())];
     lines.extend(
-        tried
+        result
             .warnings
             .iter()
-            .map(|warning| words::sentence(&warning.replace('`', "\""))),
+            .map(|warning| display::to_sentence(&warning.replace('`', "\""))),
     );
     Ok(lines.join("\n"))
 }
 
 /// Creates, updates or deletes the route. Returns the confirmation to show and the change's consistency token.
-async fn save(visit: &Visit, present: &Route) -> Result<(&'static str, String), Status> {
-    let form = &visit.params;
-    let (filter, request_id) = (form.text("filter"), form.text("request_id"));
-    let (route, version) = (present.route.clone(), form.number("version")?);
+async fn save(request: &ConsoleRequest, current: &Route) -> Result<(&'static str, String), Status> {
+    let form = &request.params;
+    let (filter, request_id) = (form.get_trimmed("filter"), form.get_trimmed("request_id"));
+    let (route, version) = (current.route.clone(), form.parse_number("version")?);
     if !route.is_empty() && form.has("remove") {
-        let request = DeleteRouteRequest {
+        let api_request = DeleteRouteRequest {
             route,
             version,
             ..Default::default()
         };
-        return Ok(("removed", visit.call(request).await?.token));
+        return Ok(("removed", request.call(api_request).await?.token));
     }
-    let patterns = submitted_patterns(visit, present)?;
-    if patterns.len() > 1 && !has_lists(visit) {
-        return Err(invalid(
+    let patterns = submitted_patterns(request, current)?;
+    if patterns.len() > 1 && !supports_pattern_lists(request) {
+        return Err(invalid_field_error(
             PATTERNS,
             "select one type or pattern, and add another route for each of the others",
         ));
     }
     let token = if route.is_empty() {
-        let request = CreateRouteRequest {
+        let api_request = CreateRouteRequest {
             patterns,
             filter,
-            destination: present.destination.clone(),
+            destination: current.destination.clone(),
             request_id,
             ..Default::default()
         };
-        visit.call(request).await?.token
+        request.call(api_request).await?.token
     } else {
-        let request = UpdateRouteRequest {
+        let api_request = UpdateRouteRequest {
             route,
             version,
             patterns,
-            filter: form.given("filter"),
+            filter: form.get_optional("filter"),
             disabled: Some(form.has("disabled")),
             request_id,
             ..Default::default()
         };
-        visit.call(request).await?.token
+        request.call(api_request).await?.token
     };
     Ok(("saved", token))
 }
 
 /// Summarizes the results of testing a route against the most recent events.
-pub(super) fn recent(recent: &RecentEvents) -> String {
+pub(super) fn summarize_recent_events(recent: &RecentEvents) -> String {
     let mut lines = vec![format!(
         "Checked {}: {} would be sent.",
-        words::count(recent.events.into(), "recent event", "recent events"),
+        display::pluralize(recent.events.into(), "recent event", "recent events"),
         recent.matched
     )];
     if recent.failed > 0 {

@@ -12,16 +12,16 @@ use pushrail_model::event::EventType;
 use pushrail_model::search::SearchQuery;
 use tonic::{Code, Status};
 
-use crate::frame::{self, Outcome};
+use crate::page_layout::{self, PageResult};
 use crate::pages::events;
-use crate::params::{Params, invalid};
-use crate::view::marks::Time;
+use crate::params::{Params, invalid_field_error};
+use crate::request::{ConsoleRequest, tenant_base_path};
+use crate::view::display;
 use crate::view::table::{Cell, Row, Table};
-use crate::view::words;
-use crate::visit::{Visit, base_of};
+use crate::view::widgets::TimeElement;
 
 /// The number of events on a page.
-const ROWS: u32 = 50;
+const PAGE_SIZE: u32 = 50;
 /// How long one page view scans for matches before it stops and offers to continue the search.
 const SCAN_TIME: Duration = Duration::from_secs(1);
 /// The maximum number of indexed searches that are run to supplement an unfinished scan.
@@ -62,36 +62,39 @@ struct EventsPage<'a> {
     /// Why the search was rejected. Empty if it ran.
     problem: String,
     /// How far back in time the scan got, if it stopped before the page was full.
-    searched_to: Option<Time>,
+    searched_to: Option<TimeElement>,
     /// The indexed searches that were run to add matches older than `searched_to`.
     indexed: String,
     table: Table,
 }
 
-pub(super) async fn list(visit: &Visit) -> Outcome {
-    if let Some(page) = event_page(visit).await? {
-        return frame::redirect(&page);
+pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
+    if let Some(page) = find_event_url(request).await? {
+        return page_layout::redirect(&page);
     }
-    let mut params = visit.params.clone();
+    let mut params = request.params.clone();
     // Links from earlier versions select unrouted events with the `unrouted` parameter. Convert it to the `outcome`
     // filter.
     if params.has("unrouted") {
         params.set("outcome", "unrouted");
     }
-    let (found, problem) = explained(search(visit, &mut params).await)?;
+    let (found, problem) = empty_if_rejected(search(request, &mut params).await)?;
     let filters = ["q", "outcome", "range", "since", "until"];
-    let table = Table::new(COLUMNS, found.events.iter().map(|event| row(visit, event)));
+    let table = Table::new(
+        COLUMNS,
+        found.events.iter().map(|event| event_row(request, event)),
+    );
     let table = match SearchQuery::parse(params.get("q")) {
-        Some(SearchQuery::Event(_)) => table.empty(
+        Some(SearchQuery::Event(_)) => table.with_empty_message(
             "No event has this ID. If the event is old, it may have been deleted after its retention period.",
         ),
-        Some(_) | None if filters.iter().any(|name| params.has(name)) => table.empty(
+        Some(_) | None if filters.iter().any(|name| params.has(name)) => table.with_empty_message(
             "No events match. Search for an attribute value such as an order number or an email address, an \
              event type such as order.*, or an event ID. Payloads are not searched.",
         ),
         Some(_) | None => table
-            .empty("Events appear here once they are published.")
-            .command(events::example(visit)),
+            .with_empty_message("Events appear here once they are published.")
+            .with_empty_command(events::example_publish_command(request)),
     };
     let select = |name: &'static str, label: &'static str, options: [(&'static str, &'static str); 5]| {
         let options = options.map(|(value, text)| (value, text, value == params.get(name)));
@@ -104,27 +107,27 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             select("range", "Time", RANGES),
         ],
         problem,
-        searched_to: found.searched_to.map(|time| Time::of(Some(time))),
+        searched_to: found.searched_to.map(|time| TimeElement::new(Some(time))),
         indexed: found.indexed_queries.join(" or "),
-        table: table.paged(&params, &found.next_page_token),
+        table: table.with_next_page(&params, &found.next_page_token),
     };
-    frame::page("Events", &page)
+    page_layout::render_page("Events", &page)
 }
 
 /// If the search box contains the ID of an event that the visitor may see, in any tenant, returns the event's page.
-pub(super) async fn event_page(visit: &Visit) -> Result<Option<String>, Status> {
-    let Some(SearchQuery::Event(id)) = SearchQuery::parse(visit.params.get("q")) else {
+pub(super) async fn find_event_url(request: &ConsoleRequest) -> Result<Option<String>, Status> {
+    let Some(SearchQuery::Event(id)) = SearchQuery::parse(request.params.get("q")) else {
         return Ok(None);
     };
-    let request = GetEventRequest {
+    let api_request = GetEventRequest {
         event: id.to_string(),
         ..Default::default()
     };
-    match visit.call_for("", request).await {
+    match request.call_for_tenant("", api_request).await {
         Ok(found) => {
             // The portal's responses omit the tenant.
             let event = found.event.unwrap_or_default();
-            let base = base_of(visit.own_tenant().unwrap_or(&event.tenant));
+            let base = tenant_base_path(request.own_tenant().unwrap_or(&event.tenant));
             Ok(Some(format!("{base}/events/{id}")))
         }
         Err(error) if matches!(error.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
@@ -137,58 +140,59 @@ pub(super) async fn event_page(visit: &Visit) -> Result<Option<String>, Status> 
 ///
 /// A status code or a dotted event type is a normal search on the calling page. For such text, the URL is returned only
 /// if the event search may find it somewhere other than in an event's type.
-pub(super) async fn instead(visit: &Visit) -> Result<Option<String>, Status> {
-    let query = visit.params.text("q");
+pub(super) async fn fallback_search_url(request: &ConsoleRequest) -> Result<Option<String>, Status> {
+    let query = request.params.get_trimmed("q");
     if query.is_empty() {
         return Ok(None);
     }
     let is_status = matches!(query.parse::<u16>(), Ok(100..600));
     if is_status || (query.contains('.') && query.parse::<EventType>().is_ok()) {
-        let request = ListEventsRequest {
+        let api_request = ListEventsRequest {
             query: query.clone(),
             page_size: 1,
             ..Default::default()
         };
-        let found = visit.call(request).await?;
+        let found = request.call(api_request).await?;
         let is_its_type = found.events.first().map(|event| event.event_type == query);
         if is_its_type.unwrap_or(found.indexed_queries.is_empty()) {
             return Ok(None);
         }
     }
-    Ok(Some(visit.list("events", &[("q", &query)])))
+    Ok(Some(request.list_url("events", &[("q", &query)])))
 }
 
 /// If the API rejected a search or a filter, returns an empty list and a sentence that explains the rejection.
-pub(super) fn explained<T: Default>(result: Result<T, Status>) -> Result<(T, String), Status> {
+pub(super) fn empty_if_rejected<T: Default>(result: Result<T, Status>) -> Result<(T, String), Status> {
     let error = match result {
         Ok(found) => return Ok((found, String::new())),
         Err(error) => error,
     };
     let is_unknown = failure::reason(&error).as_deref() == Some(reasons::DESTINATION_NOT_FOUND.name);
     match is_unknown || error.code() == Code::InvalidArgument {
-        true => Ok((T::default(), words::sentence(error.message()))),
+        true => Ok((T::default(), display::to_sentence(error.message()))),
         false => Err(error),
     }
 }
 
 /// Scans events until the page is full or `SCAN_TIME` has passed. If the scan is unfinished, also adds the matches from
 /// indexed searches.
-async fn search(visit: &Visit, params: &mut Params) -> Result<ListEventsResponse, Status> {
-    let request = request(params)?;
-    let (begun, mut found) = (Instant::now(), visit.call(request.clone()).await?);
-    let room =
-        |found: &ListEventsResponse| ROWS.saturating_sub(found.events.len().try_into().unwrap_or(ROWS));
-    while room(&found) > 0 && !found.next_page_token.is_empty() && begun.elapsed() < SCAN_TIME {
+async fn search(request: &ConsoleRequest, params: &mut Params) -> Result<ListEventsResponse, Status> {
+    let api_request = build_request(params)?;
+    let (started_at, mut found) = (Instant::now(), request.call(api_request.clone()).await?);
+    let remaining = |found: &ListEventsResponse| {
+        PAGE_SIZE.saturating_sub(found.events.len().try_into().unwrap_or(PAGE_SIZE))
+    };
+    while remaining(&found) > 0 && !found.next_page_token.is_empty() && started_at.elapsed() < SCAN_TIME {
         let next = ListEventsRequest {
-            page_size: room(&found),
+            page_size: remaining(&found),
             page_token: found.next_page_token.clone(),
-            ..request.clone()
+            ..api_request.clone()
         };
-        let next = visit.call(next).await?;
+        let next = request.call(next).await?;
         found.events.extend(next.events);
         (found.next_page_token, found.searched_to) = (next.next_page_token, next.searched_to);
     }
-    if room(&found) == 0 || found.next_page_token.is_empty() {
+    if remaining(&found) == 0 || found.next_page_token.is_empty() {
         found.searched_to = None;
         found.indexed_queries.clear();
     }
@@ -196,20 +200,20 @@ async fn search(visit: &Visit, params: &mut Params) -> Result<ListEventsResponse
     for query in &found.indexed_queries {
         let indexed = ListEventsRequest {
             query: query.clone(),
-            ..request.clone()
+            ..api_request.clone()
         };
-        found.events.extend(visit.call(indexed).await?.events);
+        found.events.extend(request.call(indexed).await?.events);
     }
-    found.events.sort_by(|one, other| other.event.cmp(&one.event));
-    found.events.dedup_by(|one, other| one.event == other.event);
+    found.events.sort_by(|first, other| other.event.cmp(&first.event));
+    found.events.dedup_by(|first, other| first.event == other.event);
     Ok(found)
 }
 
 /// Builds the request for the first call of a search. A page token is valid only with an unchanged filter, so a
 /// relative time range is converted to a fixed start time. That time is stored in `params`, from which the link to the
 /// next page is built.
-fn request(params: &mut Params) -> Result<ListEventsRequest, Status> {
-    if let Some(range) = params.duration("range")?.filter(|_| !params.has("start")) {
+fn build_request(params: &mut Params) -> Result<ListEventsRequest, Status> {
+    if let Some(range) = params.parse_duration("range")?.filter(|_| !params.has("start")) {
         let range = Duration::try_from(range).unwrap_or_default();
         let now = Duration::try_from(jiff::Timestamp::now().as_duration()).unwrap_or_default();
         params.set("start", now.saturating_sub(range).as_micros());
@@ -219,12 +223,12 @@ fn request(params: &mut Params) -> Result<ListEventsRequest, Status> {
         name => EventOutcome::from_str_name(&format!("EVENT_OUTCOME_{}", name.to_uppercase())),
     };
     let outcome = outcome.ok_or_else(|| {
-        invalid(
+        invalid_field_error(
             "outcome",
             "must be `delivered`, `waiting`, `failed` or `unrouted`",
         )
     })?;
-    let (since, until) = (moment(params, "since")?, moment(params, "until")?);
+    let (since, until) = (parse_datetime(params, "since")?, parse_datetime(params, "until")?);
     if let (Some(since), Some(until)) = (&since, &until)
         && convert::moment_of(since) >= convert::moment_of(until)
     {
@@ -232,41 +236,42 @@ fn request(params: &mut Params) -> Result<ListEventsRequest, Status> {
             "the end of the time range must be after its start",
         ));
     }
-    let since = since.into_iter().chain(params.time("start")?);
+    let since = since.into_iter().chain(params.parse_time("start")?);
     Ok(ListEventsRequest {
-        query: params.text("q"),
+        query: params.get_trimmed("q"),
         outcome: outcome.into(),
         since: since.max_by_key(convert::moment_of),
         until,
-        page_size: ROWS,
-        page_token: params.text("page"),
+        page_size: PAGE_SIZE,
+        page_token: params.get_trimmed("page"),
         ..Default::default()
     })
 }
 
 /// Parses the value of a date and time control, which the page submits in UTC.
-fn moment(params: &Params, name: &str) -> Result<Option<prost_types::Timestamp>, Status> {
+fn parse_datetime(params: &Params, name: &str) -> Result<Option<prost_types::Timestamp>, Status> {
     if !params.has(name) {
         return Ok(None);
     }
-    let civil = params.text(name).parse::<jiff::civil::DateTime>().ok();
+    let civil = params.get_trimmed(name).parse::<jiff::civil::DateTime>().ok();
     let time = civil.and_then(|civil| TimeZone::UTC.to_timestamp(civil).ok());
-    let time = time.ok_or_else(|| invalid(name, "must be a date and a time, such as 2026-03-01T09:30"))?;
+    let time =
+        time.ok_or_else(|| invalid_field_error(name, "must be a date and a time, such as 2026-03-01T09:30"))?;
     Ok(Some(prost_types::Timestamp {
         seconds: time.as_second().max(0),
         nanos: 0,
     }))
 }
 
-fn row(visit: &Visit, event: &Event) -> Row {
+fn event_row(request: &ConsoleRequest, event: &Event) -> Row {
     let attributes = event.attributes.iter();
     let attributes: Vec<String> = attributes
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
-    Row::of([
+    Row::new([
         Cell::time(event.accepted),
-        Cell::link(&event.event_type, visit.object("events", &event.event)),
-        Cell::Text(words::body(attributes.join(", ").as_bytes(), 120)),
+        Cell::link(&event.event_type, request.object_url("events", &event.event)),
+        Cell::Text(display::format_body(attributes.join(", ").as_bytes(), 120)),
         Cell::text(&event.event),
     ])
 }

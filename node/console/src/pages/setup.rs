@@ -7,9 +7,9 @@ use pushrail_api::v1::{SetupKindRequest, SetupStep};
 use serde_json::Value;
 use tonic::Status;
 
-use crate::frame::{Outcome, Reply};
+use crate::page_layout::{PageReply, PageResult};
 use crate::params::Params;
-use crate::visit::Visit;
+use crate::request::ConsoleRequest;
 
 /// The credential fields that name an account. They are the only part of a credential that the steps use.
 const IDENTITIES: [&str; 3] = ["user", "client_email", "project_id"];
@@ -17,16 +17,20 @@ const IDENTITIES: [&str; 3] = ["user", "client_email", "project_id"];
 /// The rendered steps.
 #[derive(Template)]
 #[template(path = "console/parts/setup.html")]
-pub(super) struct Steps {
+pub(super) struct SetupSteps {
     steps: Vec<SetupStep>,
     /// Whether an example is shown in place of an invalid value.
     has_example: bool,
 }
 
-impl HtmlSafe for Steps {}
+impl HtmlSafe for SetupSteps {}
 
 /// Returns the steps for the values of a form.
-pub(super) async fn steps(visit: &Visit, kind: &str, form: &Params) -> Result<Steps, Status> {
+pub(super) async fn load_steps(
+    request: &ConsoleRequest,
+    kind: &str,
+    form: &Params,
+) -> Result<SetupSteps, Status> {
     let object = |prefix: &str, is_wanted: fn(&str) -> bool| {
         let members = form.names().filter_map(|path| {
             let name = path.strip_prefix(prefix).filter(|name| is_wanted(name))?;
@@ -36,30 +40,30 @@ pub(super) async fn steps(visit: &Visit, kind: &str, form: &Params) -> Result<St
     };
     let blank = SetupKindRequest {
         kind: kind.to_owned(),
-        tenant_name: visit.tenant.clone(),
+        tenant_name: request.tenant.clone(),
         ..Default::default()
     };
     let filled = SetupKindRequest {
         settings: object("settings.", |_| true),
         credential: object("credential.", |name| IDENTITIES.contains(&name)),
-        event_type: form.text("event_type"),
+        event_type: form.get_trimmed("event_type"),
         ..blank.clone()
     };
-    Ok(match visit.call(filled).await {
-        Ok(answer) => Steps {
-            steps: answer.steps,
-            has_example: !answer.warnings.is_empty(),
+    Ok(match request.call(filled).await {
+        Ok(response) => SetupSteps {
+            steps: response.steps,
+            has_example: !response.warnings.is_empty(),
         },
         // The form has a value that is too long, or an invalid event type. Show the steps with example values instead.
-        Err(_) => Steps {
-            steps: visit.call(blank).await?.steps,
+        Err(_) => SetupSteps {
+            steps: request.call(blank).await?.steps,
             has_example: true,
         },
     })
 }
 
 /// Responds with only the HTML of the steps. `setup.js` requests this fragment while the visitor types.
-pub(super) async fn fragment(visit: &Visit, kind: &str) -> Outcome {
-    let steps = steps(visit, kind, &visit.params).await?;
-    Ok(Reply::Bare(Html(steps.to_string()).into_response()))
+pub(super) async fn steps_fragment(request: &ConsoleRequest, kind: &str) -> PageResult {
+    let steps = load_steps(request, kind, &request.params).await?;
+    Ok(PageReply::Raw(Html(steps.to_string()).into_response()))
 }

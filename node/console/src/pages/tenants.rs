@@ -3,10 +3,10 @@
 use pushrail_api::v1::{ListEventsRequest, ListTenantsRequest, Tenant};
 use tonic::{Code, Status};
 
-use crate::frame::{self, Outcome};
+use crate::page_layout::{self, PageResult};
 use crate::pages::search;
-use crate::view::table::{Cell, Filters, ListPage, Row, Table};
-use crate::visit::{Visit, base_of};
+use crate::request::{ConsoleRequest, tenant_base_path};
+use crate::view::table::{Cell, FilterForm, ListPage, Row, Table};
 
 const COLUMNS: &[(&str, &str)] = &[
     ("Tenant", ""),
@@ -17,47 +17,49 @@ const COLUMNS: &[(&str, &str)] = &[
 ];
 
 /// Redirects to the visitor's tenant or to the cluster's only tenant, and otherwise to the list of tenants.
-pub(super) async fn home(visit: &Visit) -> Outcome {
-    let mut tenant = visit.own_tenant().unwrap_or(&visit.tenant).to_owned();
+pub(super) async fn redirect_home(request: &ConsoleRequest) -> PageResult {
+    let mut tenant = request.own_tenant().unwrap_or(&request.tenant).to_owned();
     if tenant.is_empty() {
-        let first = visit
+        let first = request
             .call(ListTenantsRequest {
                 page_size: 2,
                 ..Default::default()
             })
             .await?;
         let [only] = first.tenants.as_slice() else {
-            return frame::redirect("/console/tenants");
+            return page_layout::redirect("/console/tenants");
         };
         tenant.clone_from(&only.tenant);
     }
-    frame::redirect(&format!("{}/live", base_of(&tenant)))
+    page_layout::redirect(&format!("{}/live", tenant_base_path(&tenant)))
 }
 
 /// Lists tenants. A search for `name=value` filters by that label, and any other search opens the object with that ID.
-pub(super) async fn list(visit: &Visit) -> Outcome {
-    let typed = visit.params.text("q");
-    let label = typed.split_once('=');
-    let is_id = label.is_none() && !typed.is_empty();
-    if is_id && let Some(page) = named(visit).await? {
-        return frame::redirect(&page);
+pub(super) async fn list(request: &ConsoleRequest) -> PageResult {
+    let query = request.params.get_trimmed("q");
+    let label = query.split_once('=');
+    let is_id = label.is_none() && !query.is_empty();
+    if is_id && let Some(page) = find_url_by_id(request).await? {
+        return page_layout::redirect(&page);
     }
     let labels = label.map(|(name, text)| (name.trim().to_owned(), text.trim().to_owned()));
-    let found = visit
+    let found = request
         .call(ListTenantsRequest {
             labels: labels.into_iter().collect(),
             page_size: 200,
-            page_token: visit.params.text("page"),
+            page_token: request.params.get_trimmed("page"),
             consistency: None,
         })
         .await;
-    let (found, problem) = search::explained(found)?;
-    let table = Table::new(COLUMNS, found.tenants.iter().map(row));
+    let (found, problem) = search::empty_if_rejected(found)?;
+    let table = Table::new(COLUMNS, found.tenants.iter().map(tenant_row));
     let table = match label {
-        Some(_) => table.empty("No tenants have this label."),
+        Some(_) => table.with_empty_message("No tenants have this label."),
         None => table
-            .empty("No tenants yet. A tenant represents one of your customers. To create one, run:")
-            .command("pushrail tenants create acme".to_owned()),
+            .with_empty_message(
+                "No tenants yet. A tenant represents one of your customers. To create one, run:",
+            )
+            .with_empty_command("pushrail tenants create acme".to_owned()),
     };
     ListPage {
         title: "Tenants",
@@ -65,17 +67,20 @@ pub(super) async fn list(visit: &Visit) -> Outcome {
             true => "No tenant or event has this ID.".to_owned(),
             false => problem,
         },
-        filters: Some(Filters::new(&visit.params, "Tenant ID, event ID, or label=value")),
-        table: table.paged(&visit.params, &found.next_page_token),
+        filters: Some(FilterForm::new(
+            &request.params,
+            "Tenant ID, event ID, or label=value",
+        )),
+        table: table.with_next_page(&request.params, &found.next_page_token),
         ..Default::default()
     }
     .show()
 }
 
-fn row(tenant: &Tenant) -> Row {
-    let base = base_of(&tenant.tenant);
+fn tenant_row(tenant: &Tenant) -> Row {
+    let base = tenant_base_path(&tenant.tenant);
     let labels = tenant.labels.iter().map(|(name, text)| format!("{name}={text}"));
-    Row::of([
+    Row::new([
         Cell::link(&tenant.tenant, format!("{base}/live")),
         Cell::Text(match tenant.deleting {
             true => format!("{} (being deleted)", tenant.display_name),
@@ -88,17 +93,17 @@ fn row(tenant: &Tenant) -> Row {
 }
 
 /// Returns the page of the event or the tenant whose ID is in the search box, if it exists.
-async fn named(visit: &Visit) -> Result<Option<String>, Status> {
-    if let Some(page) = search::event_page(visit).await? {
+async fn find_url_by_id(request: &ConsoleRequest) -> Result<Option<String>, Status> {
+    if let Some(page) = search::find_event_url(request).await? {
         return Ok(Some(page));
     }
-    let tenant = visit.params.text("q");
+    let tenant = request.params.get_trimmed("q");
     let probe = ListEventsRequest {
         page_size: 1,
         ..Default::default()
     };
-    match visit.call_for(&tenant, probe).await {
-        Ok(_) => Ok(Some(base_of(&tenant))),
+    match request.call_for_tenant(&tenant, probe).await {
+        Ok(_) => Ok(Some(tenant_base_path(&tenant))),
         Err(error) if matches!(error.code(), Code::NotFound | Code::InvalidArgument) => Ok(None),
         Err(error) => Err(error),
     }

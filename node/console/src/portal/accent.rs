@@ -27,12 +27,12 @@ pub(crate) fn href(accent: &str) -> Option<String> {
 }
 
 /// Serves the style sheet for the accent color in the file name, such as `0a7d55.css`.
-pub(crate) async fn style_sheet(Path(name): Path<String>) -> Response {
+pub(crate) async fn serve_style_sheet(Path(name): Path<String>) -> Response {
     let Some(accent) = name.strip_suffix(".css").and_then(Color::parse) else {
         return StatusCode::NOT_FOUND.into_response();
     };
-    let (light, dark) = accent.for_links();
-    let label = accent.for_label();
+    let (light, dark) = accent.link_colors();
+    let label = accent.label_color();
     let css = format!(
         ".branded {{ --accent: light-dark({light}, {dark}); --fill: {accent}; --on-fill: {label}; }}\n"
     );
@@ -57,10 +57,10 @@ impl Color {
     }
 
     /// Returns the shades of this color that are readable as text in the light and in the dark theme.
-    fn for_links(self) -> (Self, Self) {
+    fn link_colors(self) -> (Self, Self) {
         let readable = |background: Self, limit: Self| {
             let mut shades = (0..=100).map(|percent| self.mix(limit, percent));
-            let found = shades.find(|shade| shade.contrast(background) >= LINK_CONTRAST);
+            let found = shades.find(|shade| shade.contrast_ratio(background) >= LINK_CONTRAST);
             found.unwrap_or(limit)
         };
         (
@@ -71,8 +71,8 @@ impl Color {
 
     /// Returns the text color for a button of this color: white if it has enough contrast, otherwise black. Black is
     /// readable wherever white is not.
-    fn for_label(self) -> Self {
-        match self.contrast(WHITE) >= CONTRAST_MIN {
+    fn label_color(self) -> Self {
+        match self.contrast_ratio(WHITE) >= CONTRAST_MIN {
             true => WHITE,
             false => BLACK,
         }
@@ -86,9 +86,9 @@ impl Color {
     }
 
     /// Returns the contrast ratio as WCAG 2 defines it, from 1 to 21.
-    fn contrast(self, other: Self) -> f64 {
-        let (one, other) = (self.luminance() + 0.05, other.luminance() + 0.05);
-        one.max(other) / one.min(other)
+    fn contrast_ratio(self, other: Self) -> f64 {
+        let (own, other) = (self.luminance() + 0.05, other.luminance() + 0.05);
+        own.max(other) / own.min(other)
     }
 
     fn luminance(self) -> f64 {
@@ -112,7 +112,7 @@ mod tests {
     use super::*;
 
     /// Returns the light and the dark value of a variable in the style sheet.
-    fn background(name: &str) -> (Color, Color) {
+    fn background_colors(name: &str) -> (Color, Color) {
         let css = include_str!("../assets/console.css");
         let (_, rest) = css.split_once(&format!("--{name}: light-dark(#")).unwrap();
         let (light, dark) = rest.split_once(')').unwrap().0.split_once(", #").unwrap();
@@ -120,29 +120,37 @@ mod tests {
     }
 
     #[test]
-    fn any_accent_is_readable_on_every_background_of_both_themes() {
+    fn any_accent_is_readable_in_both_themes() {
         // WCAG's own examples: #767676 is the lightest gray that passes on white.
-        assert!(Color([0x76; 3]).contrast(WHITE) >= 4.5 && Color([0x77; 3]).contrast(WHITE) < 4.5);
-        let backgrounds = ["ground", "sheet", "raised"].map(background);
+        assert!(
+            Color([0x76; 3]).contrast_ratio(WHITE) >= 4.5 && Color([0x77; 3]).contrast_ratio(WHITE) < 4.5
+        );
+        let backgrounds = ["ground", "sheet", "raised"].map(background_colors);
 
         for index in 0..18_u32.pow(3) {
             let accent = Color([1, 18, 324].map(|step| u8::try_from(index / step % 18 * 15).unwrap()));
 
-            let (light, dark) = accent.for_links();
+            let (light, dark) = accent.link_colors();
 
-            assert!(accent.contrast(accent.for_label()) >= 4.5, "{accent}");
+            assert!(accent.contrast_ratio(accent.label_color()) >= 4.5, "{accent}");
             for (pale, deep) in backgrounds {
-                assert!(light.contrast(pale.mix(light, 8)) >= 4.5, "{accent} on {pale}");
-                assert!(dark.contrast(deep.mix(dark, 6)) >= 4.5, "{accent} on {deep}");
+                assert!(
+                    light.contrast_ratio(pale.mix(light, 8)) >= 4.5,
+                    "{accent} on {pale}"
+                );
+                assert!(
+                    dark.contrast_ratio(deep.mix(dark, 6)) >= 4.5,
+                    "{accent} on {deep}"
+                );
             }
         }
     }
 
     #[test]
-    fn a_readable_accent_is_not_changed() {
+    fn readable_accent_is_unchanged() {
         let green = Color::parse("0a6b49").unwrap();
 
-        assert_eq!((green.for_links().0, green.for_label()), (green, WHITE));
+        assert_eq!((green.link_colors().0, green.label_color()), (green, WHITE));
         assert_eq!(Color::parse("+a6b49"), None);
     }
 }

@@ -4,7 +4,7 @@ use askama::Template;
 use pushrail_api::v1::{GetTenantRequest, PortalSettings, Theme};
 
 use crate::portal::{accent, logo};
-use crate::visit::{Visit, base_of};
+use crate::request::{ConsoleRequest, tenant_base_path};
 
 /// A tab's label, the page that it links to, and the other pages on which it is marked as current.
 type Tab = (&'static str, &'static str, &'static [&'static str]);
@@ -44,59 +44,59 @@ pub fn start_pages() -> impl Iterator<Item = &'static str> {
 
 #[derive(Template)]
 #[template(path = "console/portal/frame.html")]
-struct Layout<'a> {
-    visit: &'a Visit,
+struct PortalLayout<'a> {
+    request: &'a ConsoleRequest,
     name: &'a str,
     theme: &'static str,
     accent: Option<String>,
     logo: Option<String>,
-    tabs: Vec<Place>,
-    group: Vec<Place>,
+    tabs: Vec<NavEntry>,
+    group: Vec<NavEntry>,
     title: &'a str,
     note: &'a str,
     html: &'a str,
 }
 
-struct Place {
+struct NavEntry {
     name: &'static str,
     href: String,
     is_current: bool,
 }
 
 /// Returns the name of the visitor's account for the header. It is empty if the tenant has no display name.
-pub(crate) async fn account(visit: &Visit) -> String {
-    if !visit.is_portal() || !visit.is_admitted || visit.link.hide_navigation {
+pub(crate) async fn load_account_name(request: &ConsoleRequest) -> String {
+    if !request.is_portal() || !request.is_authorized || request.link.hide_navigation {
         return String::new();
     }
     // A page is still useful without the name, so an error is ignored.
-    let found = visit.call(GetTenantRequest::default()).await.ok();
+    let found = request.call(GetTenantRequest::default()).await.ok();
     let tenant = found.and_then(|found| found.tenant);
     tenant.map(|tenant| tenant.display_name).unwrap_or_default()
 }
 
 /// Wraps a page's HTML in the layout. `note` is a message that confirms the visitor's last action.
 pub(crate) fn render(
-    visit: &Visit,
+    request: &ConsoleRequest,
     settings: &PortalSettings,
     title: &str,
     note: &str,
     html: &str,
 ) -> String {
-    let base = base_of(visit.own_tenant().unwrap_or_default());
-    let current = visit.parts.uri.path().split('/').nth(4).unwrap_or_default();
+    let base = tenant_base_path(request.own_tenant().unwrap_or_default());
+    let current = request.parts.uri.path().split('/').nth(4).unwrap_or_default();
     let is_current = |(_, page, others): &Tab| *page == current || others.contains(&current);
-    let place = |tab: &Tab| Place {
+    let nav_entry = |tab: &Tab| NavEntry {
         name: tab.0,
         href: format!("{base}/{}", tab.1),
         is_current: is_current(tab),
     };
     let group = GROUPS.into_iter().find(|group| group.iter().any(is_current));
-    let theme = match visit.link.theme {
+    let theme = match request.link.theme {
         Theme::Unspecified => settings.theme(),
         own @ (Theme::System | Theme::Light | Theme::Dark) => own,
     };
-    let layout = Layout {
-        visit,
+    let layout = PortalLayout {
+        request,
         name: &settings.name,
         theme: match theme {
             Theme::Light => "light",
@@ -105,8 +105,8 @@ pub(crate) fn render(
         },
         accent: accent::href(&settings.accent),
         logo: logo::href(settings),
-        tabs: TABS.iter().map(place).collect(),
-        group: group.into_iter().flatten().map(place).collect(),
+        tabs: TABS.iter().map(nav_entry).collect(),
+        group: group.into_iter().flatten().map(nav_entry).collect(),
         title,
         note,
         html,

@@ -21,7 +21,7 @@ pub(crate) fn href(settings: &PortalSettings) -> Option<String> {
     Some(format!("/console/logo?{}", settings.logo.as_ref()?.digest))
 }
 
-pub(crate) async fn image(State(console): State<Console>, RawQuery(digest): RawQuery) -> Response {
+pub(crate) async fn serve_image(State(console): State<Console>, RawQuery(digest): RawQuery) -> Response {
     let (logo, image) = match console.backend.portal_logo() {
         Ok(Some(found)) => found,
         Ok(None) => return StatusCode::NOT_FOUND.into_response(),

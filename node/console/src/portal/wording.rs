@@ -12,7 +12,7 @@ use tonic::{Code, Status};
 use tonic_types::StatusExt as _;
 
 use crate::kind_fields;
-use crate::visit::Visit;
+use crate::request::ConsoleRequest;
 
 /// Phrases of the API's messages that only an operator understands, each with its replacement.
 const PHRASES: [(&str, &str); 6] = [
@@ -44,13 +44,13 @@ const DETAIL_PHRASES: [(&str, &str); 5] = [
 
 /// Rewrites a response for the portal. `request` is the encoded request, which contains the names that the customer
 /// entered.
-pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
-    let words = Wording(visit);
+pub(crate) fn rewrite_response(console_request: &ConsoleRequest, request: &[u8], response: &mut dyn Any) {
+    let rewriter = PortalRewriter(console_request);
     if let Some(list) = response.downcast_mut::<v1::ListKindsResponse>() {
-        list.kinds.retain(|kind| visit.offers_kind(&kind.kind));
-        list.kinds.iter_mut().for_each(|kind| words.kind(kind));
+        list.kinds.retain(|kind| console_request.offers_kind(&kind.kind));
+        list.kinds.iter_mut().for_each(|kind| rewriter.rewrite_kind(kind));
     } else if let Some(found) = response.downcast_mut::<v1::GetKindResponse>() {
-        found.kind.iter_mut().for_each(|kind| words.kind(kind));
+        found.kind.iter_mut().for_each(|kind| rewriter.rewrite_kind(kind));
     } else if let Some(setup) = response.downcast_mut::<v1::SetupKindResponse>() {
         // The setup steps must keep any name that the customer entered, even if that name contains "pushrail".
         let is_entered = String::from_utf8_lossy(request)
@@ -59,51 +59,59 @@ pub(crate) fn response(visit: &Visit, request: &[u8], response: &mut dyn Any) {
         // The issuer's address must stay as it is too. Some policies contain it without its scheme.
         let issuer = setup.issuer.split_once("://").map(|(_, address)| address);
         for step in &mut setup.steps {
-            except(issuer, &mut step.text, |text| words.prose(text));
+            rewrite_except(issuer, &mut step.text, |text| rewriter.rewrite_text(text));
             if !is_entered {
-                except(issuer, &mut step.text, |text| words.example(text));
-                except(issuer, &mut step.code, |text| words.example(text));
+                rewrite_except(issuer, &mut step.text, |text| rewriter.rewrite_example(text));
+                rewrite_except(issuer, &mut step.code, |text| rewriter.rewrite_example(text));
             }
         }
-    } else if let Some(story) = response.downcast_mut::<v1::ExplainEventResponse>() {
-        words.story(story);
+    } else if let Some(explanation) = response.downcast_mut::<v1::ExplainEventResponse>() {
+        rewriter.rewrite_explanation(explanation);
     } else if let Some(found) = response.downcast_mut::<v1::GetEventResponse>() {
         found.event.iter_mut().for_each(anonymize);
     } else if let Some(list) = response.downcast_mut::<v1::ListAttemptsResponse>() {
-        list.attempts.iter_mut().for_each(|one| words.attempt(one));
+        list.attempts
+            .iter_mut()
+            .for_each(|item| rewriter.rewrite_attempt(item));
     } else if let Some(found) = response.downcast_mut::<v1::GetDestinationResponse>() {
         found
             .destination
             .iter_mut()
-            .for_each(|one| words.destination(one));
-        found.rules.iter_mut().for_each(|rule| words.prose(&mut rule.why));
+            .for_each(|item| rewriter.rewrite_destination(item));
+        found
+            .rules
+            .iter_mut()
+            .for_each(|rule| rewriter.rewrite_text(&mut rule.why));
     } else if let Some(list) = response.downcast_mut::<v1::ListDestinationsResponse>() {
         list.destinations
             .iter_mut()
-            .for_each(|one| words.destination(one));
+            .for_each(|item| rewriter.rewrite_destination(item));
     } else if let Some(list) = response.downcast_mut::<v1::ListDeadLettersResponse>() {
         list.dead_letters
             .iter_mut()
-            .for_each(|one| detail(&mut one.detail));
+            .for_each(|item| rewrite_detail(&mut item.detail));
     } else if let Some(test) = response.downcast_mut::<v1::TestDestinationResponse>() {
-        words.test(test);
+        rewriter.rewrite_test_result(test);
     } else if let Some(draft) = response.downcast_mut::<v1::TestDraftResponse>() {
-        draft.result.iter_mut().for_each(|test| words.test(test));
+        draft
+            .result
+            .iter_mut()
+            .for_each(|test| rewriter.rewrite_test_result(test));
     } else if let Some(found) = response.downcast_mut::<v1::GetDeadLetterJobResponse>() {
-        found.job.iter_mut().for_each(|job| words.job(job));
+        found.job.iter_mut().for_each(|job| rewriter.rewrite_job(job));
     } else if let Some(list) = response.downcast_mut::<v1::ListDeadLetterJobsResponse>() {
-        list.jobs.iter_mut().for_each(|job| words.job(job));
+        list.jobs.iter_mut().for_each(|job| rewriter.rewrite_job(job));
     } else if let Some(list) = response.downcast_mut::<v1::ListChangesResponse>() {
-        words.changes(&mut list.changes);
+        rewriter.rewrite_changes(&mut list.changes);
     }
 }
 
 /// Rewrites an error for the portal. The code, the reason and the list of invalid fields are kept, because pages depend
 /// on them.
-pub(crate) fn error(visit: &Visit, error: &Status) -> Status {
-    let words = Wording(visit);
+pub(crate) fn rewrite_error(request: &ConsoleRequest, error: &Status) -> Status {
+    let rewriter = PortalRewriter(request);
     let reason = failure::reason(error).unwrap_or_default();
-    let is_any = |all: &[reasons::Reason]| all.iter().any(|one| one.name == reason);
+    let is_any = |all: &[reasons::Reason]| all.iter().any(|item| item.name == reason);
     let code = error.code();
     let mut message = if is_any(&[reasons::NODE_BUSY]) {
         "too many requests are in progress. Try again in a moment"
@@ -112,7 +120,7 @@ pub(crate) fn error(visit: &Visit, error: &Status) -> Status {
     {
         // A change may have taken effect even though its request failed, and repeating a replay would send events
         // twice. So ask the visitor to check before retrying.
-        match visit.is_post() {
+        match request.is_post() {
             true => "the service is temporarily unavailable. Before you try again, check whether your request took effect",
             false => "the service is temporarily unavailable. Reload the page in a moment",
         }
@@ -128,20 +136,20 @@ pub(crate) fn error(visit: &Visit, error: &Status) -> Status {
         error.message()
     }
     .to_owned();
-    words.prose(&mut message);
+    rewriter.rewrite_text(&mut message);
     let mut details = error.get_error_details();
     if let Some(bad) = details.bad_request() {
         let mut violations = bad.field_violations.clone();
         violations
             .iter_mut()
-            .for_each(|one| words.prose(&mut one.description));
+            .for_each(|item| rewriter.rewrite_text(&mut item.description));
         details.set_bad_request(violations);
     }
     Status::with_error_details(error.code(), message, details)
 }
 
 /// Rewrites the parts of `text` around each occurrence of `kept`.
-fn except(kept: Option<&str>, text: &mut String, rewrite: impl Fn(&mut String)) {
+fn rewrite_except(kept: Option<&str>, text: &mut String, rewrite: impl Fn(&mut String)) {
     let Some(kept) = kept else {
         return rewrite(text);
     };
@@ -158,7 +166,7 @@ fn anonymize(event: &mut v1::Event) {
 
 /// Gives a changed field the name that a customer knows it by, and returns whether to show it. A job's internal
 /// counters and unused options are hidden.
-fn changed_field(field: &mut v1::FieldChange, is_job: bool) -> bool {
+fn rewrite_changed_field(field: &mut v1::FieldChange, is_job: bool) -> bool {
     if is_job {
         // A job's earlier values only describe its progress.
         field.before = None;
@@ -184,7 +192,7 @@ fn changed_field(field: &mut v1::FieldChange, is_job: bool) -> bool {
 }
 
 /// Rewrites the detail of a failure for the portal. Any quoted response from the receiver is left unchanged.
-fn detail(text: &mut String) {
+fn rewrite_detail(text: &mut String) {
     for (phrase, replacement) in DETAIL_PHRASES {
         *text = text.replace(phrase, replacement);
     }
@@ -209,23 +217,23 @@ fn reword(text: &str, product: &str) -> String {
     reworded
 }
 
-struct Wording<'a>(&'a Visit);
+struct PortalRewriter<'a>(&'a ConsoleRequest);
 
-impl Wording<'_> {
+impl PortalRewriter<'_> {
     /// Rewrites a message or a description for the portal, and removes any clause that recommends a CLI command.
-    fn prose(&self, text: &mut String) {
+    fn rewrite_text(&self, text: &mut String) {
         if let Some((advice, _)) = text.split_once("`pushrail ") {
             let end = advice.rfind([';', '.', ':']).unwrap_or(advice.len());
             text.truncate(end);
         }
-        *text = reword(text, self.0.product());
+        *text = reword(text, self.0.product_name());
     }
 
     /// Replaces "pushrail" with the product's name in an example user name or path. The product's name is simplified so
     /// that it needs no quoting in SQL or in a shell.
-    fn example(&self, text: &mut String) {
-        let letters = self.0.product().chars().filter(char::is_ascii_alphanumeric);
-        let mut name: String = letters.skip_while(char::is_ascii_digit).take(16).collect();
+    fn rewrite_example(&self, text: &mut String) {
+        let chars = self.0.product_name().chars().filter(char::is_ascii_alphanumeric);
+        let mut name: String = chars.skip_while(char::is_ascii_digit).take(16).collect();
         if name.is_empty() {
             name.push_str("events");
         }
@@ -237,7 +245,7 @@ impl Wording<'_> {
 
     /// Replaces the name of a change's author with one of four labels: the customer's own team, the receiver, the
     /// system, or the product.
-    fn actor(&self, name: &mut String) {
+    fn rewrite_actor(&self, name: &mut String) {
         let has_name = self
             .0
             .portal
@@ -248,57 +256,62 @@ impl Wording<'_> {
             own if own.ends_with("/portal") => "your team",
             "receiver" => "your endpoint",
             "retention" | "pushrail" => "the system",
-            _ if has_name => self.0.product(),
+            _ if has_name => self.0.product_name(),
             _ => "your provider",
         }
         .to_owned();
     }
 
-    fn kind(&self, kind: &mut v1::Kind) {
-        self.prose(&mut kind.description);
-        self.prose(&mut kind.repeats);
-        kind.rules.iter_mut().for_each(|rule| self.prose(&mut rule.why));
-        self.fields(&mut kind.settings);
-        self.fields(&mut kind.credential);
+    fn rewrite_kind(&self, kind: &mut v1::Kind) {
+        self.rewrite_text(&mut kind.description);
+        self.rewrite_text(&mut kind.repeats);
+        kind.rules
+            .iter_mut()
+            .for_each(|rule| self.rewrite_text(&mut rule.why));
+        self.rewrite_fields(&mut kind.settings);
+        self.rewrite_fields(&mut kind.credential);
     }
 
-    fn fields(&self, fields: &mut [v1::KindField]) {
+    fn rewrite_fields(&self, fields: &mut [v1::KindField]) {
         for field in fields {
-            self.prose(&mut field.description);
+            self.rewrite_text(&mut field.description);
             field.example = kind_fields::example(field);
-            self.example(&mut field.example);
+            self.rewrite_example(&mut field.example);
             // Hide a default that contains "pushrail". It cannot be reworded, because the receiver gets that exact
             // value.
             if field.default_value.contains("pushrail") {
                 field.default_value.clear();
             }
-            self.fields(&mut field.fields);
+            self.rewrite_fields(&mut field.fields);
         }
     }
 
-    fn destination(&self, destination: &mut v1::Destination) {
+    fn rewrite_destination(&self, destination: &mut v1::Destination) {
         if let Some(health) = &mut destination.health {
-            self.prose(&mut health.why);
+            self.rewrite_text(&mut health.why);
         }
     }
 
-    fn attempt(&self, attempt: &mut v1::Attempt) {
+    fn rewrite_attempt(&self, attempt: &mut v1::Attempt) {
         attempt.node = 0;
-        detail(&mut attempt.detail);
+        rewrite_detail(&mut attempt.detail);
         if let Some(failure) = &mut attempt.failure {
-            self.prose(&mut failure.why);
+            self.rewrite_text(&mut failure.why);
         }
     }
 
-    fn story(&self, story: &mut v1::ExplainEventResponse) {
-        story.event.iter_mut().for_each(anonymize);
-        for delivery in &mut story.deliveries {
-            delivery.attempts.iter_mut().for_each(|one| self.attempt(one));
+    fn rewrite_explanation(&self, explanation: &mut v1::ExplainEventResponse) {
+        explanation.event.iter_mut().for_each(anonymize);
+        for delivery in &mut explanation.deliveries {
+            delivery
+                .attempts
+                .iter_mut()
+                .for_each(|item| self.rewrite_attempt(item));
             let step = delivery.next.as_mut().and_then(|next| next.step.as_mut());
             if let Some(Step::Discarded(end)) = step {
-                self.actor(&mut end.by);
+                self.rewrite_actor(&mut end.by);
             } else if let Some(Step::Held(held)) = step {
-                self.prose(&mut held.why);
+                self.rewrite_text(&mut held.why);
             } else if let Some(Step::Attempt(next)) = step
                 && !next.locked.is_empty()
             {
@@ -307,23 +320,23 @@ impl Wording<'_> {
         }
     }
 
-    fn test(&self, test: &mut v1::TestDestinationResponse) {
+    fn rewrite_test_result(&self, test: &mut v1::TestDestinationResponse) {
         test.node = 0;
-        detail(&mut test.detail);
+        rewrite_detail(&mut test.detail);
         if let Some(failure) = &mut test.failure {
-            self.prose(&mut failure.why);
+            self.rewrite_text(&mut failure.why);
         }
         if let Some(request) = &mut test.request {
             request.headers.retain(|header| header.name != "user-agent");
         }
     }
 
-    fn job(&self, job: &mut v1::DeadLetterJob) {
-        self.actor(&mut job.actor);
-        self.actor(&mut job.ended_by);
+    fn rewrite_job(&self, job: &mut v1::DeadLetterJob) {
+        self.rewrite_actor(&mut job.actor);
+        self.rewrite_actor(&mut job.ended_by);
     }
 
-    fn changes(&self, changes: &mut Vec<v1::Change>) {
+    fn rewrite_changes(&self, changes: &mut Vec<v1::Change>) {
         // Hide changes to the tenant itself, because they contain the product's internal notes, labels and quotas.
         let internal = [
             ChangeFact::TenantCreated,
@@ -334,13 +347,15 @@ impl Wording<'_> {
         for change in changes {
             change.tenant.clear();
             let is_job = !change.job.is_empty();
-            change.fields.retain_mut(|field| changed_field(field, is_job));
+            change
+                .fields
+                .retain_mut(|field| rewrite_changed_field(field, is_job));
             let actor = change.actor.get_or_insert_default();
             if actor.name.is_empty() {
                 // Without a name, the page would show the caller's address.
                 actor.name = "unnamed".to_owned();
             }
-            self.actor(&mut actor.name);
+            self.rewrite_actor(&mut actor.name);
         }
     }
 }
@@ -350,7 +365,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_jobs_internal_fields_are_hidden() {
+    fn internal_job_fields_are_hidden() {
         let mut fields = Vec::from(
             [("taken", "3"), ("passed", "0"), ("cause", "any"), ("total", "3")].map(|(name, value)| {
                 v1::FieldChange {
@@ -361,9 +376,9 @@ mod tests {
             }),
         );
 
-        fields.retain_mut(|field| changed_field(field, true));
+        fields.retain_mut(|field| rewrite_changed_field(field, true));
 
-        let names: Vec<_> = fields.iter().map(|one| one.field.as_str()).collect();
+        let names: Vec<_> = fields.iter().map(|item| item.field.as_str()).collect();
         assert_eq!(names, ["deliveries"]);
     }
 
@@ -378,12 +393,12 @@ mod tests {
     }
 
     #[test]
-    fn a_receivers_own_error_is_not_reworded() {
-        let said = "the tenant_id column is missing on this node; user Pushrail cannot add it";
-        let mut text = said.to_owned();
+    fn receiver_error_is_not_reworded() {
+        let original = "the tenant_id column is missing on this node; user Pushrail cannot add it";
+        let mut text = original.to_owned();
 
-        detail(&mut text);
+        rewrite_detail(&mut text);
 
-        assert_eq!(text, said);
+        assert_eq!(text, original);
     }
 }

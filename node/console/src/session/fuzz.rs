@@ -6,12 +6,15 @@ use super::*;
 use crate::kind_fields;
 
 #[test]
-fn any_cookie_header_gives_few_tokens() {
+fn cookie_token_count_is_bounded() {
     let sample = "theme=dark; pushrail-portal=a.b; pushrail-console=c.d;pushrail-portal=; x";
 
     Fuzzer::new([sample]).run(|input| {
         let value = HeaderValue::from_bytes(input).ok();
-        let tokens = cookies(&value.map(|value| (COOKIE, value)).into_iter().collect(), PORTAL);
+        let tokens = cookie_values(
+            &value.map(|value| (COOKIE, value)).into_iter().collect(),
+            PORTAL_COOKIE,
+        );
         assert!(tokens.len() <= COOKIES_MAX);
         assert!(tokens.iter().all(|token| !token.contains(';')));
     });
@@ -26,8 +29,17 @@ fn any_form_is_parsed_within_limits() {
         .memory(64 * 1024, 48)
         .run(|input| {
             let params = Params::parse(input);
-            drop((params.time("n"), params.duration("ttl"), params.cause()));
-            assert!(params.at_page("next").bytes().all(|byte| byte.is_ascii_graphic()));
+            drop((
+                params.parse_time("n"),
+                params.parse_duration("ttl"),
+                params.parse_cause(),
+            ));
+            assert!(
+                params
+                    .page_query("next")
+                    .bytes()
+                    .all(|byte| byte.is_ascii_graphic())
+            );
         });
 }
 
@@ -39,5 +51,5 @@ fn any_settings_are_parsed_within_limits() {
     ];
 
     let fuzzer = Fuzzer::new(samples).cases(100).memory(1024 * 1024, 160);
-    fuzzer.run_text(|json| drop(kind_fields::object(json)));
+    fuzzer.run_text(|json| drop(kind_fields::parse_object(json)));
 }

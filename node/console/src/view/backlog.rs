@@ -6,8 +6,8 @@ use askama::filters::HtmlSafe;
 use pushrail_api::random_id;
 use pushrail_api::v1::{Destination, DestinationState};
 
-use crate::view::words;
-use crate::visit::Visit;
+use crate::request::ConsoleRequest;
+use crate::view::display;
 
 /// The maximum number of destinations that the notice lists.
 const DESTINATIONS_MAX: usize = 5;
@@ -16,15 +16,15 @@ const DESTINATIONS_MAX: usize = 5;
 /// destinations.
 #[derive(Default, Template)]
 #[template(path = "console/parts/backlog.html")]
-pub(crate) struct Backlog {
-    lines: Vec<Line>,
+pub(crate) struct BacklogNotice {
+    lines: Vec<BacklogLine>,
     /// The URL that the forms are posted to.
     retry: String,
     /// The URL of the full list of destinations with undelivered events. Empty if the notice already shows them all.
     more: String,
 }
 
-struct Line {
+struct BacklogLine {
     destination: String,
     text: String,
     can_retry: bool,
@@ -32,46 +32,46 @@ struct Line {
     request_id: String,
 }
 
-impl HtmlSafe for Backlog {}
+impl HtmlSafe for BacklogNotice {}
 
-impl Backlog {
+impl BacklogNotice {
     /// Returns the notice for these destinations. If the URL selects a destination, the notice covers only that one.
-    pub(crate) fn of(visit: &Visit, destinations: &[Destination]) -> Self {
-        let chosen = visit.params.get("destination");
+    pub(crate) fn new(request: &ConsoleRequest, destinations: &[Destination]) -> Self {
+        let chosen = request.params.get("destination");
         let shown = destinations
             .iter()
-            .filter(|one| chosen.is_empty() || one.destination == chosen);
+            .filter(|item| chosen.is_empty() || item.destination == chosen);
         let mut lines = shown
-            .filter(|one| visit.writes() && is_behind(one))
-            .map(|one| Line {
-                destination: one.destination.clone(),
-                text: describe(one),
-                can_retry: one.counts.unwrap_or_default().scheduled > 0
-                    && one.state() == DestinationState::Active,
-                recover: visit.list("recover", &[("destination", &one.destination)]),
+            .filter(|item| request.can_write() && has_backlog(item))
+            .map(|item| BacklogLine {
+                destination: item.destination.clone(),
+                text: describe(item),
+                can_retry: item.counts.unwrap_or_default().scheduled > 0
+                    && item.state() == DestinationState::Active,
+                recover: request.list_url("recover", &[("destination", &item.destination)]),
                 request_id: random_id("console"),
             });
         Self {
             lines: lines.by_ref().take(DESTINATIONS_MAX).collect(),
-            retry: visit.list("recover/retry", &[]),
+            retry: request.list_url("recover/retry", &[]),
             more: lines
                 .next()
-                .map(|_| visit.list("recover", &[]))
+                .map(|_| request.list_url("recover", &[]))
                 .unwrap_or_default(),
         }
     }
 }
 
 /// Whether a destination has waiting deliveries or dead letters, or was disabled.
-pub(crate) fn is_behind(destination: &Destination) -> bool {
+pub(crate) fn has_backlog(destination: &Destination) -> bool {
     let counts = destination.counts.unwrap_or_default();
     counts.scheduled + counts.dead > 0 || destination.state() == DestinationState::Disabled
 }
 
 fn describe(destination: &Destination) -> String {
     let counts = destination.counts.unwrap_or_default();
-    let waiting = words::count(counts.scheduled, "waiting delivery", "waiting deliveries");
-    let dead = words::count(counts.dead, "dead letter", "dead letters");
+    let waiting = display::pluralize(counts.scheduled, "waiting delivery", "waiting deliveries");
+    let dead = display::pluralize(counts.dead, "dead letter", "dead letters");
     match (counts.scheduled, counts.dead) {
         (0, 0) => "is disabled".to_owned(),
         (_, 0) => format!("has {waiting}"),

@@ -5,7 +5,7 @@ use askama::filters::HtmlSafe;
 use pushrail_api::v1::{GetStatsRequest, StatsRow};
 
 use crate::params::Params;
-use crate::view::table::Filters;
+use crate::view::table::FilterForm;
 
 /// The time ranges that a user can select: the value in the URL, the label, and the length in minutes.
 const RANGES: [(&str, &str, i64); 5] = [
@@ -23,8 +23,8 @@ pub(crate) fn range_minutes(params: &Params) -> i64 {
 }
 
 /// Returns the drop-down menu with which a user selects a time range.
-pub(crate) fn range_filter(params: &Params) -> Filters {
-    Filters::new(params, "").select(
+pub(crate) fn range_filter(params: &Params) -> FilterForm {
+    FilterForm::new(params, "").with_select(
         "range",
         "Time range",
         RANGES.map(|(value, text, _)| (value, text)),
@@ -33,15 +33,15 @@ pub(crate) fn range_filter(params: &Params) -> Filters {
 
 /// A time range that ends now, divided into steps of whole minutes.
 #[derive(Clone, Copy)]
-pub(crate) struct Window {
+pub(crate) struct TimeWindow {
     since_seconds: i64,
     step_seconds: i64,
     steps: i64,
 }
 
-impl Window {
+impl TimeWindow {
     /// Creates a window whose last step contains `now`.
-    pub(crate) fn until(now: jiff::Timestamp, minutes: i64, steps: i64) -> Self {
+    pub(crate) fn ending_at(now: jiff::Timestamp, minutes: i64, steps: i64) -> Self {
         Self {
             since_seconds: (now.as_second() / 60 + 1 - minutes) * 60,
             step_seconds: minutes / steps * 60,
@@ -49,7 +49,7 @@ impl Window {
         }
     }
 
-    pub(crate) fn request(self) -> GetStatsRequest {
+    pub(crate) fn stats_request(self) -> GetStatsRequest {
         GetStatsRequest {
             since: Some(prost_types::Timestamp {
                 seconds: self.since_seconds,
@@ -65,7 +65,12 @@ impl Window {
 
     /// Draws a bar for each row of statistics. Each bar has two stacked parts, whose sizes `values` returns. The first
     /// part is drawn normally, and the second is marked as failed.
-    pub(crate) fn bars(self, label: String, rows: &[StatsRow], values: fn(&StatsRow) -> (u64, u64)) -> Bars {
+    pub(crate) fn bar_chart(
+        self,
+        label: String,
+        rows: &[StatsRow],
+        values: fn(&StatsRow) -> (u64, u64),
+    ) -> BarChart {
         let peak = rows
             .iter()
             .map(values)
@@ -83,7 +88,7 @@ impl Window {
                 bad: height(bad),
             }
         });
-        Bars {
+        BarChart {
             label,
             peak,
             width: self.steps * 5,
@@ -95,7 +100,7 @@ impl Window {
 /// A bar chart.
 #[derive(Template)]
 #[template(path = "console/parts/bars.html")]
-pub(crate) struct Bars {
+pub(crate) struct BarChart {
     label: String,
     /// The value of the highest bar.
     pub(crate) peak: u64,
@@ -103,7 +108,7 @@ pub(crate) struct Bars {
     bars: Vec<Bar>,
 }
 
-impl HtmlSafe for Bars {}
+impl HtmlSafe for BarChart {}
 
 struct Bar {
     x: i64,

@@ -6,10 +6,10 @@ use axum::http::StatusCode;
 use pushrail_api::{Accepted, failure, random_id};
 use tonic::Status;
 
-use crate::frame::{Outcome, Reply};
+use crate::page_layout::{PageReply, PageResult};
 use crate::params::Params;
+use crate::view::display;
 use crate::view::type_picker::{self, TypePicker};
-use crate::view::words;
 
 /// A form that is submitted to its own URL.
 #[derive(Default, Template)]
@@ -18,7 +18,7 @@ pub(crate) struct Form {
     pub(crate) title: String,
     submit: &'static str,
     pub(crate) hidden: Vec<(&'static str, String)>,
-    pub(crate) sections: Vec<Section>,
+    pub(crate) sections: Vec<FormSection>,
     pub(crate) error: String,
     pub(crate) lead: String,
     /// A note about the submitted values.
@@ -26,19 +26,19 @@ pub(crate) struct Form {
     /// The URL of the "Cancel" link.
     pub(crate) back: String,
     /// The label of a button that tests the values without saving them. The button submits the form field `try`.
-    pub(crate) trial: &'static str,
-    /// The result of testing the values with the `trial` button.
-    pub(crate) tried: String,
+    pub(crate) test_label: &'static str,
+    /// The result of testing the values with the `test_label` button.
+    pub(crate) test_result: String,
     /// The label of a button that deletes the object, and a warning about the effects. The button submits the form
     /// field `remove`.
     pub(crate) removal: Option<(String, &'static str)>,
-    pub(crate) setup: Option<Setup>,
+    pub(crate) setup: Option<SetupPanel>,
     /// The URL that starts a single sign-on, which the sign-in form offers instead of its fields.
     pub(crate) sign_on: String,
 }
 
 /// The steps that prepare a destination's receiver for the values in a form.
-pub(crate) struct Setup {
+pub(crate) struct SetupPanel {
     /// The URL from which `setup.js` gets the steps for changed values.
     pub(crate) href: String,
     /// The rendered steps, whose text is already escaped.
@@ -46,14 +46,14 @@ pub(crate) struct Setup {
 }
 
 /// A group of fields, which may be collapsed.
-pub(crate) struct Section {
+pub(crate) struct FormSection {
     pub(crate) title: &'static str,
     pub(crate) fields: Vec<Field>,
-    pub(crate) folds: bool,
+    pub(crate) is_collapsible: bool,
 }
 
-impl Section {
-    pub(crate) fn has(&self, name: &str) -> bool {
+impl FormSection {
+    pub(crate) fn has_field(&self, name: &str) -> bool {
         self.fields.iter().any(|field| field.name == name)
     }
 
@@ -73,34 +73,34 @@ impl Form {
         }
     }
 
-    pub(crate) fn hidden(mut self, name: &'static str, value: &str) -> Self {
+    pub(crate) fn with_hidden(mut self, name: &'static str, value: &str) -> Self {
         self.hidden.push((name, value.to_owned()));
         self
     }
 
-    pub(crate) fn section(mut self, title: &'static str, fields: Vec<Field>) -> Self {
-        self.sections.push(Section {
+    pub(crate) fn with_section(mut self, title: &'static str, fields: Vec<Field>) -> Self {
+        self.sections.push(FormSection {
             title,
             fields,
-            folds: false,
+            is_collapsible: false,
         });
         self
     }
 
     /// Adds a section that is collapsed while its fields are empty.
-    pub(crate) fn folded(mut self, title: &'static str, fields: Vec<Field>) -> Self {
-        self.sections.push(Section {
+    pub(crate) fn with_collapsed_section(mut self, title: &'static str, fields: Vec<Field>) -> Self {
+        self.sections.push(FormSection {
             title,
             fields,
-            folds: true,
+            is_collapsible: true,
         });
         self
     }
 
-    /// Shows the form filled in with `values`. If the values were rejected, also shows the error in `refusal`.
-    pub(crate) fn page(mut self, values: &Params, refusal: Option<Status>) -> Outcome {
-        let status = self.fill(values, refusal);
-        Ok(Reply::Page {
+    /// Shows the form filled in with `values`. If the values were rejected, also shows the error in `rejection`.
+    pub(crate) fn into_page(mut self, values: &Params, rejection: Option<Status>) -> PageResult {
+        let status = self.fill(values, rejection);
+        Ok(PageReply::Page {
             html: self.to_string(),
             title: self.title,
             status,
@@ -108,46 +108,48 @@ impl Form {
     }
 
     /// Fills the fields with their values and errors, and returns the page's HTTP status.
-    pub(crate) fn fill(&mut self, values: &Params, refusal: Option<Status>) -> StatusCode {
-        let violations = refusal.as_ref().map(failure::violations).unwrap_or_default();
+    pub(crate) fn fill(&mut self, values: &Params, rejection: Option<Status>) -> StatusCode {
+        let violations = rejection.as_ref().map(failure::violations).unwrap_or_default();
         self.sections.retain(|section| !section.fields.is_empty());
-        let mut wrong = Vec::new();
+        let mut invalid = Vec::new();
         for field in self.sections.iter_mut().flat_map(|section| &mut section.fields) {
-            field.value = match matches!(field.control, Control::Types(_)) {
-                true => type_picker::chosen(values, &field.name).join(","),
+            field.value = match matches!(field.control, InputControl::Types(_)) {
+                true => type_picker::selected_patterns(values, &field.name).join(","),
                 false => values.get(&field.name).to_owned(),
             };
-            let own = violations.iter().find(|one| field.covers(&one.field));
+            let own = violations
+                .iter()
+                .find(|violation| field.matches_path(&violation.field));
             field.error = own
-                .map(|one| words::sentence(&one.description))
+                .map(|violation| display::to_sentence(&violation.description))
                 .unwrap_or_default();
-            wrong.extend(own.map(|_| field.label.clone()));
+            invalid.extend(own.map(|_| field.label.clone()));
         }
         // Check whether every invalid field is on the form. If so, each error is shown next to its field. The API's
         // overall error message is then omitted, because it may name a secret header.
         let fields = || self.sections.iter().flat_map(|section| &section.fields);
         let are_all_shown = violations
             .iter()
-            .all(|one| fields().any(|field| field.covers(&one.field)));
+            .all(|violation| fields().any(|field| field.matches_path(&violation.field)));
         // If the change may have been applied, keep its request ID so that resubmitting the form is idempotent.
-        let request_id = match refusal.as_ref().and_then(failure::accepted) {
-            Some(Accepted::Unknown) => values.text("request_id"),
+        let request_id = match rejection.as_ref().and_then(failure::accepted) {
+            Some(Accepted::Unknown) => values.get_trimmed("request_id"),
             Some(Accepted::No) | None => random_id("console"),
         };
         self.hidden.push(("request_id", request_id));
-        self.error = match &refusal {
+        self.error = match &rejection {
             None => String::new(),
-            Some(_) if !wrong.is_empty() && are_all_shown => {
-                format!("Nothing was saved. Check these fields: {}.", wrong.join(", "))
+            Some(_) if !invalid.is_empty() && are_all_shown => {
+                format!("Nothing was saved. Check these fields: {}.", invalid.join(", "))
             }
-            Some(refusal) if refusal.code() == tonic::Code::Aborted => {
+            Some(rejection) if rejection.code() == tonic::Code::Aborted => {
                 "Nothing was saved because someone else made a change after you opened this form. \
                  Go back and open the form again."
                     .to_owned()
             }
-            Some(refusal) => words::sentence(refusal.message()),
+            Some(rejection) => display::to_sentence(rejection.message()),
         };
-        refusal.map_or(StatusCode::OK, |refusal| failure::http_status(refusal.code()))
+        rejection.map_or(StatusCode::OK, |rejection| failure::http_status(rejection.code()))
     }
 }
 
@@ -159,7 +161,7 @@ pub(crate) struct Field {
     /// its field.
     name: String,
     pub(crate) label: String,
-    control: Control,
+    control: InputControl,
     hint: String,
     placeholder: String,
     pub(crate) is_required: bool,
@@ -171,25 +173,25 @@ impl HtmlSafe for Field {}
 
 /// How a value is entered.
 #[derive(Default)]
-pub(crate) enum Control {
+pub(crate) enum InputControl {
     #[default]
-    Line,
+    Text,
     /// A secret that browsers must not autofill. Otherwise a browser could insert the user's saved API key as a
     /// destination's credential.
     Secret,
     /// The API key, which browsers may remember.
     Key,
     Number,
-    Lines,
+    TextArea,
     Choice(Vec<String>),
     /// A checkbox, which submits a value only if it is ticked.
-    Check,
+    Checkbox,
     /// Checkboxes for event types; see [`type_picker`].
     Types(TypePicker),
 }
 
 impl Field {
-    pub(crate) fn new(name: &str, label: &str, control: Control) -> Self {
+    pub(crate) fn new(name: &str, label: &str, control: InputControl) -> Self {
         Self {
             name: name.to_owned(),
             label: label.to_owned(),
@@ -199,7 +201,7 @@ impl Field {
     }
 
     /// Returns whether `path`, the field path in an API error, refers to this field or to one of its subfields.
-    fn covers(&self, path: &str) -> bool {
+    fn matches_path(&self, path: &str) -> bool {
         let rest = path.strip_prefix(&self.name);
         rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     }
@@ -212,7 +214,7 @@ impl Field {
     }
 
     /// Sets the help text of the field. Text between backticks is shown as code.
-    pub(crate) fn hint(self, hint: &str) -> Self {
+    pub(crate) fn with_hint(self, hint: &str) -> Self {
         Self {
             hint: hint.to_owned(),
             ..self
@@ -220,7 +222,7 @@ impl Field {
     }
 
     /// Sets the placeholder, which shows the default that applies while the field is empty.
-    pub(crate) fn placeholder(self, placeholder: &str) -> Self {
+    pub(crate) fn with_placeholder(self, placeholder: &str) -> Self {
         Self {
             placeholder: placeholder.to_owned(),
             ..self

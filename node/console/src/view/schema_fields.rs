@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, VecDeque};
 
 use serde_json::Value;
 
+use crate::view::display;
 use crate::view::table::{Cell, Row, Table};
-use crate::view::words;
 
 const COLUMNS: &[(&str, &str)] = &[("Field", "id"), ("Type", "soft"), ("Description", "soft below")];
 /// Once this many fields have been found, no more nested objects are expanded. The full schema is shown below the
 /// table.
-const FIELDS_WANTED: usize = 60;
+const FIELDS_SOFT_MAX: usize = 60;
 /// The maximum number of fields in the table.
 const FIELDS_MAX: usize = 500;
 /// The maximum number of schemas that are combined for one field. This limit also stops circular references.
@@ -20,43 +20,48 @@ const PARTS_MAX: usize = 16;
 const TEXT_BYTES_MAX: usize = 400;
 
 /// Returns a table of the schema's fields, in which a nested field has a path such as `items[].price`.
-pub(crate) fn table(schema: &Value) -> Table {
-    let rows = fields(schema).into_iter();
+pub(crate) fn build_table(schema: &Value) -> Table {
+    let rows = collect_fields(schema).into_iter();
     Table::new(
         COLUMNS,
-        rows.map(|(path, (kind, text))| Row::of([Cell::Text(path), Cell::Text(kind), Cell::Text(text)])),
+        rows.map(|(path, (kind, text))| Row::new([Cell::Text(path), Cell::Text(kind), Cell::Text(text)])),
     )
 }
 
 /// Returns the type and the description of each field, keyed by the field's path. The schema is searched breadth first,
 /// so outer fields are found first.
-fn fields(root: &Value) -> BTreeMap<String, (String, String)> {
+fn collect_fields(root: &Value) -> BTreeMap<String, (String, String)> {
     let mut found = BTreeMap::new();
     let mut opened: Vec<&Value> = Vec::new();
     let mut waiting = VecDeque::from([(String::new(), root)]);
     for _ in 0..FIELDS_MAX {
-        let Some((prefix, schema)) = waiting.pop_front().filter(|_| found.len() < FIELDS_WANTED) else {
+        let Some((prefix, schema)) = waiting.pop_front().filter(|_| found.len() < FIELDS_SOFT_MAX) else {
             break;
         };
-        for part in parts(root, schema) {
+        for part in resolve_subschemas(root, schema) {
             // Expand each object only once, so that the fields of a recursive schema are not listed repeatedly.
             if opened.iter().any(|seen| std::ptr::eq(*seen, part)) {
                 continue;
             }
             opened.push(part);
             waiting.extend(part.get("items").map(|items| (format!("{prefix}[]"), items)));
-            let room = FIELDS_MAX.saturating_sub(found.len());
-            for (name, field) in part["properties"].as_object().into_iter().flatten().take(room) {
+            let remaining = FIELDS_MAX.saturating_sub(found.len());
+            for (name, field) in part["properties"]
+                .as_object()
+                .into_iter()
+                .flatten()
+                .take(remaining)
+            {
                 let path = if prefix.is_empty() {
-                    shortened(name)
+                    truncate(name)
                 } else {
-                    format!("{prefix}.{}", shortened(name))
+                    format!("{prefix}.{}", truncate(name))
                 };
                 let mut required = part["required"].as_array().into_iter().flatten();
-                let is_required = required.any(|one| one.as_str() == Some(name));
+                let is_required = required.any(|item| item.as_str() == Some(name));
                 found
                     .entry(path.clone())
-                    .or_insert_with(|| describe(&parts(root, field), is_required));
+                    .or_insert_with(|| describe_field(&resolve_subschemas(root, field), is_required));
                 waiting.push_back((path, field));
             }
         }
@@ -65,7 +70,7 @@ fn fields(root: &Value) -> BTreeMap<String, (String, String)> {
 }
 
 /// Returns a schema together with those that it refers to or combines.
-fn parts<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
+fn resolve_subschemas<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
     let (mut parts, mut next) = (vec![schema], 0);
     while let Some(&part) = parts.get(next) {
         let pointer = part["$ref"]
@@ -78,14 +83,14 @@ fn parts<'a>(root: &'a Value, schema: &'a Value) -> Vec<&'a Value> {
             .and_then(|pointer| root.pointer(pointer))
             .into_iter()
             .chain(lists.flatten());
-        let room = PARTS_MAX - parts.len();
-        parts.extend(more.take(room));
+        let remaining = PARTS_MAX - parts.len();
+        parts.extend(more.take(remaining));
         next += 1;
     }
     parts
 }
 
-fn describe(parts: &[&Value], is_required: bool) -> (String, String) {
+fn describe_field(parts: &[&Value], is_required: bool) -> (String, String) {
     let mut kinds = Vec::new();
     for part in parts {
         let listed = part["type"].as_array().into_iter().flatten().take(PARTS_MAX);
@@ -103,7 +108,7 @@ fn describe(parts: &[&Value], is_required: bool) -> (String, String) {
     let kind = if kinds.is_empty() {
         "any".to_owned()
     } else {
-        shortened(&kinds.join(" or "))
+        truncate(&kinds.join(" or "))
     };
     let description = parts.iter().find_map(|part| part["description"].as_str());
     let allowed = parts
@@ -116,7 +121,7 @@ fn describe(parts: &[&Value], is_required: bool) -> (String, String) {
     let texts: Vec<String> = description
         .into_iter()
         .chain(allowed.as_deref())
-        .map(shortened)
+        .map(truncate)
         .collect();
     (
         if is_required {
@@ -128,8 +133,8 @@ fn describe(parts: &[&Value], is_required: bool) -> (String, String) {
     )
 }
 
-fn shortened(text: &str) -> String {
-    words::body(text.as_bytes(), text.floor_char_boundary(TEXT_BYTES_MAX))
+fn truncate(text: &str) -> String {
+    display::format_body(text.as_bytes(), text.floor_char_boundary(TEXT_BYTES_MAX))
 }
 
 #[cfg(test)]
@@ -153,7 +158,7 @@ mod tests {
             ] } },
         });
 
-        let found: Vec<String> = fields(&schema)
+        let found: Vec<String> = collect_fields(&schema)
             .into_iter()
             .map(|(path, (kind, text))| format!("{path}|{kind}|{text}"))
             .collect();

@@ -4,11 +4,11 @@ use askama::Template;
 use askama::filters::HtmlSafe;
 use prost_types::Timestamp;
 
-use crate::frame::{self, Outcome};
+use crate::page_layout::{self, PageResult};
 use crate::params::Params;
-use crate::view::backlog::Backlog;
-use crate::view::chart::Bars;
-use crate::view::marks::{Figures, State, Time, Track};
+use crate::view::backlog::BacklogNotice;
+use crate::view::chart::BarChart;
+use crate::view::widgets::{AttemptDots, HeadlineMetrics, StatusBadge, TimeElement};
 
 /// A table, with a message for when it is empty.
 #[derive(Default, Template)]
@@ -37,19 +37,19 @@ impl Table {
     }
 
     /// Sets the message that is shown if there are no rows.
-    pub(crate) fn empty(self, empty: &'static str) -> Self {
+    pub(crate) fn with_empty_message(self, empty: &'static str) -> Self {
         Self { empty, ..self }
     }
 
     /// Sets the command that is suggested if there are no rows.
-    pub(crate) fn command(self, command: String) -> Self {
+    pub(crate) fn with_empty_command(self, command: String) -> Self {
         Self { command, ..self }
     }
 
     /// Adds a link to the next page, if there is one.
-    pub(crate) fn paged(self, params: &Params, token: &str) -> Self {
+    pub(crate) fn with_next_page(self, params: &Params, token: &str) -> Self {
         Self {
-            next: params.at_page(token),
+            next: params.page_query(token),
             ..self
         }
     }
@@ -63,7 +63,7 @@ pub(crate) struct Row {
 }
 
 impl Row {
-    pub(crate) fn of(cells: impl Into<Vec<Cell>>) -> Self {
+    pub(crate) fn new(cells: impl Into<Vec<Cell>>) -> Self {
         Self {
             id: String::new(),
             cells: cells.into(),
@@ -76,10 +76,10 @@ pub(crate) enum Cell {
     Text(String),
     /// A link's text and URL.
     Link(String, String),
-    Time(Time),
-    State(State),
-    Track(Track),
-    Bars(Bars),
+    Time(TimeElement),
+    State(StatusBadge),
+    Track(AttemptDots),
+    Bars(BarChart),
 }
 
 impl Cell {
@@ -92,30 +92,30 @@ impl Cell {
     }
 
     pub(crate) fn time(time: Option<Timestamp>) -> Self {
-        Self::Time(Time::of(time))
+        Self::Time(TimeElement::new(time))
     }
 }
 
 /// A form whose fields become the URL's query parameters.
 #[derive(Default, Template)]
 #[template(path = "console/parts/filters.html")]
-pub(crate) struct Filters {
+pub(crate) struct FilterForm {
     params: Params,
     /// The placeholder of the search field `q`. If it is empty, there is no search field.
     search: &'static str,
-    selects: Vec<Select>,
+    selects: Vec<SelectFilter>,
 }
 
-impl HtmlSafe for Filters {}
+impl HtmlSafe for FilterForm {}
 
-struct Select {
+struct SelectFilter {
     name: &'static str,
     label: &'static str,
     /// Each option's value, its label, and whether it is selected.
     options: Vec<(String, String, bool)>,
 }
 
-impl Filters {
+impl FilterForm {
     pub(crate) fn new(params: &Params, search: &'static str) -> Self {
         Self {
             params: params.clone(),
@@ -126,29 +126,29 @@ impl Filters {
 
     /// Adds a drop-down list. Each of the `options` is a value and its label. If the URL selects a value that is not
     /// among the options, that value is added as an extra option.
-    pub(crate) fn select<'a>(
+    pub(crate) fn with_select<'a>(
         mut self,
         name: &'static str,
         label: &'static str,
         options: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Self {
-        let given = self.params.get(name);
+        let selected = self.params.get(name);
         let mut options: Vec<_> = options
             .into_iter()
-            .map(|(value, text)| (value.to_owned(), text.to_owned(), value == given))
+            .map(|(value, text)| (value.to_owned(), text.to_owned(), value == selected))
             .collect();
         if !options.iter().any(|(.., is_chosen)| *is_chosen) {
-            options.push((given.to_owned(), given.to_owned(), true));
+            options.push((selected.to_owned(), selected.to_owned(), true));
         }
-        self.selects.push(Select { name, label, options });
+        self.selects.push(SelectFilter { name, label, options });
         self
     }
 
-    pub(crate) fn destinations(self, all: &[pushrail_api::v1::Destination]) -> Self {
+    pub(crate) fn with_destination_select(self, all: &[pushrail_api::v1::Destination]) -> Self {
         let names = all
             .iter()
-            .map(|one| (one.destination.as_str(), one.destination.as_str()));
-        self.select(
+            .map(|item| (item.destination.as_str(), item.destination.as_str()));
+        self.with_select(
             "destination",
             "Destination",
             [("", "All destinations")].into_iter().chain(names),
@@ -164,16 +164,16 @@ pub(crate) struct ListPage {
     /// The label and URL of the page's main button.
     pub(crate) action: Option<(&'static str, String)>,
     pub(crate) warning: String,
-    pub(crate) backlog: Backlog,
-    pub(crate) figures: Figures,
-    pub(crate) filters: Option<Filters>,
+    pub(crate) backlog: BacklogNotice,
+    pub(crate) metrics: HeadlineMetrics,
+    pub(crate) filters: Option<FilterForm>,
     pub(crate) table: Table,
     /// Whether the page refreshes automatically.
     pub(crate) refreshes: bool,
 }
 
 impl ListPage {
-    pub(crate) fn show(&self) -> Outcome {
-        frame::page(self.title, self)
+    pub(crate) fn show(&self) -> PageResult {
+        page_layout::render_page(self.title, self)
     }
 }

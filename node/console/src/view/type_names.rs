@@ -22,7 +22,7 @@ const NAMES: &[(&str, &str)] = &[
 ];
 
 /// Returns the display name of a destination type, or its ID if the type is unknown.
-pub(crate) fn of(kind: &str) -> &str {
+pub(crate) fn display_name(kind: &str) -> &str {
     match NAMES.iter().find(|(id, _)| *id == kind) {
         Some(&(_, name)) => name,
         None => kind,
@@ -36,7 +36,7 @@ mod tests {
     // This crate cannot list the destination types, because it does not depend on the adapters. The test lists the
     // files in `adapters/pages` instead, which has one page for each type, named after the type's ID.
     #[test]
-    fn every_destination_type_has_a_display_name() {
+    fn every_kind_has_display_name() {
         let pages = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../../adapters/pages")).unwrap();
 
         let mut kinds: Vec<String> = pages
@@ -49,7 +49,10 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_type_is_shown_by_its_id() {
-        assert_eq!([of("postgres"), of("new_type")], ["PostgreSQL", "new_type"]);
+    fn unknown_kind_falls_back_to_id() {
+        assert_eq!(
+            [display_name("postgres"), display_name("new_type")],
+            ["PostgreSQL", "new_type"]
+        );
     }
 }

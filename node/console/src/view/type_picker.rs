@@ -1,7 +1,7 @@
 //! A form control that selects event types. It has a checkbox for all events, a checkbox for each known type, and a
 //! text field for any other patterns. It works without JavaScript, and `type-picker.js` adds a search box.
 //!
-//! To use it, add [`field`] to a form and read the patterns with [`submitted`]. To preselect patterns, set the
+//! To use it, add [`build_field`] to a form and read the patterns with [`patterns_to_save`]. To preselect patterns, set the
 //! form value with the field's name to a comma-separated list.
 
 use std::collections::BTreeSet;
@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use pushrail_api::v1::EventType;
 use tonic::Status;
 
-use crate::params::{Params, invalid};
-use crate::view::form::{Control, Field};
-use crate::view::words;
+use crate::params::{Params, invalid_field_error};
+use crate::view::display;
+use crate::view::form::{Field, InputControl};
 
 /// The pattern that matches all events.
 const ALL: &str = "**";
@@ -19,37 +19,46 @@ const ALL: &str = "**";
 const DESCRIPTION_BYTES_MAX: usize = 160;
 
 /// Returns the form field. `name` is the path of the patterns in the API request, such as `subscription.patterns`.
-pub(crate) fn field(name: &str, known: Vec<EventType>) -> Field {
-    Field::new(name, "Event types", Control::Types(TypePicker { known }))
+pub(crate) fn build_field(name: &str, known: Vec<EventType>) -> Field {
+    Field::new(name, "Event types", InputControl::Types(TypePicker { known }))
         .required()
-        .hint("Separate patterns with commas. `order.*` matches `order.paid` and every other order event.")
+        .with_hint(
+            "Separate patterns with commas. `order.*` matches `order.paid` and every other order event.",
+        )
 }
 
 /// Returns the patterns that were ticked or typed in the field `name`, without duplicates.
-pub(crate) fn chosen(values: &Params, name: &str) -> Vec<String> {
+pub(crate) fn selected_patterns(values: &Params, name: &str) -> Vec<String> {
     // Each checkbox has its own name, because `Params` keeps only one value for each name.
     let prefix = format!("{name}:");
     let ticked = values.names().filter_map(|field| field.strip_prefix(&prefix));
     let mut seen = BTreeSet::new();
     ticked
-        .chain(split(values.get(name)))
+        .chain(split_patterns(values.get(name)))
         .filter(|pattern| seen.insert(*pattern))
         .map(str::to_owned)
         .collect()
 }
 
-/// Returns the patterns to save. `present` are the patterns that are already saved.
+/// Returns the patterns to save. `current` are the patterns that are already saved.
 ///
 /// Rejects "All events" together with other patterns, unless exactly these are already saved. New forms have that box
 /// ticked, so a visitor who overlooks it would otherwise receive events that they did not ask for.
-pub(crate) fn submitted(values: &Params, name: &str, present: &[String]) -> Result<Vec<String>, Status> {
-    let patterns = chosen(values, name);
+pub(crate) fn patterns_to_save(
+    values: &Params,
+    name: &str,
+    current: &[String],
+) -> Result<Vec<String>, Status> {
+    let patterns = selected_patterns(values, name);
     if patterns.is_empty() {
-        return Err(invalid(name, "select or enter at least one event type"));
+        return Err(invalid_field_error(
+            name,
+            "select or enter at least one event type",
+        ));
     }
-    let is_unchanged = patterns.len() == present.len() && patterns.iter().all(|one| present.contains(one));
+    let is_unchanged = patterns.len() == current.len() && patterns.iter().all(|item| current.contains(item));
     if values.has(&format!("{name}:{ALL}")) && patterns.len() > 1 && !is_unchanged {
-        return Err(invalid(
+        return Err(invalid_field_error(
             name,
             "\"All events\" is selected together with other types. Clear it to receive only those types, or \
              remove them to receive all events",
@@ -58,7 +67,7 @@ pub(crate) fn submitted(values: &Params, name: &str, present: &[String]) -> Resu
     Ok(patterns)
 }
 
-fn split(list: &str) -> impl Iterator<Item = &str> {
+fn split_patterns(list: &str) -> impl Iterator<Item = &str> {
     list.split(',')
         .map(str::trim)
         .filter(|pattern| !pattern.is_empty())
@@ -70,7 +79,7 @@ pub(crate) struct TypePicker {
 }
 
 /// The state of a picker's controls.
-pub(crate) struct Selection<'a> {
+pub(crate) struct PickerSelection<'a> {
     pub(crate) is_all: bool,
     /// The checkboxes of the known types, with the ticked ones first.
     pub(crate) options: Vec<TypeOption<'a>>,
@@ -88,15 +97,15 @@ pub(crate) struct TypeOption<'a> {
 
 impl TypePicker {
     /// Converts a comma-separated list of patterns to the state of the checkboxes and the text field.
-    pub(crate) fn selection(&self, list: &str) -> Selection<'_> {
-        let mut rest: BTreeSet<&str> = split(list).collect();
+    pub(crate) fn selection(&self, list: &str) -> PickerSelection<'_> {
+        let mut rest: BTreeSet<&str> = split_patterns(list).collect();
         let is_all = rest.remove(ALL);
         let mut options = Vec::new();
         for known in &self.known {
             let first_line = known.description.lines().next().unwrap_or_default();
             options.push(TypeOption {
                 name: &known.event_type,
-                description: words::body(
+                description: display::format_body(
                     first_line.as_bytes(),
                     first_line.floor_char_boundary(DESCRIPTION_BYTES_MAX),
                 ),
@@ -105,8 +114,10 @@ impl TypePicker {
             });
         }
         options.sort_by_key(|option| (!option.is_ticked, option.is_deprecated));
-        let others: Vec<&str> = split(list).filter(|pattern| rest.contains(pattern)).collect();
-        Selection {
+        let others: Vec<&str> = split_patterns(list)
+            .filter(|pattern| rest.contains(pattern))
+            .collect();
+        PickerSelection {
             is_all,
             options,
             others: others.join(", "),
@@ -119,22 +130,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn all_events_cannot_be_added_to_other_patterns() {
+    fn rejects_all_events_with_other_patterns() {
         let saved = ["order.paid".to_owned(), ALL.to_owned()];
         for form in ["p:**=on&p=order.paid", "p:**=on&p:order.paid=on"] {
             let values = Params::parse(form.as_bytes());
 
-            assert!(submitted(&values, "p", &[]).is_err(), "{form}");
-            assert_eq!(submitted(&values, "p", &saved).unwrap().len(), 2);
+            assert!(patterns_to_save(&values, "p", &[]).is_err(), "{form}");
+            assert_eq!(patterns_to_save(&values, "p", &saved).unwrap().len(), 2);
         }
         assert_eq!(
-            submitted(&Params::parse(b"p:**=on&p=+"), "p", &[]).unwrap(),
+            patterns_to_save(&Params::parse(b"p:**=on&p=+"), "p", &[]).unwrap(),
             [ALL]
         );
     }
 
     #[test]
-    fn patterns_without_a_checkbox_stay_in_the_line_of_text() {
+    fn unlisted_patterns_stay_in_text_field() {
         let known = ["invoice.sent", "order.paid"].map(|name| EventType {
             event_type: name.to_owned(),
             ..EventType::default()
@@ -143,12 +154,12 @@ mod tests {
         let values =
             Params::parse(b"patterns:order.paid=on&patterns=user.*,+old.type,,order.paid&other:x=on");
 
-        let selection = picker.selection(&chosen(&values, "patterns").join(","));
+        let selection = picker.selection(&selected_patterns(&values, "patterns").join(","));
 
         let boxes: Vec<_> = selection
             .options
             .iter()
-            .map(|one| (one.name, one.is_ticked))
+            .map(|item| (item.name, item.is_ticked))
             .collect();
         assert_eq!(boxes, [("order.paid", true), ("invoice.sent", false)]);
         assert_eq!(selection.others, "user.*, old.type");

@@ -4,10 +4,10 @@
 use pushrail_api::v1::request_head::Gap;
 use pushrail_api::v1::{Attempt, Event, ExplainedDelivery, RequestHead};
 
-use crate::view::words;
+use crate::view::display;
 
 /// A recorded request.
-pub(super) struct Sent<'a> {
+pub(super) struct SentRequest<'a> {
     /// The method and URL, or why they are not shown. Empty if the destination type has no URL.
     line: String,
     head: Option<&'a RequestHead>,
@@ -15,23 +15,29 @@ pub(super) struct Sent<'a> {
     pub(super) body: Result<&'a [u8], String>,
 }
 
-impl<'a> Sent<'a> {
-    pub(super) fn of(event: &'a Event, delivery: &'a ExplainedDelivery, attempt: &'a Attempt) -> Self {
+impl<'a> SentRequest<'a> {
+    pub(super) fn from_attempt(
+        event: &'a Event,
+        delivery: &'a ExplainedDelivery,
+        attempt: &'a Attempt,
+    ) -> Self {
         let transformed = delivery
             .attempts
             .iter()
-            .find(|one| one.transformed_by == attempt.transformed_by && one.sent_payload.is_some());
+            .find(|item| item.transformed_by == attempt.transformed_by && item.sent_payload.is_some());
         let body = match transformed {
-            _ if attempt.transformed_by.is_empty() || event.payload_dropped.is_some() => payload(event),
-            Some(one) if one.sent_sealed => Err(sealed("explain", event)),
-            Some(one) => Ok(one.sent_payload.as_deref().unwrap_or_default()),
+            _ if attempt.transformed_by.is_empty() || event.payload_dropped.is_some() => {
+                visible_payload(event)
+            }
+            Some(item) if item.sent_sealed => Err(encrypted_placeholder("explain", event)),
+            Some(item) => Ok(item.sent_payload.as_deref().unwrap_or_default()),
             None => Err("The output of the transform is not available on this page.".to_owned()),
         };
         let has_url = || {
             let settings = delivery
                 .destination
                 .as_ref()
-                .map_or("", |one| one.settings.as_str());
+                .map_or("", |item| item.settings.as_str());
             pushrail_model::json::parse(settings).is_ok_and(|settings| settings["url"].is_string())
         };
         let line = match &attempt.request {
@@ -54,14 +60,14 @@ impl<'a> Sent<'a> {
     }
 
     /// Formats the request as text, with the start of its body.
-    pub(super) fn text(&self, body_bytes_max: usize) -> String {
+    pub(super) fn to_text(&self, body_bytes_max: usize) -> String {
         let line = Some(self.line.clone()).filter(|line| !line.is_empty());
         let headers = self.head.into_iter().flat_map(header_lines);
         let head: String = line.into_iter().chain(headers).map(|line| line + "\n").collect();
         let body = self
             .body
             .as_ref()
-            .map_or_else(String::clone, |body| words::body(body, body_bytes_max));
+            .map_or_else(String::clone, |body| display::format_body(body, body_bytes_max));
         match head.is_empty() {
             true => body,
             false => format!("{head}\n{body}"),
@@ -91,28 +97,28 @@ pub(super) fn header_lines(head: &RequestHead) -> impl Iterator<Item = String> {
 }
 
 /// Returns the event's payload, or why it cannot be shown.
-pub(super) fn payload(event: &Event) -> Result<&[u8], String> {
+pub(super) fn visible_payload(event: &Event) -> Result<&[u8], String> {
     match event.payload_dropped {
         Some(_) => Err("The payload was erased, or its retention period has ended.".to_owned()),
-        None if event.sealed => Err(sealed("get", event)),
+        None if event.sealed => Err(encrypted_placeholder("get", event)),
         None => Ok(&event.payload),
     }
 }
 
 /// Returns the text that is shown instead of encrypted content. The text includes the command that decrypts the content
 /// with the tenant's private key. In the portal, where events have no tenant field, the command is omitted.
-pub(super) fn sealed(verb: &str, event: &Event) -> String {
+pub(super) fn encrypted_placeholder(verb: &str, event: &Event) -> String {
     if event.tenant.is_empty() {
         return "This content is encrypted. It can be read only with your private key.".to_owned();
     }
     format!(
         "This content is sealed (encrypted). To decrypt it, run:\n{}",
-        with_identity(verb, &event.tenant, &event.event)
+        decrypt_command(verb, &event.tenant, &event.event)
     )
 }
 
 /// Returns the `pushrail events` command line for a private event. It includes `--identity`, because decrypting the
 /// event needs the file with the tenant's private key.
-pub(super) fn with_identity(verb: &str, tenant: &str, event: &str) -> String {
+pub(super) fn decrypt_command(verb: &str, tenant: &str, event: &str) -> String {
     format!("pushrail events {verb} {event} --tenant {tenant} --identity FILE")
 }

@@ -11,13 +11,13 @@ use pushrail_model::ids::TenantId;
 use tonic::Status;
 
 use crate::Console;
-use crate::backend::{Link, Session};
-use crate::calls::Call;
-use crate::params::{Params, address};
+use crate::backend::{PortalLinkOptions, Session};
+use crate::calls::ApiCall;
+use crate::params::{Params, build_url};
 use crate::portal::wording;
 
 /// One request to the console.
-pub(super) struct Visit {
+pub(super) struct ConsoleRequest {
     pub(super) console: Console,
     pub(super) parts: Parts,
     /// The form fields of a POST request, or the query parameters of any other request.
@@ -25,39 +25,39 @@ pub(super) struct Visit {
     /// The tenant that the request refers to. Empty if there is none.
     pub(super) tenant: String,
     /// Whether the visitor has a session, or needs none.
-    pub(super) is_admitted: bool,
+    pub(super) is_authorized: bool,
     pub(super) session: Option<Session>,
     /// The origins that may embed the response.
     pub(super) ancestors: Vec<String>,
     /// The portal's settings if the page is shown in the portal, and `None` in the console.
     pub(super) portal: Option<PortalSettings>,
     /// The options of the portal link that the visitor opened.
-    pub(super) link: Link,
+    pub(super) link: PortalLinkOptions,
     /// The tenant's display name, if the portal's header shows it.
     pub(super) account: String,
 }
 
-impl Visit {
+impl ConsoleRequest {
     pub(super) fn new(console: Console, mut parts: Parts, params: Params) -> Self {
         // Remove the headers that identify an API caller, because a console visitor must be identified by the session
         // alone.
         for name in [AUTHORIZATION.as_str(), ACTOR, ACTOR_BIN] {
             parts.headers.remove(name);
         }
-        let mut visit = Self {
+        let mut request = Self {
             console,
             parts,
             params: Params::default(),
             tenant: String::new(),
-            is_admitted: false,
+            is_authorized: false,
             session: None,
             ancestors: Vec::new(),
             portal: None,
-            link: Link::default(),
+            link: PortalLinkOptions::default(),
             account: String::new(),
         };
-        visit.set_params(params);
-        visit
+        request.set_params(params);
+        request
     }
 
     /// Sets the request's form or query fields, and determines the tenant. The tenant comes from the URL path, or
@@ -72,12 +72,12 @@ impl Visit {
 
     /// Calls the API for the page's tenant. If the URL has an `applied` parameter, as it does after a change, reads use
     /// it as their consistency token so that they include the change.
-    pub(super) async fn call<C: Call>(&self, request: C) -> Result<C::Response, Status> {
-        self.call_with(request, String::new()).await
+    pub(super) async fn call<C: ApiCall>(&self, request: C) -> Result<C::Response, Status> {
+        self.call_with_credential(request, String::new()).await
     }
 
     /// Like `call`, but also passes the credential fields that were entered with a destination update.
-    pub(super) async fn call_with<C: Call>(
+    pub(super) async fn call_with_credential<C: ApiCall>(
         &self,
         request: C,
         credential: String,
@@ -87,34 +87,38 @@ impl Visit {
 
     /// Like `call`, but for the given tenant instead of the page's tenant. An empty `tenant` means none. The node still
     /// authorizes the call.
-    pub(super) async fn call_for<C: Call>(&self, tenant: &str, request: C) -> Result<C::Response, Status> {
+    pub(super) async fn call_for_tenant<C: ApiCall>(
+        &self,
+        tenant: &str,
+        request: C,
+    ) -> Result<C::Response, Status> {
         self.send(tenant, request, String::new()).await
     }
 
-    async fn send<C: Call>(
+    async fn send<C: ApiCall>(
         &self,
         tenant: &str,
         mut request: C,
         credential: String,
     ) -> Result<C::Response, Status> {
         let at_least = self.params.has("applied").then(|| Consistency {
-            level: Some(consistency::Level::AtLeast(self.params.text("applied"))),
+            level: Some(consistency::Level::AtLeast(self.params.get_trimmed("applied"))),
         });
-        request.complete(tenant, at_least);
+        request.set_scope(tenant, at_least);
         let (backend, request) = (&self.console.backend, Bytes::from(request.encode_to_vec()));
         let session = self.session.as_ref();
-        let answer = match backend
+        let response = match backend
             .call(C::path(), request.clone(), credential, session, &self.parts)
             .await
         {
-            Err(error) if self.is_portal() => return Err(wording::error(self, &error)),
-            answer => C::Response::decode(answer?),
+            Err(error) if self.is_portal() => return Err(wording::rewrite_error(self, &error)),
+            response => C::Response::decode(response?),
         };
-        let mut answer = answer.map_err(|_| Status::internal("the API response could not be decoded"))?;
+        let mut response = response.map_err(|_| Status::internal("the API response could not be decoded"))?;
         if self.is_portal() {
-            wording::response(self, &request, &mut answer);
+            wording::rewrite_response(self, &request, &mut response);
         }
-        Ok(answer)
+        Ok(response)
     }
 
     pub(super) fn is_post(&self) -> bool {
@@ -122,8 +126,8 @@ impl Visit {
     }
 
     /// Returns whether to show the controls that make changes. The node still authorizes every call.
-    pub(super) fn writes(&self) -> bool {
-        self.session.as_ref().is_none_or(|session| session.writes)
+    pub(super) fn can_write(&self) -> bool {
+        self.session.as_ref().is_none_or(|session| session.can_write)
     }
 
     /// Returns whether the page is shown in the portal. Its reader is then a customer, who must not see Pushrail's
@@ -133,7 +137,7 @@ impl Visit {
     }
 
     /// Returns the name by which the visitor knows the sender of the events.
-    pub(super) fn product(&self) -> &str {
+    pub(super) fn product_name(&self) -> &str {
         let name = self.portal.as_ref().map(|portal| portal.name.as_str());
         name.filter(|name| !name.is_empty()).unwrap_or("Pushrail")
     }
@@ -160,18 +164,18 @@ impl Visit {
     }
 
     /// Returns the base path of the tenant's pages.
-    pub(super) fn base(&self) -> String {
-        base_of(&self.tenant)
+    pub(super) fn base_path(&self) -> String {
+        tenant_base_path(&self.tenant)
     }
 
     /// Returns the URL of a page that lists some of the tenant's objects, with `filters` as its query parameters.
-    pub(super) fn list(&self, page: &str, filters: &[(&str, &str)]) -> String {
-        address(&format!("{}/{page}", self.base()), filters)
+    pub(super) fn list_url(&self, page: &str, filters: &[(&str, &str)]) -> String {
+        build_url(&format!("{}/{page}", self.base_path()), filters)
     }
 
     /// Returns the URL of one of the tenant's objects.
-    pub(super) fn object(&self, list: &str, id: &str) -> String {
-        format!("{}/{list}/{id}", self.base())
+    pub(super) fn object_url(&self, list: &str, id: &str) -> String {
+        format!("{}/{list}/{id}", self.base_path())
     }
 
     pub(super) fn header(&self, name: &str) -> &str {
@@ -198,7 +202,7 @@ impl Visit {
             .uri
             .authority()
             .map_or(self.header("host"), |host| host.as_str());
-        address(
+        build_url(
             &format!("{scheme}://{host}/v1/tenants/{}/events", self.tenant),
             &[("type", event_type)],
         )
@@ -206,6 +210,6 @@ impl Visit {
 }
 
 /// Returns the base path of a tenant's pages.
-pub(super) fn base_of(tenant: &str) -> String {
+pub(super) fn tenant_base_path(tenant: &str) -> String {
     format!("/console/t/{tenant}")
 }

@@ -5,20 +5,24 @@ use std::time::Duration;
 use pushrail_api::v1::{Cause, DeathReason};
 
 /// Formats a number with thousands separators, such as "14,827".
-pub(crate) fn number(number: u64) -> String {
+pub(crate) fn format_number(number: u64) -> String {
     match number {
         ..1000 => number.to_string(),
-        _ => format!("{},{:03}", self::number(number / 1000), number % 1000),
+        _ => format!("{},{:03}", self::format_number(number / 1000), number % 1000),
     }
 }
 
 /// Formats a count with its noun, such as "1 delivery" or "402 deliveries".
-pub(crate) fn count(count: u64, one: &str, many: &str) -> String {
-    format!("{} {}", number(count), if count == 1 { one } else { many })
+pub(crate) fn pluralize(count: u64, singular: &str, plural: &str) -> String {
+    format!(
+        "{} {}",
+        format_number(count),
+        if count == 1 { singular } else { plural }
+    )
 }
 
 /// Formats the percentage of attempts that succeeded. It is rounded down, so "100%" means that none failed.
-pub(crate) fn success(delivered: u64, failed: u64) -> String {
+pub(crate) fn format_success_rate(delivered: u64, failed: u64) -> String {
     match (delivered * 10_000).checked_div(delivered + failed) {
         None => "–".to_owned(),
         Some(share) if share.is_multiple_of(100) => format!("{}%", share / 100),
@@ -27,15 +31,15 @@ pub(crate) fn success(delivered: u64, failed: u64) -> String {
 }
 
 /// Converts a duration from the API. A missing duration is zero.
-pub(crate) fn duration(length: Option<prost_types::Duration>) -> Duration {
+pub(crate) fn duration_from_proto(length: Option<prost_types::Duration>) -> Duration {
     length
         .and_then(|length| length.try_into().ok())
         .unwrap_or_default()
 }
 
 /// Formats a duration, such as "38 ms", "2.1 s" or "5 min".
-pub(crate) fn length(length: Option<prost_types::Duration>) -> String {
-    let exact = duration(length);
+pub(crate) fn format_duration(length: Option<prost_types::Duration>) -> String {
+    let exact = duration_from_proto(length);
     match exact.as_secs() {
         _ if length.is_none() => "–".to_owned(),
         0 => format!("{} ms", exact.as_millis()),
@@ -47,7 +51,7 @@ pub(crate) fn length(length: Option<prost_types::Duration>) -> String {
 }
 
 /// Formats a size, such as "12 B" or "1.2 KiB".
-pub(crate) fn bytes(count: u64) -> String {
+pub(crate) fn format_bytes(count: u64) -> String {
     let unit = [(1_u64 << 30, "GiB"), (1 << 20, "MiB"), (1 << 10, "KiB")]
         .into_iter()
         .find(|(unit, _)| count >= *unit);
@@ -58,30 +62,30 @@ pub(crate) fn bytes(count: u64) -> String {
 }
 
 /// Returns the name of an enum value in lower case and without its prefix, such as "too_large".
-pub(crate) fn name(value: &str, prefix: &str) -> String {
+pub(crate) fn short_enum_name(value: &str, prefix: &str) -> String {
     value.trim_start_matches(prefix).to_lowercase()
 }
 
 /// Capitalizes the first character.
-pub(crate) fn capital(text: &str) -> String {
-    let mut letters = text.chars();
-    letters
+pub(crate) fn capitalize(text: &str) -> String {
+    let mut chars = text.chars();
+    chars
         .next()
         .into_iter()
         .flat_map(char::to_uppercase)
-        .chain(letters)
+        .chain(chars)
         .collect()
 }
 
 /// Capitalizes the first character and ends the string with a full stop.
-pub(crate) fn sentence(text: &str) -> String {
+pub(crate) fn to_sentence(text: &str) -> String {
     let end = if text.ends_with('?') { "" } else { "." };
-    format!("{}{end}", capital(text.trim_end_matches('.')))
+    format!("{}{end}", capitalize(text.trim_end_matches('.')))
 }
 
 /// Lists up to `shown_max` items, followed by the number of items that are not shown. `items` may be only the start of
 /// a longer list, whose length is `total`.
-pub(crate) fn first_of(items: &[String], shown_max: usize, total: usize) -> String {
+pub(crate) fn format_truncated_list(items: &[String], shown_max: usize, total: usize) -> String {
     let shown = items.get(..shown_max).unwrap_or(items);
     match total.saturating_sub(shown.len()) {
         0 => shown.join(", "),
@@ -91,13 +95,13 @@ pub(crate) fn first_of(items: &[String], shown_max: usize, total: usize) -> Stri
 
 /// Returns the first `bytes_max` bytes of a body as text. Escapes control characters, and characters that change the
 /// direction of text.
-pub(crate) fn body(body: &[u8], bytes_max: usize) -> String {
+pub(crate) fn format_body(body: &[u8], bytes_max: usize) -> String {
     let mut text = String::new();
-    for letter in String::from_utf8_lossy(body.get(..bytes_max).unwrap_or(body)).chars() {
-        let turns = matches!(letter, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-        match turns || (letter.is_control() && !matches!(letter, '\n' | '\r' | '\t')) {
-            true => text.extend(letter.escape_default()),
-            false => text.push(letter),
+    for character in String::from_utf8_lossy(body.get(..bytes_max).unwrap_or(body)).chars() {
+        let is_bidi_control = matches!(character, '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+        match is_bidi_control || (character.is_control() && !matches!(character, '\n' | '\r' | '\t')) {
+            true => text.extend(character.escape_default()),
+            false => text.push(character),
         }
     }
     if body.len() > bytes_max {
@@ -107,15 +111,15 @@ pub(crate) fn body(body: &[u8], bytes_max: usize) -> String {
 }
 
 /// Describes a failure, such as "401, credential rejected".
-pub(crate) fn failure(status: Option<u32>, why: Cause) -> String {
+pub(crate) fn describe_failure(status: Option<u32>, reason: Cause) -> String {
     status.map_or_else(
-        || cause(why).to_owned(),
-        |status| format!("{status}, {}", cause(why)),
+        || describe_cause(reason).to_owned(),
+        |status| format!("{status}, {}", describe_cause(reason)),
     )
 }
 
 /// Describes the cause of a failure.
-pub(crate) fn cause(cause: Cause) -> &'static str {
+pub(crate) fn describe_cause(cause: Cause) -> &'static str {
     match cause {
         Cause::Duplicate => "already received",
         Cause::Network => "network error",
@@ -134,7 +138,7 @@ pub(crate) fn cause(cause: Cause) -> &'static str {
 }
 
 /// Explains why a delivery became a dead letter.
-pub(crate) fn death(reason: DeathReason) -> &'static str {
+pub(crate) fn describe_death(reason: DeathReason) -> &'static str {
     match reason {
         DeathReason::Permanent | DeathReason::Unspecified => {
             "The failure is permanent, so the delivery will not be retried automatically."
@@ -151,17 +155,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_failure_in_millions_is_not_rounded_away() {
+    fn rare_failure_is_not_rounded_away() {
         assert_eq!(
-            [success(5_000_000, 1), success(3, 0), success(0, 0)],
+            [
+                format_success_rate(5_000_000, 1),
+                format_success_rate(3, 0),
+                format_success_rate(0, 0)
+            ],
             ["99.99%", "100%", "–"]
         );
-        assert_eq!(number(5_000_012), "5,000,012");
+        assert_eq!(format_number(5_000_012), "5,000,012");
     }
 
     #[test]
-    fn a_body_escapes_control_characters_and_can_be_truncated_anywhere() {
-        assert_eq!(body("a\0\u{202e}\n".as_bytes(), 99), "a\\u{0}\\u{202e}\n");
-        assert_eq!(body("aü".as_bytes(), 2), "a\u{fffd}…");
+    fn body_is_escaped_and_safely_truncated() {
+        assert_eq!(format_body("a\0\u{202e}\n".as_bytes(), 99), "a\\u{0}\\u{202e}\n");
+        assert_eq!(format_body("aü".as_bytes(), 2), "a\u{fffd}…");
     }
 }

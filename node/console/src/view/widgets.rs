@@ -7,23 +7,23 @@ use prost_types::Timestamp;
 use pushrail_api::convert;
 use pushrail_api::v1::{Attempt, Destination, DestinationState, HealthStatus, verdict};
 
-use crate::view::words;
+use crate::view::display;
 
-/// The maximum number of dots in a `Track`, which shows one dot per attempt. It equals the number of attempts under the
+/// The maximum number of dots in a `AttemptDots`, which shows one dot per attempt. It equals the number of attempts under the
 /// default retry policy.
-const STOPS_MAX: u32 = 11;
+const DOTS_MAX: u32 = 11;
 
 /// A time in UTC, which `times.js` converts to the user's time zone.
 #[derive(Template)]
 #[template(ext = "html", source = r#"<time datetime="{{ text }}">{{ text }}</time>"#)]
-pub(crate) struct Time {
+pub(crate) struct TimeElement {
     text: String,
 }
 
-impl HtmlSafe for Time {}
+impl HtmlSafe for TimeElement {}
 
-impl Time {
-    pub(crate) fn of(time: Option<Timestamp>) -> Self {
+impl TimeElement {
+    pub(crate) fn new(time: Option<Timestamp>) -> Self {
         Self {
             text: convert::rfc3339(convert::moment_of(&time.unwrap_or_default())),
         }
@@ -31,13 +31,13 @@ impl Time {
 }
 
 /// Converts a time to microseconds since the Unix epoch.
-pub(crate) fn micros(time: Option<Timestamp>) -> u64 {
+pub(crate) fn to_micros(time: Option<Timestamp>) -> u64 {
     convert::moment_of(&time.unwrap_or_default()).0
 }
 
 /// The shape and colour of a status badge.
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Shape {
+pub(crate) enum BadgeStyle {
     Dead,
     Retrying,
     #[default]
@@ -45,7 +45,7 @@ pub(crate) enum Shape {
     Delivered,
 }
 
-impl Shape {
+impl BadgeStyle {
     pub(crate) fn class(self) -> &'static str {
         match self {
             Self::Dead => "dead",
@@ -55,8 +55,8 @@ impl Shape {
         }
     }
 
-    pub(crate) fn says(self, text: impl Into<String>) -> State {
-        State {
+    pub(crate) fn badge(self, text: impl Into<String>) -> StatusBadge {
+        StatusBadge {
             shape: self,
             text: text.into(),
         }
@@ -69,41 +69,44 @@ impl Shape {
     ext = "html",
     source = r#"<span class="state {{ shape.class() }}">{{ text }}</span>"#
 )]
-pub(crate) struct State {
-    pub(crate) shape: Shape,
+pub(crate) struct StatusBadge {
+    pub(crate) shape: BadgeStyle,
     pub(crate) text: String,
 }
 
-impl HtmlSafe for State {}
+impl HtmlSafe for StatusBadge {}
 
-impl State {
+impl StatusBadge {
     /// Describes an attempt, such as "200, delivered" or "503, server error; retry 2 of 5 scheduled".
-    pub(crate) fn of_attempt(attempt: &Attempt) -> Self {
+    pub(crate) fn for_attempt(attempt: &Attempt) -> Self {
         let Some(failure) = &attempt.failure else {
-            return Shape::Delivered.says(
+            return BadgeStyle::Delivered.badge(
                 attempt
                     .status
                     .map_or_else(|| "delivered".to_owned(), |status| format!("{status}, delivered")),
             );
         };
-        let what = words::failure(attempt.status, failure.cause());
+        let description = display::describe_failure(attempt.status, failure.cause());
         match retries_max(attempt) {
-            Some(most) => {
-                Shape::Retrying.says(format!("{what}; retry {} of {most} scheduled", attempt.number))
+            Some(max) => BadgeStyle::Retrying.badge(format!(
+                "{description}; retry {} of {max} scheduled",
+                attempt.number
+            )),
+            None if attempt.effective => BadgeStyle::Dead.badge(description),
+            None => {
+                BadgeStyle::Waiting.badge(format!("{description}; recorded too late to affect the delivery"))
             }
-            None if attempt.effective => Shape::Dead.says(what),
-            None => Shape::Waiting.says(format!("{what}; recorded too late to affect the delivery")),
         }
     }
 
-    pub(crate) fn of_destination(destination: &Destination) -> Self {
+    pub(crate) fn for_destination(destination: &Destination) -> Self {
         let health = destination.health.as_ref().map(|health| health.status());
         match (destination.state(), health) {
-            (DestinationState::Paused, _) => Shape::Waiting.says("paused"),
-            (DestinationState::Disabled, _) => Shape::Dead.says("disabled"),
-            (_, Some(HealthStatus::Failing)) => Shape::Dead.says("failing"),
-            (_, Some(HealthStatus::Degraded)) => Shape::Retrying.says("degraded"),
-            _ => Shape::Delivered.says("healthy"),
+            (DestinationState::Paused, _) => BadgeStyle::Waiting.badge("paused"),
+            (DestinationState::Disabled, _) => BadgeStyle::Dead.badge("disabled"),
+            (_, Some(HealthStatus::Failing)) => BadgeStyle::Dead.badge("failing"),
+            (_, Some(HealthStatus::Degraded)) => BadgeStyle::Retrying.badge("degraded"),
+            _ => BadgeStyle::Delivered.badge("healthy"),
         }
     }
 }
@@ -119,28 +122,28 @@ fn retries_max(attempt: &Attempt) -> Option<u32> {
 /// A row of dots, one for each attempt.
 #[derive(Template)]
 #[template(path = "console/parts/track.html")]
-pub(crate) struct Track {
+pub(crate) struct AttemptDots {
     number: u32,
-    stops: Vec<&'static str>,
+    dots: Vec<&'static str>,
 }
 
-impl HtmlSafe for Track {}
+impl HtmlSafe for AttemptDots {}
 
-impl Track {
-    pub(crate) fn of(attempt: &Attempt) -> Self {
-        let made = attempt.number.min(STOPS_MAX);
+impl AttemptDots {
+    pub(crate) fn for_attempt(attempt: &Attempt) -> Self {
+        let attempts = attempt.number.min(DOTS_MAX);
         let (last, all) = match (&attempt.failure, retries_max(attempt)) {
-            (None, _) => ("good", made),
-            (Some(_), None) => ("end", made),
-            (Some(_), Some(most)) => ("bad", (most + 1).min(STOPS_MAX)),
+            (None, _) => ("good", attempts),
+            (Some(_), None) => ("end", attempts),
+            (Some(_), Some(max)) => ("bad", (max + 1).min(DOTS_MAX)),
         };
-        let stops = (1..made)
+        let dots = (1..attempts)
             .map(|_| "bad")
             .chain([last])
-            .chain((made..all).map(|_| "ahead"));
+            .chain((attempts..all).map(|_| "ahead"));
         Self {
             number: attempt.number,
-            stops: stops.collect(),
+            dots: dots.collect(),
         }
     }
 }
@@ -148,17 +151,17 @@ impl Track {
 /// Headline statistics. Each has a label, a value, and optionally the URL of the list that it summarizes.
 #[derive(Default, Template)]
 #[template(path = "console/parts/figures.html")]
-pub(crate) struct Figures(pub(crate) Vec<(&'static str, String, String)>);
+pub(crate) struct HeadlineMetrics(pub(crate) Vec<(&'static str, String, String)>);
 
-impl HtmlSafe for Figures {}
+impl HtmlSafe for HeadlineMetrics {}
 
 /// A request and its response, side by side.
 #[derive(Template)]
 #[template(path = "console/parts/exchange.html")]
-pub(crate) struct Exchange {
+pub(crate) struct ExchangeView {
     pub(crate) sent: String,
-    pub(crate) answer: String,
+    pub(crate) response: String,
     pub(crate) took: String,
 }
 
-impl HtmlSafe for Exchange {}
+impl HtmlSafe for ExchangeView {}

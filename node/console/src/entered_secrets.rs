@@ -4,14 +4,14 @@
 use pushrail_api::v1::{FieldType, Kind};
 use tonic::Status;
 
-use crate::frame::Outcome;
-use crate::params::{Params, invalid};
+use crate::page_layout::PageResult;
+use crate::params::{Params, invalid_field_error};
 use crate::view::form::Form;
 
 const PRIVATE_KEY: &str = "private key-----";
 /// Lowercase substrings that are typical of connection strings, headers and key files. A value that contains one of
 /// them may hold a secret.
-const MARKS: [&str; 10] = [
+const SECRET_MARKERS: [&str; 10] = [
     "password=",
     "pwd=",
     "secret=",
@@ -26,29 +26,29 @@ const MARKS: [&str; 10] = [
 
 /// Shows a submitted form again. If a field may contain a secret, the form shows its `stored` value instead of the
 /// value that the visitor typed.
-pub(super) fn form_again(
+pub(super) fn redisplay_form(
     mut form: Form,
     kind: &Kind,
-    typed: &Params,
+    entered: &Params,
     stored: &Params,
-    refusal: Option<Status>,
-) -> Outcome {
-    let (values, notice) = without_secrets(kind, typed, stored);
+    rejection: Option<Status>,
+) -> PageResult {
+    let (values, notice) = strip_secrets(kind, entered, stored);
     form.notice = notice;
-    form.page(&values, refusal)
+    form.into_page(&values, rejection)
 }
 
 /// Returns the values that the visitor entered, but resets each field that may contain a secret to its `stored` value.
 /// Also returns a notice, which is empty unless a field was reset.
-pub(super) fn without_secrets(kind: &Kind, typed: &Params, stored: &Params) -> (Params, &'static str) {
-    let mut values = typed.clone();
+pub(super) fn strip_secrets(kind: &Kind, entered: &Params, stored: &Params) -> (Params, &'static str) {
+    let mut values = entered.clone();
     let mut is_reset = false;
     for (section, fields) in [("settings", &kind.settings), ("credential", &kind.credential)] {
         for field in fields {
             let name = format!("{section}.{}", field.name);
             let is_secret =
                 section == "credential" && matches!(field.r#type(), FieldType::Secret | FieldType::Map);
-            if typed.get(&name) != stored.get(&name) && (is_secret || may_have_secret(typed.get(&name))) {
+            if entered.get(&name) != stored.get(&name) && (is_secret || may_have_secret(entered.get(&name))) {
                 values.set(&name, stored.get(&name));
                 is_reset = true;
             }
@@ -60,12 +60,12 @@ pub(super) fn without_secrets(kind: &Kind, typed: &Params, stored: &Params) -> (
 }
 
 /// Rejects a private key that was typed into a setting, for example by pasting a file with a certificate and its key.
-pub(super) fn check_settings(kind: &Kind, typed: &Params, stored: &Params) -> Result<(), Status> {
+pub(super) fn check_settings(kind: &Kind, entered: &Params, stored: &Params) -> Result<(), Status> {
     for field in &kind.settings {
         let name = format!("settings.{}", field.name);
-        let value = typed.get(&name);
+        let value = entered.get(&name);
         if value != stored.get(&name) && value.to_lowercase().contains(PRIVATE_KEY) {
-            return Err(invalid(
+            return Err(invalid_field_error(
                 &name,
                 "must not contain a private key, because settings are not secret",
             ));
@@ -79,5 +79,5 @@ fn may_have_secret(value: &str) -> bool {
         .split_once('@')
         .is_some_and(|(before, _)| before.contains(':'));
     let value = value.to_lowercase();
-    has_user || MARKS.iter().any(|mark| value.contains(mark))
+    has_user || SECRET_MARKERS.iter().any(|mark| value.contains(mark))
 }

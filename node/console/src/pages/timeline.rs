@@ -8,28 +8,28 @@ use pushrail_api::v1::{
 };
 
 use crate::pages::event_replay::ReplayForm;
-use crate::pages::sent::{self, Sent};
-use crate::view::marks::{Exchange, Shape, State, Time, micros};
-use crate::view::words;
+use crate::pages::sent_request::{self, SentRequest};
+use crate::view::display;
+use crate::view::widgets::{BadgeStyle, ExchangeView, StatusBadge, TimeElement, to_micros};
 
 /// The maximum number of payload bytes that are shown with each attempt.
 const BODY_BYTES_MAX: usize = 2048;
 /// If an event has at most this many deliveries, the page initially expands the request and response of each delivery's
 /// last attempt.
-const UNFOLDED_MAX: usize = 4;
+const EXPANDED_MAX: usize = 4;
 
 /// One entry of the timeline.
 #[derive(Default)]
-pub(super) struct Stop {
+pub(super) struct TimelineEntry {
     at: Option<Timestamp>,
-    pub(super) is_ahead: bool,
-    pub(super) state: State,
+    pub(super) is_upcoming: bool,
+    pub(super) state: StatusBadge,
     pub(super) lines: Vec<String>,
     /// One line for each route whose pattern does not match the event's type.
     pub(super) other_routes: Vec<String>,
     pub(super) attempt: String,
-    pub(super) exchange: Option<Exchange>,
-    pub(super) is_unfolded: bool,
+    pub(super) exchange: Option<ExchangeView>,
+    pub(super) is_expanded: bool,
     pub(super) has_curl: bool,
     /// The ID of the delivery, if this entry offers to retry it immediately. Otherwise empty.
     pub(super) retry: String,
@@ -37,8 +37,8 @@ pub(super) struct Stop {
     pub(super) replay: Option<ReplayForm>,
 }
 
-impl Stop {
-    fn new(at: Option<Timestamp>, state: State, line: impl Into<String>) -> Self {
+impl TimelineEntry {
+    fn new(at: Option<Timestamp>, state: StatusBadge, line: impl Into<String>) -> Self {
         Self {
             at,
             state,
@@ -47,40 +47,45 @@ impl Stop {
         }
     }
 
-    fn ahead(self) -> Self {
+    fn into_upcoming(self) -> Self {
         Self {
-            is_ahead: true,
+            is_upcoming: true,
             ..self
         }
     }
 
-    pub(super) fn time(&self) -> Option<Time> {
-        self.at.map(|at| Time::of(Some(at)))
+    pub(super) fn time(&self) -> Option<TimeElement> {
+        self.at.map(|at| TimeElement::new(Some(at)))
     }
 }
 
 /// Returns all entries of an event's timeline. `forms` has the replay form of each delivery, in order.
-pub(super) fn stops(
+pub(super) fn build_entries(
     event: &Event,
-    story: &ExplainEventResponse,
+    explanation: &ExplainEventResponse,
     forms: Vec<Option<ReplayForm>>,
-) -> Vec<Stop> {
+) -> Vec<TimelineEntry> {
     let mut later = Vec::new();
-    for (delivery, form) in story.deliveries.iter().zip(forms) {
-        later.extend(delivery.attempts.iter().map(|one| attempt(event, delivery, one)));
+    for (delivery, form) in explanation.deliveries.iter().zip(forms) {
+        later.extend(
+            delivery
+                .attempts
+                .iter()
+                .map(|item| attempt_entry(event, delivery, item)),
+        );
         if let Some(last) = later.last_mut() {
-            last.is_unfolded = story.deliveries.len() <= UNFOLDED_MAX;
+            last.is_expanded = explanation.deliveries.len() <= EXPANDED_MAX;
         }
-        later.extend(next(delivery));
+        later.extend(next_step_entry(delivery));
         if let Some(last) = later.last_mut().filter(|_| form.is_some()) {
             last.replay = form;
         }
     }
-    later.sort_by_key(|stop| (stop.is_ahead, micros(stop.at)));
-    let size = words::bytes(story.payload_bytes.into());
-    let accepted = Stop::new(
+    later.sort_by_key(|stop| (stop.is_upcoming, to_micros(stop.at)));
+    let size = display::format_bytes(explanation.payload_bytes.into());
+    let accepted = TimelineEntry::new(
         event.accepted,
-        Shape::Waiting.says("Accepted"),
+        BadgeStyle::Waiting.badge("Accepted"),
         match event.door_node {
             0 => format!("Payload: {size}, {}.", event.content_type),
             node => format!(
@@ -89,29 +94,29 @@ pub(super) fn stops(
             ),
         },
     );
-    [accepted, routing(event, story)]
+    [accepted, routing_entry(event, explanation)]
         .into_iter()
         .chain(later)
         .collect()
 }
 
-fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
-    let title = match story.deliveries.len() {
-        0 if story.decisions.is_empty() => {
+fn routing_entry(event: &Event, explanation: &ExplainEventResponse) -> TimelineEntry {
+    let title = match explanation.deliveries.len() {
+        0 if explanation.decisions.is_empty() => {
             "Not routed: no routes existed when the event was published".to_owned()
         }
         0 => "Not routed: no route matched".to_owned(),
         count => format!(
             "Routed to {}",
-            words::count(count as u64, "destination", "destinations")
+            display::pluralize(count as u64, "destination", "destinations")
         ),
     };
-    let mut stop = Stop {
+    let mut stop = TimelineEntry {
         at: event.accepted,
-        state: Shape::Waiting.says(title),
-        ..Stop::default()
+        state: BadgeStyle::Waiting.badge(title),
+        ..TimelineEntry::default()
     };
-    for decision in &story.decisions {
+    for decision in &explanation.decisions {
         let RoutingDecision {
             destination,
             pattern,
@@ -144,8 +149,11 @@ fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
                 format!("Not routed to {destination}: the route for {pattern} was switched off")
             }
             DecisionReason::TypeDiffers | DecisionReason::Unspecified => {
-                let pattern =
-                    words::first_of(&decision.patterns, usize::MAX, decision.pattern_count as usize);
+                let pattern = display::format_truncated_list(
+                    &decision.patterns,
+                    usize::MAX,
+                    decision.pattern_count as usize,
+                );
                 stop.other_routes.push(format!(
                     "Not routed to {destination}: the event type does not match {pattern}"
                 ));
@@ -160,99 +168,106 @@ fn routing(event: &Event, story: &ExplainEventResponse) -> Stop {
     stop
 }
 
-fn attempt(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> Stop {
-    let mut state = State::of_attempt(attempt);
+fn attempt_entry(event: &Event, delivery: &ExplainedDelivery, attempt: &Attempt) -> TimelineEntry {
+    let mut state = StatusBadge::for_attempt(attempt);
     state.text = format!("{}: {}", attempt.destination, state.text);
-    let place = match attempt.node {
+    let location = match attempt.node {
         0 => String::new(),
         node => format!(", on node {node}"),
     };
-    let mut said = vec![match attempt.run {
-        ..2 => format!("Attempt {}{place}.", attempt.number),
-        run => format!("Attempt {} of replay {}{place}.", attempt.number, run - 1),
+    let mut details = vec![match attempt.run {
+        ..2 => format!("Attempt {}{location}.", attempt.number),
+        run => format!("Attempt {} of replay {}{location}.", attempt.number, run - 1),
     }];
-    said.extend(
+    details.extend(
         attempt
             .failure
             .as_ref()
-            .map(|failure| words::sentence(&failure.why)),
+            .map(|failure| display::to_sentence(&failure.why)),
     );
-    said.extend(
+    details.extend(
         attempt
             .exchange
             .as_ref()
             .map(|batch| format!("Sent in a batch of {} events.", batch.events)),
     );
-    said.extend(attempt.retry_after.map(|wait| {
+    details.extend(attempt.retry_after.map(|wait| {
         format!(
             "The receiver requested a delay of {} before the next attempt.",
-            words::length(Some(wait))
+            display::format_duration(Some(wait))
         )
     }));
-    said.extend((!attempt.transformed_by.is_empty()).then(|| "The payload was transformed.".to_owned()));
-    let sent = Sent::of(event, delivery, attempt);
+    details.extend((!attempt.transformed_by.is_empty()).then(|| "The payload was transformed.".to_owned()));
+    let sent = SentRequest::from_attempt(event, delivery, attempt);
     let is_unsent = attempt
         .failure
         .as_ref()
         .is_some_and(|failure| matches!(failure.cause(), Cause::Script | Cause::Expired));
-    Stop {
+    TimelineEntry {
         attempt: attempt.attempt.clone(),
         has_curl: !is_unsent && sent.complete_head().is_some() && sent.body.is_ok(),
-        exchange: Some(Exchange {
+        exchange: Some(ExchangeView {
             sent: if is_unsent {
                 "Nothing was sent.".to_owned()
             } else {
-                sent.text(BODY_BYTES_MAX)
+                sent.to_text(BODY_BYTES_MAX)
             },
-            answer: answer(event, attempt),
-            took: words::length(attempt.took),
+            response: format_response(event, attempt),
+            took: display::format_duration(attempt.took),
         }),
-        ..Stop::new(attempt.started, state, said.join(" "))
+        ..TimelineEntry::new(attempt.started, state, details.join(" "))
     }
 }
 
-fn answer(event: &Event, attempt: &Attempt) -> String {
+fn format_response(event: &Event, attempt: &Attempt) -> String {
     let status = attempt
         .status
         .map(|status| status.to_string())
         .unwrap_or_default();
     let text = match attempt.excerpt_sealed {
-        true => format!("{status}\n\n{}", sent::sealed("explain", event)),
+        true => format!(
+            "{status}\n\n{}",
+            sent_request::encrypted_placeholder("explain", event)
+        ),
         false => {
             let status = if attempt.detail.contains(&status) {
                 ""
             } else {
                 &status
             };
-            let cut = if attempt.excerpt_cut { "…" } else { "" };
+            let ellipsis = if attempt.excerpt_cut { "…" } else { "" };
             format!(
-                "{status} {}\n\n{}{cut}",
+                "{status} {}\n\n{}{ellipsis}",
                 attempt.detail,
-                words::body(&attempt.excerpt, usize::MAX)
+                display::format_body(&attempt.excerpt, usize::MAX)
             )
         }
     };
     text.trim().to_owned()
 }
 
-fn next(explained: &ExplainedDelivery) -> Option<Stop> {
+fn next_step_entry(explained: &ExplainedDelivery) -> Option<TimelineEntry> {
     let delivery = explained.delivery.as_ref()?;
-    let says = |shape: Shape, what: &str| shape.says(format!("{}: {what}", delivery.destination));
+    let badge = |shape: BadgeStyle, label: &str| shape.badge(format!("{}: {label}", delivery.destination));
     Some(match explained.next.as_ref()?.step.as_ref()? {
         Step::Delivered(_) if !explained.attempts.is_empty() => return None,
-        Step::Delivered(end) => Stop::new(
+        Step::Delivered(end) => TimelineEntry::new(
             end.at,
-            says(Shape::Delivered, "delivered"),
+            badge(BadgeStyle::Delivered, "delivered"),
             "This delivery's attempts are no longer stored.",
         ),
-        Step::Attempt(next) if next.retry == 0 => {
-            Stop::new(next.due, says(Shape::Waiting, "first attempt"), &next.locked).ahead()
-        }
+        Step::Attempt(next) if next.retry == 0 => TimelineEntry::new(
+            next.due,
+            badge(BadgeStyle::Waiting, "first attempt"),
+            &next.locked,
+        )
+        .into_upcoming(),
         Step::Attempt(next) => {
             let line = format!("Retry {} of {}. {}", next.retry, next.retries_max, next.locked);
-            Stop {
+            TimelineEntry {
                 retry: delivery.delivery.clone(),
-                ..Stop::new(next.due, says(Shape::Waiting, "next attempt"), line).ahead()
+                ..TimelineEntry::new(next.due, badge(BadgeStyle::Waiting, "next attempt"), line)
+                    .into_upcoming()
             }
         }
         Step::Waiting(first) => {
@@ -260,22 +275,27 @@ fn next(explained: &ExplainedDelivery) -> Option<Stop> {
                 "Event {} has the same ordering key and must be delivered first.",
                 first.event
             );
-            Stop::new(None, says(Shape::Waiting, "waiting for an earlier event"), line).ahead()
+            TimelineEntry::new(
+                None,
+                badge(BadgeStyle::Waiting, "waiting for an earlier event"),
+                line,
+            )
+            .into_upcoming()
         }
-        Step::Held(held) => Stop::new(
+        Step::Held(held) => TimelineEntry::new(
             None,
-            says(Shape::Waiting, "waiting until the destination is resumed"),
+            badge(BadgeStyle::Waiting, "waiting until the destination is resumed"),
             &held.why,
         )
-        .ahead(),
-        Step::Dead(dead) => Stop::new(
+        .into_upcoming(),
+        Step::Dead(dead) => TimelineEntry::new(
             dead.at,
-            says(Shape::Dead, "dead letter"),
-            words::death(dead.reason()),
+            badge(BadgeStyle::Dead, "dead letter"),
+            display::describe_death(dead.reason()),
         ),
-        Step::Expired(end) => Stop::new(
+        Step::Expired(end) => TimelineEntry::new(
             end.at,
-            says(Shape::Dead, "expired"),
+            badge(BadgeStyle::Dead, "expired"),
             "The dead letter was not replayed before its retention period ended.",
         ),
         Step::Discarded(end) => {
@@ -283,20 +303,24 @@ fn next(explained: &ExplainedDelivery) -> Option<Stop> {
                 "" => String::new(),
                 actor => format!("Discarded by {actor}."),
             };
-            Stop::new(end.at, says(Shape::Waiting, "discarded"), line)
+            TimelineEntry::new(end.at, badge(BadgeStyle::Waiting, "discarded"), line)
         }
-        Step::Cancelled(end) if end.by_filter => Stop::new(
+        Step::Cancelled(end) if end.by_filter => TimelineEntry::new(
             end.at,
-            says(Shape::Waiting, "excluded"),
+            badge(BadgeStyle::Waiting, "excluded"),
             "A replay applied the current routes and filters. None of them selects this event, so it was not sent.",
         ),
         Step::Cancelled(end) => {
-            let why = if end.by_transform {
+            let reason = if end.by_transform {
                 "The destination's transform cancelled the delivery."
             } else {
                 "The destination was deleted."
             };
-            Stop::new(end.at.or(end.removed), says(Shape::Waiting, "cancelled"), why)
+            TimelineEntry::new(
+                end.at.or(end.removed),
+                badge(BadgeStyle::Waiting, "cancelled"),
+                reason,
+            )
         }
     })
 }

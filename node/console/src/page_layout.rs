@@ -6,14 +6,14 @@ use axum::response::{Html, IntoResponse, Redirect, Response};
 use pushrail_api::failure;
 use tonic::{Code, Status};
 
-use crate::params::address;
+use crate::params::build_url;
 use crate::portal::layout;
-use crate::view::words;
-use crate::visit::{Visit, base_of};
+use crate::request::{ConsoleRequest, tenant_base_path};
+use crate::view::display;
 
 /// The navigation entries for a tenant's pages. Each has a label, the page that it links to, and the other pages on
 /// which it is marked as current.
-const PLACES: [(&str, &str, &[&str]); 8] = [
+const NAV_ENTRIES: [(&str, &str, &[&str]); 8] = [
     ("Live", "live", &["waiting"]),
     ("Events", "events", &[]),
     ("Destinations", "destinations", &["catalogue", "routes"]),
@@ -25,22 +25,22 @@ const PLACES: [(&str, &str, &[&str]); 8] = [
 ];
 
 /// A page's response, or the API's error.
-pub(super) type Outcome = Result<Reply, Status>;
+pub(super) type PageResult = Result<PageReply, Status>;
 
 /// A page's response.
-pub(super) enum Reply {
+pub(super) enum PageReply {
     /// A rendered template, which is wrapped in the layout.
     Page {
         title: String,
         html: String,
         status: StatusCode,
     },
-    Bare(Response),
+    Raw(Response),
 }
 
 /// Responds with a page.
-pub(super) fn page(title: &str, content: &impl Template) -> Outcome {
-    Ok(Reply::Page {
+pub(super) fn render_page(title: &str, content: &impl Template) -> PageResult {
+    Ok(PageReply::Page {
         title: title.to_owned(),
         html: content.to_string(),
         status: StatusCode::OK,
@@ -48,19 +48,19 @@ pub(super) fn page(title: &str, content: &impl Template) -> Outcome {
 }
 
 /// Redirects to another page.
-pub(super) fn redirect(to: &str) -> Outcome {
-    Ok(Reply::Bare(Redirect::to(to).into_response()))
+pub(super) fn redirect(to: &str) -> PageResult {
+    Ok(PageReply::Raw(Redirect::to(to).into_response()))
 }
 
-/// Redirects to `to` after a change. `what` selects the success message. The URL also carries the change's consistency
+/// Redirects to `to` after a change. `action` selects the success message. The URL also carries the change's consistency
 /// token, so that the next page includes the change, whichever node serves that page.
-pub(super) fn done(to: &str, what: &str, token: &str) -> Outcome {
-    redirect(&address(to, &[("done", what), ("applied", token)]))
+pub(super) fn redirect_after_change(to: &str, action: &str, token: &str) -> PageResult {
+    redirect(&build_url(to, &[("done", action), ("applied", token)]))
 }
 
 /// Returns the success message for the URL parameter `done`. The parameter only selects a fixed message, so a crafted
 /// link cannot put arbitrary text on a page.
-fn note(done: &str) -> &'static str {
+fn success_message(done: &str) -> &'static str {
     match done {
         "saved" => "Your changes were saved.",
         "removed" => "Deleted.",
@@ -82,16 +82,16 @@ fn note(done: &str) -> &'static str {
 
 #[derive(Template)]
 #[template(path = "console/frame.html")]
-struct Frame<'a> {
-    visit: &'a Visit,
+struct LayoutTemplate<'a> {
+    request: &'a ConsoleRequest,
     tenant: &'a str,
     title: String,
     html: String,
-    places: Vec<Place>,
+    nav_entries: Vec<NavEntry>,
     note: &'static str,
 }
 
-struct Place {
+struct NavEntry {
     name: &'static str,
     href: String,
     is_current: bool,
@@ -101,14 +101,14 @@ struct Place {
 #[template(path = "console/error.html")]
 struct ErrorPage {
     title: &'static str,
-    why: String,
+    reason: String,
 }
 
 /// Wraps a page or an error in the layout.
-pub(super) fn respond(visit: &Visit, outcome: Outcome) -> Response {
+pub(super) fn respond(request: &ConsoleRequest, outcome: PageResult) -> Response {
     let (title, html, status) = match outcome {
-        Ok(Reply::Bare(response)) => return response,
-        Ok(Reply::Page { title, html, status }) => (title, html, status),
+        Ok(PageReply::Raw(response)) => return response,
+        Ok(PageReply::Page { title, html, status }) => (title, html, status),
         Err(error) => {
             let titles = [
                 (Code::NotFound, "Not found"),
@@ -119,42 +119,46 @@ pub(super) fn respond(visit: &Visit, outcome: Outcome) -> Response {
                 .iter()
                 .find(|(code, _)| *code == error.code())
                 .map_or("Request failed", |(_, title)| *title);
-            let why = words::sentence(error.message());
+            let reason = display::to_sentence(error.message());
             (
                 title.to_owned(),
-                ErrorPage { title, why }.to_string(),
+                ErrorPage { title, reason }.to_string(),
                 failure::http_status(error.code()),
             )
         }
     };
-    let note = note(visit.params.get("done"));
-    if let Some(settings) = &visit.portal {
-        return (status, Html(layout::render(visit, settings, &title, note, &html))).into_response();
+    let note = success_message(request.params.get("done"));
+    if let Some(settings) = &request.portal {
+        return (
+            status,
+            Html(layout::render(request, settings, &title, note, &html)),
+        )
+            .into_response();
     }
-    let tenant = visit.own_tenant().unwrap_or(&visit.tenant);
-    let frame = Frame {
-        visit,
+    let tenant = request.own_tenant().unwrap_or(&request.tenant);
+    let frame = LayoutTemplate {
+        request,
         tenant,
         title,
         html,
-        places: places(visit, tenant),
+        nav_entries: build_navigation(request, tenant),
         note,
     };
     (status, Html(frame.to_string())).into_response()
 }
 
-fn places(visit: &Visit, tenant: &str) -> Vec<Place> {
-    let path = visit.parts.uri.path();
+fn build_navigation(request: &ConsoleRequest, tenant: &str) -> Vec<NavEntry> {
+    let path = request.parts.uri.path();
     let current = path.split('/').nth(4).unwrap_or_default();
-    let mut places = Vec::new();
+    let mut nav_entries = Vec::new();
     if !tenant.is_empty() {
-        places.extend(PLACES.map(|(name, page, others)| Place {
+        nav_entries.extend(NAV_ENTRIES.map(|(name, page, others)| NavEntry {
             name,
-            href: format!("{}/{page}", base_of(tenant)),
+            href: format!("{}/{page}", tenant_base_path(tenant)),
             is_current: current == page || others.contains(&current),
         }));
     }
-    if visit.own_tenant().is_none() {
+    if request.own_tenant().is_none() {
         let pages = [
             ("Cluster", "/console/cluster"),
             ("Tenants", "/console/tenants"),
@@ -163,12 +167,12 @@ fn places(visit: &Visit, tenant: &str) -> Vec<Place> {
         // Of these pages, a read-only session for all tenants may open only the list of tenants.
         let pages = pages
             .into_iter()
-            .filter(|(name, _)| visit.writes() || *name == "Tenants");
-        places.extend(pages.map(|(name, page)| Place {
+            .filter(|(name, _)| request.can_write() || *name == "Tenants");
+        nav_entries.extend(pages.map(|(name, page)| NavEntry {
             name,
-            href: address(page, &[("tenant", tenant)]),
+            href: build_url(page, &[("tenant", tenant)]),
             is_current: path == page,
         }));
     }
-    places
+    nav_entries
 }

@@ -10,12 +10,12 @@ use pushrail_api::origin;
 
 use crate::sign_on::SIGN_ON_CALLBACK;
 
-const SOURCES: &str = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; \
+const CSP_SOURCES: &str = "default-src 'none'; script-src 'self'; style-src 'self'; font-src 'self'; img-src 'self'; \
                        connect-src 'self'; form-action 'self'; base-uri 'none'";
 
 /// Applies the API's origin check to a request. Also rejects a submitted form unless the request's headers prove that a
 /// console page sent it.
-pub(super) fn check(request: &Parts, is_local: bool) -> Result<(), &'static str> {
+pub(super) fn check_csrf(request: &Parts, is_local: bool) -> Result<(), &'static str> {
     // This request comes from the provider's site by design. Its `state` parameter protects it instead.
     if request.method == Method::GET && request.uri.path() == SIGN_ON_CALLBACK {
         return Ok(());
@@ -35,12 +35,12 @@ pub(super) fn check(request: &Parts, is_local: bool) -> Result<(), &'static str>
 }
 
 /// Adds the security headers that every page has.
-pub(super) fn protect(headers: &mut HeaderMap, ancestors: &[String]) {
+pub(super) fn add_security_headers(headers: &mut HeaderMap, ancestors: &[String]) {
     let ancestors = match ancestors {
         [] => "'none'".to_owned(),
         some => some.join(" "),
     };
-    let policy = HeaderValue::from_str(&format!("{SOURCES}; frame-ancestors {ancestors}"));
+    let policy = HeaderValue::from_str(&format!("{CSP_SOURCES}; frame-ancestors {ancestors}"));
     let closed = HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'");
     headers.insert(CONTENT_SECURITY_POLICY, policy.unwrap_or(closed));
     headers.insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
@@ -55,13 +55,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_form_must_name_our_origin() {
+    fn form_post_requires_same_origin() {
         let is_taken = |headers: &[(&str, &str)]| {
             let mut request = axum::http::Request::post("/console/sign-in").header("host", "a.example");
             for (name, value) in headers {
                 request = request.header(*name, *value);
             }
-            check(&request.body(()).unwrap().into_parts().0, false).is_ok()
+            check_csrf(&request.body(()).unwrap().into_parts().0, false).is_ok()
         };
 
         assert!(is_taken(&[("origin", "https://a.example")]));
