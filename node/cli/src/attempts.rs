@@ -5,12 +5,14 @@ use pushrail_api::v1::request_head::Gap;
 use pushrail_api::v1::{Attempt, AttemptOutcome, Cause, ListAttemptsRequest};
 use serde_json::Value;
 
-use crate::connection_args::{ConnectionArgs, Fresh, Pages, TenantFlag, number, text};
+use crate::connection_args::{
+    ConnectionArgs, ConsistencyFlag, PagingFlags, TenantFlag, parse_text, range_parser,
+};
 use crate::error::CliError;
 use crate::filter_args::{self, FilterArgs};
 use crate::resource::Resource;
 use crate::session::Session;
-use crate::times::{self, Times};
+use crate::times::{self, TimeFormatter};
 use crate::{format, json};
 
 mod export;
@@ -31,37 +33,37 @@ Examples:
 
 /// List, follow and export delivery attempts
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct AttemptsArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: AttemptsCommand,
 }
 
 /// The subcommands of `pushrail attempts`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum AttemptsCommand {
     /// List a tenant's attempts, newest first
     #[command(after_help = LIST_EXAMPLES)]
-    List(List),
+    List(ListArgs),
     /// Print a tenant's attempts as they finish, until you press Ctrl-C
     #[command(after_help = TAIL_EXAMPLES)]
-    Tail(tail::Tail),
+    Tail(tail::TailArgs),
     /// Export a tenant's attempts as NDJSON or CSV, in the order in which they were recorded
     #[command(after_help = EXPORT_EXAMPLES)]
-    Export(export::Export),
+    Export(export::ExportAttemptsArgs),
 }
 
 /// The filters that `attempts list`, `attempts tail` and `attempts export` share.
 #[derive(Debug, Args)]
-struct Which {
+struct AttemptFilters {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only attempts for this event
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     event: Option<String>,
     /// Only attempts to this destination
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     destination: Option<String>,
     /// Only attempts with this outcome
     #[arg(long, value_parser = filter_args::outcome())]
@@ -71,12 +73,12 @@ struct Which {
     #[arg(long, value_parser = filter_args::cause())]
     cause: Option<Cause>,
     /// Only attempts with this response status, such as 503
-    #[arg(long, value_parser = number(1, 999))]
+    #[arg(long, value_parser = range_parser(1, 999))]
     status: Option<u32>,
 }
 
-impl Which {
-    fn request(self) -> ListAttemptsRequest {
+impl AttemptFilters {
+    fn into_request(self) -> ListAttemptsRequest {
         ListAttemptsRequest {
             tenant: self.tenant.tenant,
             event: self.event.unwrap_or_default(),
@@ -91,31 +93,31 @@ impl Which {
 
 /// The arguments of `attempts list`.
 #[derive(Debug, Args)]
-pub(crate) struct List {
+pub(crate) struct ListArgs {
     #[command(flatten)]
-    which: Which,
+    which: AttemptFilters,
     #[command(flatten)]
     filters: FilterArgs,
     #[command(flatten)]
-    pages: Pages,
+    pages: PagingFlags,
     #[command(flatten)]
-    fresh: Fresh,
+    fresh: ConsistencyFlag,
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
-    let list = match verb {
-        Verb::List(list) => list,
-        Verb::Tail(tail) => return tail::run(session, tail).await,
-        Verb::Export(export) => return export::run(session, export).await,
+pub(crate) async fn run(session: &mut Session, command: AttemptsCommand) -> Result<(), CliError> {
+    let list = match command {
+        AttemptsCommand::List(list) => list,
+        AttemptsCommand::Tail(tail) => return tail::run(session, tail).await,
+        AttemptsCommand::Export(export) => return export::run(session, export).await,
     };
-    let (since, until) = list.filters.period.span(session)?;
+    let (since, until) = list.filters.period.parse_bounds(session)?;
     let request = ListAttemptsRequest {
         since,
         until,
         order: list.filters.period.order(),
         event_type: list.filters.event_type.unwrap_or_default(),
         consistency: Some(list.fresh.consistency),
-        ..list.which.request()
+        ..list.which.into_request()
     };
     let page = |page_size, page_token| {
         session.client.list_attempts(ListAttemptsRequest {
@@ -125,50 +127,53 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         })
     };
     session
-        .list(&list.pages, || "list attempts".to_owned(), page)
+        .list_and_print(&list.pages, || "list attempts".to_owned(), page)
         .await
 }
 
 impl Resource for Attempt {
-    const ONE: &'static str = "attempt";
-    const MANY: &'static str = "attempts";
-    const HEADS: &'static [&'static str] = &["started", "outcome", "destination", "event"];
-    const WIDE: &'static [&'static str] = &["run.no", "status", "took", "node", "reason", "why", "url"];
+    const SINGULAR: &'static str = "attempt";
+    const PLURAL: &'static str = "attempts";
+    const HEADERS: &'static [&'static str] = &["started", "outcome", "destination", "event"];
+    const WIDE_HEADERS: &'static [&'static str] =
+        &["run.no", "status", "took", "node", "reason", "why", "url"];
 
     fn id(&self) -> String {
         self.attempt.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
-            times.brief(self.started),
+            times.format_short(self.started),
             brief_outcome(self),
             self.destination.clone(),
             self.event.clone(),
         ]
     }
 
-    fn wide(&self) -> Vec<String> {
+    fn wide_cells(&self) -> Vec<String> {
         vec![
             format!("{}.{}", self.run, self.number),
             self.status
                 .map_or_else(|| "-".to_owned(), |status| status.to_string()),
-            times::length_of(self.took).map(times::length).unwrap_or_default(),
+            times::duration_from_proto(self.took)
+                .map(times::format_duration)
+                .unwrap_or_default(),
             self.node.to_string(),
-            outcome(self),
-            reason(self),
-            url(self).unwrap_or_else(|| "-".to_owned()),
+            describe_outcome(self),
+            describe_failure(self),
+            describe_url(self).unwrap_or_else(|| "-".to_owned()),
         ]
     }
 
-    fn json(&self) -> Value {
-        json::attempt(self)
+    fn to_json(&self) -> Value {
+        json::from_attempt(self)
     }
 }
 
 /// Returns the URL that an attempt used, or why it is not shown. Returns `None` if nothing was sent, or if the
 /// destination type has no URL.
-pub(crate) fn url(attempt: &Attempt) -> Option<String> {
+pub(crate) fn describe_url(attempt: &Attempt) -> Option<String> {
     let Some(request) = &attempt.request else {
         let cause = attempt.failure.as_ref().map(|failure| failure.cause());
         let is_unsent = matches!(cause, Some(Cause::Script | Cause::Expired));
@@ -190,24 +195,24 @@ fn brief_outcome(attempt: &Attempt) -> String {
     match (&attempt.failure, attempt.status) {
         (None, _) => "delivered".to_owned(),
         (Some(_), Some(status)) => format!("failed {status}"),
-        (Some(failure), None) => format!("failed {}", format::plain(&format::cause(failure.cause))),
+        (Some(failure), None) => format!("failed {}", format::humanize(&format::cause(failure.cause))),
     }
 }
 
 /// Returns the outcome of an attempt in a few words.
-pub(crate) fn outcome(attempt: &Attempt) -> String {
+pub(crate) fn describe_outcome(attempt: &Attempt) -> String {
     match &attempt.failure {
         None => "delivered".to_owned(),
         Some(failure) => format!(
             "{} ({})",
             format::class(failure.class),
-            format::plain(&format::cause(failure.cause))
+            format::humanize(&format::cause(failure.cause))
         ),
     }
 }
 
-fn reason(attempt: &Attempt) -> String {
-    let why = attempt
+fn describe_failure(attempt: &Attempt) -> String {
+    let reason = attempt
         .failure
         .as_ref()
         .map(|failure| failure.why.as_str())
@@ -217,7 +222,7 @@ fn reason(attempt: &Attempt) -> String {
     } else {
         " (recorded too late to affect the delivery)"
     };
-    format!("{why}{late}")
+    format!("{reason}{late}")
 }
 
 #[cfg(test)]
@@ -225,10 +230,10 @@ mod tests {
     use pushrail_api::v1::Failure;
 
     use super::*;
-    use crate::table::table;
+    use crate::table::format_table;
 
     #[test]
-    fn a_row_of_another_day_fits_into_80_columns() {
+    fn row_with_date_fits_80_columns() {
         let attempt = Attempt {
             event: "evt_00r001k3a04chhyg0000000".to_owned(),
             destination: "billing-hook".to_owned(),
@@ -243,7 +248,7 @@ mod tests {
             ..Attempt::default()
         };
 
-        let text = table(Attempt::HEADS, [attempt.row(&Times::new(true))]);
+        let text = format_table(Attempt::HEADERS, [attempt.table_row(&TimeFormatter::new(true))]);
 
         assert!(text.contains("2023-11-14 22:13:20  failed bystander"), "{text}");
         assert!(text.lines().all(|line| line.len() <= 80), "{text}");

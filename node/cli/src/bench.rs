@@ -17,14 +17,14 @@ use pushrail_api::Client;
 use pushrail_model::units::{describe_size_range, parse_size};
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::bench::modes::{Mode, Run};
-use crate::bench::nodes::Nodes;
-use crate::bench::receiver::Receiver;
-use crate::bench::report::{Measured, Report};
-use crate::bench::tenants::Tenants;
-use crate::connection_args::{ConnectionArgs, Format, number};
+use crate::bench::modes::{BenchMode, BenchRun};
+use crate::bench::nodes::LocalCluster;
+use crate::bench::receiver::BenchReceiver;
+use crate::bench::report::{BenchReport, ModeResult};
+use crate::bench::tenants::BenchTenants;
+use crate::connection_args::{ConnectionArgs, OutputFormat, range_parser};
 use crate::error::CliError;
-use crate::pending::Pending;
+use crate::pending::PendingRequest;
 use crate::session::Session;
 use crate::times;
 
@@ -38,22 +38,22 @@ them afterwards. Their events stay on disk for a day.
 Examples:
   pushrail bench --nodes 3
   pushrail bench deliver latency --nodes 3 --many-tenants --rate 300")]
-pub struct Bench {
+pub struct BenchArgs {
     #[command(flatten)]
-    pub(crate) options: Options,
+    pub(crate) options: BenchOptions,
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
 }
 
 /// The benchmark's options.
 #[derive(Debug, Args)]
-pub(crate) struct Options {
+pub(crate) struct BenchOptions {
     /// What to measure [default: all]
     #[arg(value_name = "MODE")]
-    modes: Vec<Mode>,
+    modes: Vec<BenchMode>,
     /// Start this many local nodes for each benchmark mode instead of using --server, and report their CPU and memory
     /// usage
-    #[arg(long, value_name = "NUMBER", value_parser = number(1, 5))]
+    #[arg(long, value_name = "NUMBER", value_parser = range_parser(1, 5))]
     nodes: Option<u32>,
     /// The binary to run for the nodes that --nodes starts. Use it to compare versions [default: this binary]
     #[arg(long, value_name = "PATH", requires = "nodes", conflicts_with = "listen")]
@@ -62,36 +62,36 @@ pub(crate) struct Options {
     #[arg(long, value_name = "DIR", default_value = "/var/tmp")]
     dir: PathBuf,
     /// How long each mode publishes
-    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = time)]
+    #[arg(long, value_name = "DURATION", default_value = "10s", value_parser = parse_run_time)]
     time: Duration,
     /// Number of concurrent calls [default: 64, or 8 with batches]
-    #[arg(long, value_name = "NUMBER", value_parser = number(1, 4096))]
+    #[arg(long, value_name = "NUMBER", value_parser = range_parser(1, 4096))]
     callers: Option<u32>,
     /// Number of events in a batch
-    #[arg(long, value_name = "NUMBER", default_value = "100", value_parser = number(1, 1000))]
+    #[arg(long, value_name = "NUMBER", default_value = "100", value_parser = range_parser(1, 1000))]
     batch: u32,
     /// Size of a payload
-    #[arg(long, value_name = "SIZE", default_value = "1KiB", value_parser = size)]
+    #[arg(long, value_name = "SIZE", default_value = "1KiB", value_parser = parse_payload_size)]
     size: usize,
     /// Publish for many tenants with one webhook each. Of every 100 webhooks, 94 respond after 100 ms, 5 fail and 1
     /// hangs, so 94% of the events are delivered. Requires --nodes
     #[arg(long, requires = "nodes", conflicts_with_all = ["destinations", "listen"])]
     many_tenants: bool,
     /// Number of tenants for --many-tenants
-    #[arg(long, value_name = "NUMBER", default_value = "2000", value_parser = number(1, 100_000))]
+    #[arg(long, value_name = "NUMBER", default_value = "2000", value_parser = range_parser(1, 100_000))]
     #[arg(requires = "many_tenants")]
     tenants: u32,
     /// Use HTTPS for the webhooks. Requires --nodes
     #[arg(long, requires = "nodes", conflicts_with = "listen")]
     tls_receiver: bool,
     /// Number of webhooks to create for the benchmark's tenant. Each event goes to one of them
-    #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = number(1, 200))]
+    #[arg(long, value_name = "NUMBER", default_value = "1", value_parser = range_parser(1, 200))]
     destinations: u32,
     /// Number of pending deliveries at the start of the `drain` mode
-    #[arg(long, value_name = "NUMBER", default_value = "60000", value_parser = number(1, 10_000_000))]
+    #[arg(long, value_name = "NUMBER", default_value = "60000", value_parser = range_parser(1, 10_000_000))]
     backlog: u32,
     /// Events per second for `latency`
-    #[arg(long, value_name = "NUMBER", default_value = "50", value_parser = number(1, 10_000))]
+    #[arg(long, value_name = "NUMBER", default_value = "50", value_parser = range_parser(1, 10_000))]
     rate: u32,
     /// Give each event an idempotency key
     #[arg(long)]
@@ -113,59 +113,60 @@ pub(crate) struct Options {
     json: bool,
 }
 
-fn time(text: &str) -> Result<Duration, String> {
-    let time = times::span_above_nothing(text)?;
+fn parse_run_time(text: &str) -> Result<Duration, String> {
+    let time = times::parse_nonzero_duration(text)?;
     // Limit the duration, because the benchmark keeps every measured latency in memory.
     (time <= Duration::from_secs(600))
         .then_some(time)
         .ok_or_else(|| "expected a duration of at most 10m".to_owned())
 }
 
-fn size(text: &str) -> Result<usize, String> {
+fn parse_payload_size(text: &str) -> Result<usize, String> {
     let (min, max) = (load::PAYLOAD_BYTES_MIN, 1024 * 1024);
     let size = parse_size(text).filter(|size| (min..=max).contains(size));
     size.ok_or_else(|| format!("allowed sizes: {}", describe_size_range(min, max)))
 }
 
-pub(crate) async fn run(session: &mut Session, options: Options) -> Result<(), CliError> {
+pub(crate) async fn run(session: &mut Session, options: BenchOptions) -> Result<(), CliError> {
     if options.json {
-        session.format = Format::Json;
+        session.format = OutputFormat::Json;
     }
-    let mut terminated = signal(SignalKind::terminate()).map_err(failed("listen for signals"))?;
+    let mut terminated = signal(SignalKind::terminate()).map_err(to_cli_error("listen for signals"))?;
     tokio::select! {
-        report = measure_all(session, &options) => session.show(&report?.output()),
+        report = measure_all(session, &options) => session.show(&report?.to_output()),
         // Dropping the benchmark's future stops the nodes that it started.
         _ = terminated.recv() => Err(session.with_pending(CliError::interrupted())),
     }
 }
 
-async fn measure_all(session: &Session, options: &Options) -> Result<Report, CliError> {
-    let machine = machine::measure(options).await?;
+async fn measure_all(session: &Session, options: &BenchOptions) -> Result<BenchReport, CliError> {
+    let machine = machine::measure_baseline(options).await?;
     let modes = if options.modes.is_empty() {
-        Mode::value_variants()
+        BenchMode::value_variants()
     } else {
         &options.modes
     };
     let mut measured = Vec::new();
     for &mode in modes {
-        session.note(&format!("measuring {}", mode.name()));
-        let tenants = Tenants::new(options);
-        let receiver = Receiver::start(options.listen, options.tls_receiver, tenants.webhooks.len()).await?;
+        session.print_note(&format!("measuring {}", mode.name()));
+        let tenants = BenchTenants::new(options);
+        let receiver =
+            BenchReceiver::start(options.listen, options.tls_receiver, tenants.webhooks.len()).await?;
         measured.push(match options.nodes {
             Some(count) => {
-                let nodes = Nodes::start(count, options, receiver.certificate.as_deref()).await?;
-                measure(&nodes.client, Some(&nodes), &tenants, &receiver, mode, options).await?
+                let nodes = LocalCluster::start(count, options, receiver.certificate.as_deref()).await?;
+                measure_mode(&nodes.client, Some(&nodes), &tenants, &receiver, mode, options).await?
             }
             None => {
-                session.set_pending(Some(Pending::Tenant(tenants.name.clone())));
-                let result = measure(&session.client, None, &tenants, &receiver, mode, options).await;
+                session.set_pending(Some(PendingRequest::Tenant(tenants.name.clone())));
+                let result = measure_mode(&session.client, None, &tenants, &receiver, mode, options).await;
                 let removed = tenants.remove(&session.client).await;
                 result.and_then(|measured| removed.map(|()| measured))?
             }
         });
         session.set_pending(None);
     }
-    Ok(Report {
+    Ok(BenchReport {
         nodes: options.nodes,
         payload_bytes: options.size,
         machine,
@@ -173,16 +174,16 @@ async fn measure_all(session: &Session, options: &Options) -> Result<Report, Cli
     })
 }
 
-async fn measure(
+async fn measure_mode(
     client: &Client,
-    nodes: Option<&Nodes>,
-    tenants: &Tenants,
-    receiver: &Receiver,
-    mode: Mode,
-    options: &Options,
-) -> Result<Measured, CliError> {
+    nodes: Option<&LocalCluster>,
+    tenants: &BenchTenants,
+    receiver: &BenchReceiver,
+    mode: BenchMode,
+    options: &BenchOptions,
+) -> Result<ModeResult, CliError> {
     tenants.create(client, receiver).await?;
-    let run = Run {
+    let run = BenchRun {
         client,
         nodes,
         tenants,
@@ -192,7 +193,7 @@ async fn measure(
     Box::pin(run.measure(mode)).await
 }
 
-/// Returns a function that converts a local error to a `CliError`. `tried` describes the step that failed.
-fn failed<E: std::fmt::Display>(tried: impl Into<String>) -> impl FnOnce(E) -> CliError {
-    move |error| CliError::failed(tried, error.to_string())
+/// Returns a function that converts a local error to a `CliError`. `action` describes the step that failed.
+fn to_cli_error<E: std::fmt::Display>(action: impl Into<String>) -> impl FnOnce(E) -> CliError {
+    move |error| CliError::new(action, error.to_string())
 }

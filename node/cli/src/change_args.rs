@@ -6,12 +6,12 @@ use pushrail_api::v1::{Consistency, consistency};
 use serde_json::json;
 
 use crate::error::CliError;
-use crate::resource::index;
-use crate::session::{Output, Session};
+use crate::resource::token_log_index;
+use crate::session::{CommandOutput, Session};
 
 /// The `--version` flag. A change fails if the object's version differs from the given one.
 #[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct Version {
+pub(crate) struct VersionFlag {
     /// Fail unless the object has this version, to detect concurrent changes [default: the current version]
     #[arg(long, value_name = "NUMBER", value_parser = clap::value_parser!(u64).range(1..))]
     pub(crate) version: Option<u64>,
@@ -19,21 +19,21 @@ pub(crate) struct Version {
 
 /// The `--yes` flag, which confirms an irreversible command.
 #[derive(Clone, Copy, Debug, Args)]
-pub(crate) struct Confirm {
+pub(crate) struct ConfirmFlag {
     /// Confirm this command, which cannot be undone
     #[arg(long)]
     yes: bool,
 }
 
-impl Confirm {
+impl ConfirmFlag {
     /// Fails unless `--yes` was given.
-    pub(crate) fn check(self, tried: &str) -> Result<(), CliError> {
+    pub(crate) fn require(self, action: &str) -> Result<(), CliError> {
         if self.yes {
             return Ok(());
         }
         Err(
-            CliError::usage(tried, "this is irreversible and needs confirmation")
-                .helping("the same command with --yes"),
+            CliError::usage(action, "this is irreversible and needs confirmation")
+                .with_suggested_command("the same command with --yes"),
         )
     }
 }
@@ -45,15 +45,20 @@ pub(crate) fn linearizable() -> Option<Consistency> {
 }
 
 /// Reports that an object was removed.
-pub(crate) fn removed(session: &Session, what: &str, id: &str, token: &str) -> Result<(), CliError> {
-    removed_saying(session, format!("{what} {id} removed\n"), id, token)
+pub(crate) fn print_removed(session: &Session, noun: &str, id: &str, token: &str) -> Result<(), CliError> {
+    print_removed_with_message(session, format!("{noun} {id} removed\n"), id, token)
 }
 
-/// Like [`removed`], but prints `text` instead of the standard message. The JSON output is unchanged.
-pub(crate) fn removed_saying(session: &Session, text: String, id: &str, token: &str) -> Result<(), CliError> {
-    session.show(&Output {
+/// Like [`print_removed`], but prints `text` instead of the standard message. The JSON output is unchanged.
+pub(crate) fn print_removed_with_message(
+    session: &Session,
+    text: String,
+    id: &str,
+    token: &str,
+) -> Result<(), CliError> {
+    session.show(&CommandOutput {
         text,
-        json: json!({ "removed": id, "token": token, "token_index": index(token) }),
+        json: json!({ "removed": id, "token": token, "token_index": token_log_index(token) }),
         names: vec![id.to_owned()],
     })
 }

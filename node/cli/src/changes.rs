@@ -5,14 +5,14 @@ use pushrail_api::json::of;
 use pushrail_api::v1::{Change, FieldChange, ListChangesRequest};
 use serde_json::Value;
 
-use crate::connection_args::{ConnectionArgs, Fresh, Pages, bare, text};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, parse_text, parse_trimmed};
 use crate::error::CliError;
-use crate::filter_args::Period;
+use crate::filter_args::TimeRangeFlags;
 use crate::format;
-use crate::free_text::FreeText;
+use crate::free_text::FreeTextParser;
 use crate::resource::Resource;
 use crate::session::Session;
-use crate::times::Times;
+use crate::times::TimeFormatter;
 
 mod export;
 mod verify;
@@ -27,57 +27,57 @@ Examples:
 
 /// List, export and verify the change log
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct ChangesArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: ChangesCommand,
 }
 
 /// The subcommands of `pushrail changes`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum ChangesCommand {
     /// List changes that match all filters, newest first, including changes to deleted objects
     #[command(after_help = LIST_EXAMPLES)]
-    List(List),
+    List(ListArgs),
     /// Export changes as NDJSON or CSV, oldest first
     #[command(after_help = EXPORT_EXAMPLES)]
-    Export(export::Export),
+    Export(export::ExportChangesArgs),
     /// Verify that no change in an export was altered, removed or inserted. Does not need a cluster
     #[command(after_help = EXPORT_EXAMPLES)]
-    Verify(verify::Verify),
+    Verify(verify::VerifyArgs),
 }
 
 /// The arguments of `changes list`.
 #[derive(Debug, Args)]
-pub(crate) struct List {
+pub(crate) struct ListArgs {
     /// Only changes in this tenant
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
     tenant: Option<String>,
     /// Only changes to destinations with this ID
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     destination: Option<String>,
     /// Only changes to routes with this ID
-    #[arg(long, conflicts_with = "destination", value_parser = text)]
+    #[arg(long, conflicts_with = "destination", value_parser = parse_text)]
     route: Option<String>,
     /// Only changes made by this caller, as shown in the BY column
-    #[arg(long = "by", value_name = "NAME", allow_hyphen_values = true, value_parser = FreeText(text))]
+    #[arg(long = "by", value_name = "NAME", allow_hyphen_values = true, value_parser = FreeTextParser(parse_text))]
     by: Option<String>,
     #[command(flatten)]
-    period: Period,
+    period: TimeRangeFlags,
     #[command(flatten)]
-    pages: Pages,
+    pages: PagingFlags,
     #[command(flatten)]
-    fresh: Fresh,
+    fresh: ConsistencyFlag,
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
-    let list = match verb {
-        Verb::List(list) => list,
-        Verb::Export(export) => return export::run(session, export).await,
-        Verb::Verify(verify) => return verify::run(session, &verify),
+pub(crate) async fn run(session: &mut Session, command: ChangesCommand) -> Result<(), CliError> {
+    let list = match command {
+        ChangesCommand::List(list) => list,
+        ChangesCommand::Export(export) => return export::run(session, export).await,
+        ChangesCommand::Verify(verify) => return verify::run(session, &verify),
     };
-    let (since, until) = list.period.span(session)?;
+    let (since, until) = list.period.parse_bounds(session)?;
     let request = ListChangesRequest {
         tenant: list.tenant.unwrap_or_default(),
         destination: list.destination.unwrap_or_default(),
@@ -97,69 +97,69 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
         })
     };
     session
-        .list(&list.pages, || "list changes".to_owned(), page)
+        .list_and_print(&list.pages, || "list changes".to_owned(), page)
         .await
 }
 
 impl Resource for Change {
-    const ONE: &'static str = "change";
-    const MANY: &'static str = "changes";
-    const HEADS: &'static [&'static str] = &["at", "by", "from", "tenant", "object", "what", "fields"];
+    const SINGULAR: &'static str = "change";
+    const PLURAL: &'static str = "changes";
+    const HEADERS: &'static [&'static str] = &["at", "by", "from", "tenant", "object", "what", "fields"];
 
     fn id(&self) -> String {
         self.change.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         let actor = self.actor.clone().unwrap_or_default();
         vec![
-            times.moment(self.at),
-            some(&actor.name),
-            some(&actor.address),
-            some(&self.tenant),
-            some(&match self.node {
+            times.format_time(self.at),
+            dash_if_empty(&actor.name),
+            dash_if_empty(&actor.address),
+            dash_if_empty(&self.tenant),
+            dash_if_empty(&match self.node {
                 0 => format!(
                     "{}{}{}{}",
                     self.destination, self.route, self.event, self.event_type
                 ),
                 node => format!("node {node}"),
             }),
-            format::plain(&format::change(self.fact)),
-            fields(self),
+            format::humanize(&format::change(self.fact)),
+            format_changed_fields(self),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
 
-fn some(text: &str) -> String {
+fn dash_if_empty(text: &str) -> String {
     if text.is_empty() { "-" } else { text }.to_owned()
 }
 
 /// Returns the changed fields on one line.
-fn fields(change: &Change) -> String {
+fn format_changed_fields(change: &Change) -> String {
     let mut parts = Vec::new();
     if !change.job.is_empty() {
         parts.push(change.job.clone());
     }
-    parts.extend(change.fields.iter().map(field));
+    parts.extend(change.fields.iter().map(format_field_change));
     if change.deliveries_touched > 0 {
         let touched = usize::try_from(change.deliveries_touched).unwrap_or(usize::MAX);
-        parts.push(format::count(touched, "delivery", "deliveries"));
+        parts.push(format::pluralize(touched, "delivery", "deliveries"));
     }
     parts.join(", ")
 }
 
-fn field(field: &FieldChange) -> String {
+fn format_field_change(field: &FieldChange) -> String {
     if field.secret {
         return format!("{}: changed", field.field);
     }
-    let said = |text: &Option<String>| text.as_deref().unwrap_or("-").to_owned();
+    let display = |text: &Option<String>| text.as_deref().unwrap_or("-").to_owned();
     match (&field.before, &field.after) {
-        (None, after) => format!("{}: {}", field.field, said(after)),
-        (before, after) => format!("{}: {} → {}", field.field, said(before), said(after)),
+        (None, after) => format!("{}: {}", field.field, display(after)),
+        (before, after) => format!("{}: {} → {}", field.field, display(before), display(after)),
     }
 }
 
@@ -168,8 +168,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn changed_fields_are_shown_on_one_line_without_secret_values() {
-        let of = |field: &str, before: Option<&str>, after: Option<&str>, secret| FieldChange {
+    fn changed_fields_line_hides_secrets() {
+        let field_change = |field: &str, before: Option<&str>, after: Option<&str>, secret| FieldChange {
             field: field.to_owned(),
             before: before.map(str::to_owned),
             after: after.map(str::to_owned),
@@ -177,17 +177,17 @@ mod tests {
         };
         let change = Change {
             fields: vec![
-                of("concurrency", Some("16"), Some("3"), false),
-                of("pattern", None, Some("order.*"), false),
-                of("state", Some("active"), None, false),
-                of("credential", None, None, true),
+                field_change("concurrency", Some("16"), Some("3"), false),
+                field_change("pattern", None, Some("order.*"), false),
+                field_change("state", Some("active"), None, false),
+                field_change("credential", None, None, true),
             ],
             deliveries_touched: 2,
             ..Change::default()
         };
 
         assert_eq!(
-            fields(&change),
+            format_changed_fields(&change),
             "concurrency: 16 → 3, pattern: order.*, state: active → -, credential: changed, 2 deliveries"
         );
     }

@@ -1,4 +1,4 @@
-//! `pushrail cluster`: the subcommands that need only the public API, such as `init` and `status`. `backup` and
+//! `pushrail cluster`: the subcommands that need only the public API, such as `init` and `fetch_status`. `backup` and
 //! `restore` are in `node/server`.
 
 mod members;
@@ -14,9 +14,9 @@ use pushrail_api::{Client, ClientError};
 use serde_json::json;
 
 use crate::error::CliError;
-use crate::resource::{StateInfo, index};
-use crate::session::{Output, Session, Trying as _};
-use crate::table::{pairs, table};
+use crate::resource::{StateInfo, token_log_index};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::{format_pairs, format_table};
 use crate::{format, json as to_json, times};
 
 const INIT_EXAMPLES: &str = "\
@@ -37,13 +37,13 @@ Examples:
 
 /// The subcommands of `pushrail cluster`.
 #[derive(Debug, Subcommand)]
-pub enum Verb {
+pub enum ClusterCommand {
     /// Initialize a new cluster from running nodes. Repeating this command has no effect
     #[command(after_help = INIT_EXAMPLES)]
     Init {
         /// A node's ID and its peer, client and HTTP addresses, each as a host:port that the other nodes can reach.
         /// Repeat the flag for each member
-        #[arg(long = "member", value_name = "NODE=PEER,CLIENT,HTTP", required = true, value_parser = member)]
+        #[arg(long = "member", value_name = "NODE=PEER,CLIENT,HTTP", required = true, value_parser = parse_member_arg)]
         members: Vec<MemberAddresses>,
     },
     /// Show the leader, the members and their shards
@@ -51,37 +51,37 @@ pub enum Verb {
     Status,
     /// Add a running node. It must have an unused ID and an empty data directory
     #[command(after_help = ADD_EXAMPLES)]
-    Add(members::Put),
+    Add(members::MemberArgs),
     /// Permanently remove a running or dead member. Its ID cannot be reused
-    Remove(members::Remove),
+    Remove(members::RemoveArgs),
     /// Replace a running or dead member with a new node, once the new node has caught up
     #[command(after_help = REPLACE_EXAMPLES)]
-    Replace(members::Replace),
+    Replace(members::ReplaceArgs),
     /// Update the addresses of a member
-    Update(members::Put),
+    Update(members::MemberArgs),
     /// Finish an upgrade by switching to the newest data format that all nodes support. This cannot be undone
     RaiseFormat,
     /// Show what a cluster that was restored from a backup would send, and let it start delivering
     #[command(display_order = 100)]
-    Resume(resume::Resume),
+    Resume(resume::ResumeArgs),
     /// Check that all nodes have the same data. A node that differs from the majority shuts down
     #[command(display_order = 101)]
-    Verify(verify::Verify),
+    Verify(verify::VerifyArgs),
 }
 
 /// Parses a member in the form `NODE=PEER,CLIENT,HTTP`.
-pub fn member(text: &str) -> Result<MemberAddresses, String> {
-    let wrong = || {
+pub fn parse_member_arg(text: &str) -> Result<MemberAddresses, String> {
+    let syntax_error = || {
         "expected NODE=PEER,CLIENT,HTTP, such as 1=127.0.0.1:7401,127.0.0.1:7400,127.0.0.1:7402".to_owned()
     };
-    let (node, addresses) = text.split_once('=').ok_or_else(wrong)?;
-    let node: u64 = node.trim().parse().map_err(|_| wrong())?;
+    let (node, addresses) = text.split_once('=').ok_or_else(syntax_error)?;
+    let node: u64 = node.trim().parse().map_err(|_| syntax_error())?;
     let addresses: Vec<&str> = addresses.split(',').map(str::trim).collect();
     let [peer, client, http] = addresses.as_slice() else {
-        return Err(wrong());
+        return Err(syntax_error());
     };
     if node == 0 || addresses.iter().any(|address| !address.contains(':')) {
-        return Err(wrong());
+        return Err(syntax_error());
     }
     Ok(MemberAddresses {
         node,
@@ -92,49 +92,49 @@ pub fn member(text: &str) -> Result<MemberAddresses, String> {
 }
 
 /// Runs a subcommand of `pushrail cluster`.
-pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
-    match verb {
-        Verb::Init { members } => {
+pub async fn run(session: &mut Session, command: ClusterCommand) -> Result<(), CliError> {
+    match command {
+        ClusterCommand::Init { members } => {
             let count = members.len();
-            let answer = session.client.init_cluster(InitClusterRequest { members }).await;
-            let answer = answer.trying(|| format!("initialize a {count}-node cluster"))?;
-            session.show(&Output {
-                text: pairs(&[
-                    ("cluster", answer.cluster.clone()),
+            let response = session.client.init_cluster(InitClusterRequest { members }).await;
+            let response = response.with_action(|| format!("initialize a {count}-node cluster"))?;
+            session.show(&CommandOutput {
+                text: format_pairs(&[
+                    ("cluster", response.cluster.clone()),
                     ("members", count.to_string()),
                 ]),
-                json: json!({ "cluster": answer.cluster, "token": answer.token, "token_index": index(&answer.token) }),
-                names: vec![answer.cluster.clone()],
+                json: json!({ "cluster": response.cluster, "token": response.token, "token_index": token_log_index(&response.token) }),
+                names: vec![response.cluster.clone()],
             })
         }
-        Verb::Status => {
-            let status = status(&session.client).await;
-            let status = status.trying(|| "get the cluster status".to_owned())?;
-            session.show(&Output {
-                text: details(&status),
-                json: to_json::cluster(&status),
+        ClusterCommand::Status => {
+            let status = fetch_status(&session.client).await;
+            let status = status.with_action(|| "get the cluster status".to_owned())?;
+            session.show(&CommandOutput {
+                text: format_status(&status),
+                json: to_json::from_cluster_status(&status),
                 names: status
                     .members
                     .iter()
-                    .map(|member| node(member).to_string())
+                    .map(|member| member_node_id(member).to_string())
                     .collect(),
             })?;
-            session.reflects(&StateInfo::new(&status.applied, status.age));
+            session.note_state_info(&StateInfo::new(&status.applied, status.age));
             Ok(())
         }
-        Verb::Add(put) => members::add(session, put).await,
-        Verb::Remove(remove) => members::remove(session, remove).await,
-        Verb::Replace(replace) => members::replace(session, replace).await,
-        Verb::Update(put) => members::update(session, put).await,
-        Verb::Resume(args) => resume::run(session, args).await,
-        Verb::Verify(args) => verify::run(session, args).await,
-        Verb::RaiseFormat => {
-            let answer = session.client.raise_format(RaiseFormatRequest {}).await;
-            let answer = answer.trying(|| "raise the cluster's data format".to_owned())?;
-            session.show(&Output {
-                text: pairs(&[("format", answer.format.to_string())]),
-                json: json!({ "format": answer.format, "token": answer.token, "token_index": index(&answer.token) }),
-                names: vec![answer.format.to_string()],
+        ClusterCommand::Add(args) => members::add(session, args).await,
+        ClusterCommand::Remove(remove) => members::remove(session, remove).await,
+        ClusterCommand::Replace(replace) => members::replace(session, replace).await,
+        ClusterCommand::Update(args) => members::update(session, args).await,
+        ClusterCommand::Resume(args) => resume::run(session, args).await,
+        ClusterCommand::Verify(args) => verify::run(session, args).await,
+        ClusterCommand::RaiseFormat => {
+            let response = session.client.raise_format(RaiseFormatRequest {}).await;
+            let response = response.with_action(|| "raise the cluster's data format".to_owned())?;
+            session.show(&CommandOutput {
+                text: format_pairs(&[("format", response.format.to_string())]),
+                json: json!({ "format": response.format, "token": response.token, "token_index": token_log_index(&response.token) }),
+                names: vec![response.format.to_string()],
             })
         }
     }
@@ -142,30 +142,30 @@ pub async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
 
 /// Returns the cluster's status. If the first node reports that it belongs to no cluster, tries the other nodes. A
 /// member reports that if it has lost its disk and the leader has not yet sent it the data.
-pub(crate) async fn status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
+pub(crate) async fn fetch_status(client: &Client) -> Result<ClusterStatusResponse, ClientError> {
     let first = client.cluster_status(ClusterStatusRequest {}).await?;
-    if !is_blank(&first) {
+    if !is_uninitialized(&first) {
         return Ok(first);
     }
     for other in client.others() {
         match other.cluster_status(ClusterStatusRequest {}).await {
-            Ok(status) if !is_blank(&status) => return Ok(status),
+            Ok(status) if !is_uninitialized(&status) => return Ok(status),
             Ok(_) | Err(_) => {}
         }
     }
     Ok(first)
 }
 
-pub(crate) fn is_blank(status: &ClusterStatusResponse) -> bool {
+pub(crate) fn is_uninitialized(status: &ClusterStatusResponse) -> bool {
     status.cluster.is_empty() && status.members.is_empty()
 }
 
-pub(crate) fn node(member: &Member) -> u64 {
+pub(crate) fn member_node_id(member: &Member) -> u64 {
     member.addresses.as_ref().map_or(0, |addresses| addresses.node)
 }
 
-fn details(status: &ClusterStatusResponse) -> String {
-    if is_blank(status) {
+fn format_status(status: &ClusterStatusResponse) -> String {
+    if is_uninitialized(status) {
         return format!(
             "node {} is running, but belongs to no cluster yet\nif it is joining a cluster (`pushrail cluster \
              add`) or replacing a lost node, wait until it has received the data; to see its progress, run this \
@@ -179,12 +179,12 @@ fn details(status: &ClusterStatusResponse) -> String {
         node => format!("node {node}"),
     };
     let log_bytes = usize::try_from(status.log_bytes).unwrap_or(usize::MAX);
-    let mut text = pairs(&[
+    let mut text = format_pairs(&[
         ("cluster", status.cluster.clone()),
         ("leader", format!("{leader}, term {}", status.term)),
         ("committed", format!("index {}", status.committed_index)),
         ("unowned", format!("{} of 1024 shards", status.shards_unowned)),
-        ("data format", data_format(status)),
+        ("data format", describe_data_format(status)),
         ("answered by", format!("node {}", status.answering_node)),
         (
             "its log",
@@ -220,7 +220,8 @@ fn details(status: &ClusterStatusResponse) -> String {
         );
     }
     text.push('\n');
-    let length = |length| times::length_of(length).map_or_else(|| "-".to_owned(), times::length);
+    let length =
+        |length| times::duration_from_proto(length).map_or_else(|| "-".to_owned(), times::format_duration);
     let known_text = |text: &str| if text.is_empty() { "-" } else { text }.to_owned();
     let rows = status.members.iter().map(|member| {
         let addresses = member.addresses.clone().unwrap_or_default();
@@ -232,10 +233,16 @@ fn details(status: &ClusterStatusResponse) -> String {
         };
         // A member's log position is known only if the member has reported to the leader, or if it is the node that
         // answered this status request. Otherwise show "-".
-        let heard = member.last_seen.is_some() || addresses.node == status.answering_node;
-        let known = |figure: u64| if heard { figure.to_string() } else { "-".to_owned() };
+        let was_seen = member.last_seen.is_some() || addresses.node == status.answering_node;
+        let known = |value: u64| {
+            if was_seen {
+                value.to_string()
+            } else {
+                "-".to_owned()
+            }
+        };
         let live = match (member.copying, member.live) {
-            (Some(copying), _) => copied(copying),
+            (Some(copying), _) => format_copy_progress(copying),
             (None, Some(true)) if member.drained => "drained".to_owned(),
             (None, Some(true)) => "live".to_owned(),
             (None, Some(false)) => "silent".to_owned(),
@@ -246,7 +253,9 @@ fn details(status: &ClusterStatusResponse) -> String {
             role.to_owned(),
             live,
             length(member.last_seen),
-            member.clock_ahead.map_or_else(|| "-".to_owned(), times::signed),
+            member
+                .clock_ahead
+                .map_or_else(|| "-".to_owned(), times::format_signed_duration),
             known(member.applied_index),
             known(member.lag_entries),
             length(member.lease_remaining),
@@ -290,34 +299,36 @@ fn details(status: &ClusterStatusResponse) -> String {
         "commit",
         "deliveries/s",
     ];
-    text.push_str(&table(&heads, rows));
+    text.push_str(&format_table(&heads, rows));
     text
 }
 
 /// Returns the progress of a member that is receiving a copy of the state.
-fn copied(copying: Copying) -> String {
+fn format_copy_progress(copying: Copying) -> String {
     let percent = copying.sent_bytes.saturating_mul(100) / copying.total_bytes.max(1);
     format!("copying {}%", percent.min(100))
 }
 
 /// Describes the cluster's data format. If only some nodes support a newer format, the text names the nodes that still
 /// need an upgrade. If all nodes support it, the text gives the command that switches to it.
-fn data_format(status: &ClusterStatusResponse) -> String {
-    let present = status.format;
+fn describe_data_format(status: &ClusterStatusResponse) -> String {
+    let current = status.format;
     let newest = status.members.iter().map(|member| member.format).max();
-    let Some(newest) = newest.filter(|newest| *newest > present) else {
-        return present.to_string();
+    let Some(newest) = newest.filter(|newest| *newest > current) else {
+        return current.to_string();
     };
-    let behind = status.members.iter().filter(|member| member.format <= present);
-    let behind: Vec<String> = behind.map(|member| format!("node {}", node(member))).collect();
+    let behind = status.members.iter().filter(|member| member.format <= current);
+    let behind: Vec<String> = behind
+        .map(|member| format!("node {}", member_node_id(member)))
+        .collect();
     if behind.is_empty() {
         format!(
-            "{present}; all nodes support format {newest}: run `pushrail cluster raise-format` to finish the \
+            "{current}; all nodes support format {newest}: run `pushrail cluster raise-format` to finish the \
              upgrade"
         )
     } else {
         format!(
-            "{present}; format {newest} requires upgrading {}",
+            "{current}; format {newest} requires upgrading {}",
             behind.join(" and ")
         )
     }
@@ -328,20 +339,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_is_a_number_and_three_addresses() {
-        let parsed = member("2=10.0.0.2:7401,10.0.0.2:7400,10.0.0.2:7402").unwrap();
+    fn parses_member_id_and_addresses() {
+        let parsed = parse_member_arg("2=10.0.0.2:7401,10.0.0.2:7400,10.0.0.2:7402").unwrap();
 
         assert_eq!(parsed.node, 2);
         assert_eq!(parsed.peer, "10.0.0.2:7401");
         assert_eq!(parsed.client, "10.0.0.2:7400");
         assert_eq!(parsed.http, "10.0.0.2:7402");
-        for wrong in ["", "1", "x=a:1,b:2,c:3", "0=a:1,b:2,c:3", "1=a:1,b:2", "1=a,b,c"] {
-            assert!(member(wrong).is_err(), "{wrong}");
+        for invalid in ["", "1", "x=a:1,b:2,c:3", "0=a:1,b:2,c:3", "1=a:1,b:2", "1=a,b,c"] {
+            assert!(parse_member_arg(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn the_status_of_three_nodes_is_a_table() {
+    fn formats_three_node_status_table() {
         let seconds = |seconds| Some(prost_types::Duration { seconds, nanos: 0 });
         let status = ClusterStatusResponse {
             cluster: "00ff".to_owned(),
@@ -351,7 +362,7 @@ mod tests {
             answering_node: 2,
             members: vec![
                 Member {
-                    addresses: Some(member("1=h:1,h:2,h:3").unwrap()),
+                    addresses: Some(parse_member_arg("1=h:1,h:2,h:3").unwrap()),
                     leader: true,
                     live: Some(true),
                     applied_index: 120,
@@ -368,7 +379,7 @@ mod tests {
                     ..Member::default()
                 },
                 Member {
-                    addresses: Some(member("2=i:1,i:2,i:3").unwrap()),
+                    addresses: Some(parse_member_arg("2=i:1,i:2,i:3").unwrap()),
                     live: Some(false),
                     last_seen: seconds(9),
                     applied_index: 100,
@@ -386,7 +397,7 @@ mod tests {
         };
 
         assert_eq!(
-            details(&status),
+            format_status(&status),
             "\
 cluster      00ff
 leader       node 1, term 4

@@ -6,8 +6,8 @@ use clap::{Args, ValueEnum};
 use pushrail_api::v1::{Consistency, consistency};
 use pushrail_model::shell_syntax;
 
-use crate::error::{CliError, Help};
-use crate::free_text::FreeText;
+use crate::error::{CliError, ErrorHint};
+use crate::free_text::FreeTextParser;
 use crate::{input, times};
 
 // The headings that group the flags in `--help`. Each flag sets its own heading, because clap's `next_help_heading`
@@ -17,7 +17,7 @@ const OUTPUT: &str = "Output options";
 
 /// The output format.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Format {
+pub(crate) enum OutputFormat {
     /// Human-readable text.
     #[default]
     Table,
@@ -38,7 +38,7 @@ pub struct ConnectionArgs {
         value_name = "ADDRESS",
         env = "PUSHRAIL_SERVER",
         value_delimiter = ',',
-        value_parser = bare,
+        value_parser = parse_trimmed,
         default_value = "127.0.0.1:7400",
         help_heading = CONNECTION
     )]
@@ -49,7 +49,7 @@ pub struct ConnectionArgs {
         global = true,
         value_name = "PATH",
         env = "PUSHRAIL_CA_FILE",
-        value_parser = bare,
+        value_parser = parse_trimmed,
         help_heading = CONNECTION
     )]
     pub(crate) ca_file: Option<String>,
@@ -64,7 +64,7 @@ pub struct ConnectionArgs {
         long,
         global = true,
         value_name = "DURATION",
-        value_parser = times::span_above_nothing,
+        value_parser = times::parse_nonzero_duration,
         help_heading = CONNECTION
     )]
     pub(crate) timeout: Option<std::time::Duration>,
@@ -75,7 +75,7 @@ pub struct ConnectionArgs {
         value_name = "NAME",
         env = "PUSHRAIL_ACTOR",
         allow_hyphen_values = true,
-        value_parser = FreeText(actor),
+        value_parser = FreeTextParser(parse_actor),
         help_heading = CONNECTION
     )]
     pub(crate) actor: Option<String>,
@@ -85,7 +85,7 @@ pub struct ConnectionArgs {
     pub(crate) api_key_file: Option<PathBuf>,
     /// Output format
     #[arg(short, long, global = true, value_enum, default_value_t, help_heading = OUTPUT)]
-    pub(crate) output: Format,
+    pub(crate) output: OutputFormat,
     /// Print all columns of a table, even if they do not fit the terminal
     #[arg(long, global = true, help_heading = OUTPUT)]
     pub(crate) wide: bool,
@@ -97,7 +97,7 @@ pub struct ConnectionArgs {
 impl ConnectionArgs {
     /// Returns the flags for a command that contacts no node. Such a command must work after a disaster, when the files
     /// that the environment names may be gone.
-    pub fn offline(self) -> Self {
+    pub fn into_offline(self) -> Self {
         Self {
             api_key_file: None,
             ca_file: None,
@@ -135,36 +135,36 @@ impl ConnectionArgs {
 #[derive(Clone, Debug, Args)]
 pub(crate) struct TenantFlag {
     /// ID of the tenant
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
     pub(crate) tenant: String,
 }
 
 /// The `--request-id` flag, which makes a command safe to repeat.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct RequestId {
+pub(crate) struct RequestIdFlag {
     /// Idempotency key for this command. Repeating the command with the same ID within 24 hours has no further effect.
     /// By default, an ID is generated, and it is printed if you may need to retry
-    #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = FreeText(text))]
+    #[arg(long, value_name = "ID", allow_hyphen_values = true, value_parser = FreeTextParser(parse_text))]
     pub(crate) request_id: Option<String>,
 }
 
 /// The `--consistency` flag of commands that read.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Fresh {
+pub(crate) struct ConsistencyFlag {
     /// Read consistency: local (may be stale), at-least:TOKEN (includes the write that returned TOKEN) or linearizable
     /// (includes all completed writes)
-    #[arg(long, value_name = "HOW", default_value = "local", value_parser = consistency)]
+    #[arg(long, value_name = "HOW", default_value = "local", value_parser = parse_consistency)]
     pub(crate) consistency: Consistency,
 }
 
-impl Fresh {
+impl ConsistencyFlag {
     /// Adjusts the advice in a *not found* error. The usual advice is to retry with `--consistency linearizable`. That
     /// is useless if the read was already linearizable, so it is replaced in that case.
-    pub(crate) fn found(&self, error: CliError) -> CliError {
+    pub(crate) fn adjust_not_found_hint(&self, error: CliError) -> CliError {
         let linearizable = matches!(self.consistency.level, Some(consistency::Level::Linearizable(_)));
         match error.help() {
-            Some(Help::Command(command)) if linearizable && command.contains("linearizable") => error
-                .advising(
+            Some(ErrorHint::Command(command)) if linearizable && command.contains("linearizable") => error
+                .with_advice(
                     "check the ID and the tenant; the item may also have been deleted after its retention \
                      period",
                 ),
@@ -175,14 +175,14 @@ impl Fresh {
 
 /// The `--limit` and `--all` flags, which set how many rows a list command prints.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Pages {
+pub(crate) struct PagingFlags {
     /// Maximum number of rows to list
     #[arg(
         long,
         value_name = "NUMBER",
         default_value = "50",
         conflicts_with = "all",
-        value_parser = number(1, u32::MAX)
+        value_parser = range_parser(1, u32::MAX)
     )]
     pub(crate) limit: u32,
     /// List all rows
@@ -190,24 +190,24 @@ pub(crate) struct Pages {
     pub(crate) all: bool,
 }
 
-impl Pages {
+impl PagingFlags {
     /// Returns the maximum number of rows.
-    pub(crate) fn wanted(&self) -> usize {
+    pub(crate) fn max_rows(&self) -> usize {
         if self.all {
             return usize::MAX;
         }
         usize::try_from(self.limit).unwrap_or(usize::MAX)
     }
 
-    /// Returns the number of rows to request in the next page, given that `have` rows have been fetched.
-    pub(crate) fn next_size(&self, have: usize) -> u32 {
-        let left = self.wanted().saturating_sub(have);
+    /// Returns the number of rows to request in the next page, given that `fetched` rows have been fetched.
+    pub(crate) fn next_page_size(&self, fetched: usize) -> u32 {
+        let left = self.max_rows().saturating_sub(fetched);
         u32::try_from(left).unwrap_or(u32::MAX).clamp(1, 1000)
     }
 }
 
 /// Parses a string. Rejects an empty one, which usually comes from an unset shell variable.
-pub(crate) fn text(text: &str) -> Result<String, String> {
+pub(crate) fn parse_text(text: &str) -> Result<String, String> {
     if text.trim().is_empty() {
         return Err("the value must not be empty".to_owned());
     }
@@ -216,33 +216,33 @@ pub(crate) fn text(text: &str) -> Result<String, String> {
 
 /// Parses an id or an address, and trims whitespace. Rejects a value with quotes. These usually come from an
 /// environment file, because some tools that load such files do not strip the quotes.
-pub(crate) fn bare(given: &str) -> Result<String, String> {
-    let given = text(given.trim())?;
-    match shell_syntax::find_problem(&given) {
+pub(crate) fn parse_trimmed(input: &str) -> Result<String, String> {
+    let input = parse_text(input.trim())?;
+    match shell_syntax::find_problem(&input) {
         Some(reason) => Err(reason.to_owned()),
-        None => Ok(given),
+        None => Ok(input),
     }
 }
 
-fn actor(given: &str) -> Result<String, String> {
-    match shell_syntax::check_enclosing_quotes(given) {
+fn parse_actor(input: &str) -> Result<String, String> {
+    match shell_syntax::check_enclosing_quotes(input) {
         Some(reason) => Err(reason.to_owned()),
-        None => text(given),
+        None => parse_text(input),
     }
 }
 
-/// Returns a parser for whole numbers from `least` to `most`, inclusive.
-pub(crate) fn number(
-    least: u32,
-    most: u32,
+/// Returns a parser for whole numbers from `min` to `max`, inclusive.
+pub(crate) fn range_parser(
+    min: u32,
+    max: u32,
 ) -> impl Fn(&str) -> Result<u32, String> + Clone + Send + Sync + 'static {
     move |text| {
-        let read = text.parse().ok().filter(|number| (least..=most).contains(number));
-        read.ok_or_else(|| format!("expected a whole number from {least} to {most}"))
+        let read = text.parse().ok().filter(|number| (min..=max).contains(number));
+        read.ok_or_else(|| format!("expected a whole number from {min} to {max}"))
     }
 }
 
-fn consistency(text: &str) -> Result<Consistency, String> {
+fn parse_consistency(text: &str) -> Result<Consistency, String> {
     let level = match text.split_once(':') {
         None if text == "local" => consistency::Level::Local(consistency::Local {}),
         None if text == "linearizable" => consistency::Level::Linearizable(consistency::Linearizable {}),
@@ -257,49 +257,61 @@ mod tests {
     use super::*;
 
     #[test]
-    fn invalid_numbers_and_strings_are_rejected_with_the_allowed_values() {
-        let read = number(1, 256);
+    fn parse_errors_state_allowed_values() {
+        let read = range_parser(1, 256);
 
         assert_eq!(read("16"), Ok(16));
-        for wrong in ["0", "257", "-1", "x", ""] {
-            assert_eq!(read(wrong).unwrap_err(), "expected a whole number from 1 to 256");
+        for invalid in ["0", "257", "-1", "x", ""] {
+            assert_eq!(
+                read(invalid).unwrap_err(),
+                "expected a whole number from 1 to 256"
+            );
         }
-        assert_eq!(text("acme"), Ok("acme".to_owned()));
-        assert!(text("").is_err() && text(" ").is_err());
-        assert_eq!(bare(" acme\r"), Ok("acme".to_owned()));
-        assert!(bare("\"acme\"").is_err() && bare("").is_err());
-        assert_eq!(actor("Bob \"the Builder\""), Ok("Bob \"the Builder\"".to_owned()));
-        assert!(actor("\"ann\"").is_err());
+        assert_eq!(parse_text("acme"), Ok("acme".to_owned()));
+        assert!(parse_text("").is_err() && parse_text(" ").is_err());
+        assert_eq!(parse_trimmed(" acme\r"), Ok("acme".to_owned()));
+        assert!(parse_trimmed("\"acme\"").is_err() && parse_trimmed("").is_err());
+        assert_eq!(
+            parse_actor("Bob \"the Builder\""),
+            Ok("Bob \"the Builder\"".to_owned())
+        );
+        assert!(parse_actor("\"ann\"").is_err());
     }
 
     #[test]
-    fn consistency_is_one_of_three() {
-        let at_least = consistency("at-least:tok_1").unwrap();
+    fn parses_three_consistency_levels() {
+        let at_least = parse_consistency("at-least:tok_1").unwrap();
 
         assert_eq!(
             at_least.level,
             Some(consistency::Level::AtLeast("tok_1".to_owned()))
         );
-        assert!(consistency("local").is_ok());
-        assert!(consistency("linearizable").is_ok());
-        for wrong in ["", "at-least", "at-least:", "fresh", "local:1"] {
-            assert!(consistency(wrong).is_err(), "{wrong}");
+        assert!(parse_consistency("local").is_ok());
+        assert!(parse_consistency("linearizable").is_ok());
+        for invalid in ["", "at-least", "at-least:", "fresh", "local:1"] {
+            assert!(parse_consistency(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn a_linearizable_read_is_not_suggested_after_a_linearizable_read() {
-        let missing =
-            || CliError::failed("x", "y").helping("the same command with --consistency linearizable");
-        let fresh = |text: &str| Fresh {
-            consistency: consistency(text).unwrap(),
+    fn linearizable_read_omits_consistency_hint() {
+        let missing = || {
+            CliError::new("x", "y").with_suggested_command("the same command with --consistency linearizable")
+        };
+        let fresh = |text: &str| ConsistencyFlag {
+            consistency: parse_consistency(text).unwrap(),
         };
 
-        assert!(fresh("local").found(missing()).text().contains("try: the same"));
+        assert!(
+            fresh("local")
+                .adjust_not_found_hint(missing())
+                .render()
+                .contains("try: the same")
+        );
         assert!(
             fresh("linearizable")
-                .found(missing())
-                .text()
+                .adjust_not_found_hint(missing())
+                .render()
                 .contains("retention period")
         );
     }

@@ -12,29 +12,29 @@ use serde_json::json;
 use crate::dlq::outcome;
 use crate::error::CliError;
 use crate::resource::StateInfo;
-use crate::session::{Output, Session, Trying as _};
-use crate::times::{self, Times};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::times::{self, TimeFormatter};
 
 /// The bar characters, from empty to full height.
 const BARS: [char; 9] = [' ', '▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
 
 /// Counts and prints the deliveries that a replay of a time range would send. `rate_limit` is the replay's rate limit.
-pub(crate) async fn deliveries(
+pub(crate) async fn count_deliveries(
     session: &Session,
     request: CountReplayRequest,
     rate_limit: u32,
 ) -> Result<(), CliError> {
     let mut counted = CountReplayResponse::default();
     loop {
-        let answer = session.client.count_replay(CountReplayRequest {
+        let response = session.client.count_replay(CountReplayRequest {
             page_token: counted.next_page_token.clone(),
             ..request.clone()
         });
-        let answer = answer.await;
-        let answer = answer.trying(|| format!("count the events of {}", request.tenant))?;
-        counted = add(counted, answer);
+        let response = response.await;
+        let response = response.with_action(|| format!("count the events of {}", request.tenant))?;
+        counted = merge_counts(counted, response);
         if counted.next_page_token.is_empty() {
-            show(session, &counted, "accepted", rate_limit)?;
+            print_counts(session, &counted, "accepted", rate_limit)?;
             if sum(&counted.parts, |part| part.to_replay) == 0 {
                 outcome::explain_empty_replay(session, &request).await;
             }
@@ -44,30 +44,31 @@ pub(crate) async fn deliveries(
 }
 
 /// Counts and prints the dead letters that a replay would send. A `rate_limit` of 0 means no limit.
-pub(crate) async fn dead_letters(
+pub(crate) async fn count_dead_letters(
     session: &Session,
     request: CountDeadLettersRequest,
     rate_limit: u32,
 ) -> Result<(), CliError> {
     let mut counted = CountReplayResponse::default();
     loop {
-        let answer = session.client.count_dead_letters(CountDeadLettersRequest {
+        let response = session.client.count_dead_letters(CountDeadLettersRequest {
             page_token: counted.next_page_token.clone(),
             ..request.clone()
         });
-        let answer = answer.await;
-        let answer = answer.trying(|| format!("count the dead letters of {}", request.destination))?;
-        counted = add(counted, all_dead(answer));
+        let response = response.await;
+        let response =
+            response.with_action(|| format!("count the dead letters of {}", request.destination))?;
+        counted = merge_counts(counted, to_replay_counts(response));
         if counted.next_page_token.is_empty() {
-            return show(session, &counted, "dead-lettered", rate_limit);
+            return print_counts(session, &counted, "dead-lettered", rate_limit);
         }
     }
 }
 
 /// Converts a `CountDeadLettersResponse` to a `CountReplayResponse`, so that the same code can print both. Every dead
 /// letter counts as a delivery to replay.
-fn all_dead(answer: CountDeadLettersResponse) -> CountReplayResponse {
-    let parts = answer.parts.into_iter().map(|part| ReplayPart {
+fn to_replay_counts(response: CountDeadLettersResponse) -> CountReplayResponse {
+    let parts = response.parts.into_iter().map(|part| ReplayPart {
         start: part.start,
         to_replay: part.dead,
         dead: part.dead,
@@ -75,40 +76,40 @@ fn all_dead(answer: CountDeadLettersResponse) -> CountReplayResponse {
     });
     CountReplayResponse {
         parts: parts.collect(),
-        until: answer.until,
-        next_page_token: answer.next_page_token,
-        applied: answer.applied,
-        age: answer.age,
+        until: response.until,
+        next_page_token: response.next_page_token,
+        applied: response.applied,
+        age: response.age,
     }
 }
 
-fn show(
+fn print_counts(
     session: &Session,
     counted: &CountReplayResponse,
-    what: &str,
+    noun: &str,
     rate_limit: u32,
 ) -> Result<(), CliError> {
     let to_replay = sum(&counted.parts, |part| part.to_replay);
-    let reflected = StateInfo::new(&counted.applied, counted.age);
-    session.show(&Output {
-        text: render(counted, what, rate_limit, &session.times),
-        json: reflected.beside(
+    let state_info = StateInfo::new(&counted.applied, counted.age);
+    session.show(&CommandOutput {
+        text: render_counts(counted, noun, rate_limit, &session.times),
+        json: state_info.wrap_json(
             "count",
             json!({
                 "to_replay": to_replay,
-                "until": crate::json::time(counted.until),
+                "until": crate::json::from_timestamp(counted.until),
                 "parts": counted.parts.iter().map(of).collect::<Vec<_>>(),
             }),
         ),
         names: vec![to_replay.to_string()],
     })?;
-    session.reflects(&reflected);
+    session.note_state_info(&state_info);
     Ok(())
 }
 
 /// Adds the counts of the next page to the totals.
-fn add(so_far: CountReplayResponse, mut next: CountReplayResponse) -> CountReplayResponse {
-    for (part, before) in next.parts.iter_mut().zip(so_far.parts) {
+fn merge_counts(totals: CountReplayResponse, mut next: CountReplayResponse) -> CountReplayResponse {
+    for (part, before) in next.parts.iter_mut().zip(totals.parts) {
         part.to_replay += before.to_replay;
         part.delivered += before.delivered;
         part.dead += before.dead;
@@ -123,9 +124,14 @@ fn sum(parts: &[ReplayPart], count: impl Fn(&ReplayPart) -> u64) -> u64 {
     parts.iter().map(count).sum()
 }
 
-fn render(counted: &CountReplayResponse, what: &str, rate_limit: u32, times: &Times) -> String {
-    type Count = fn(&ReplayPart) -> u64;
-    let rows: [(&str, Count); 5] = [
+fn render_counts(
+    counted: &CountReplayResponse,
+    noun: &str,
+    rate_limit: u32,
+    times: &TimeFormatter,
+) -> String {
+    type CountGetter = fn(&ReplayPart) -> u64;
+    let rows: [(&str, CountGetter); 5] = [
         ("delivered", |part| part.delivered),
         ("dead", |part| part.dead),
         ("expired", |part| part.expired),
@@ -138,21 +144,23 @@ fn render(counted: &CountReplayResponse, what: &str, rate_limit: u32, times: &Ti
     for (name, count) in rows {
         let total = sum(&counted.parts, count);
         if total > 0 {
-            let bars = bars(&counted.parts.iter().map(count).collect::<Vec<_>>());
+            let bars = draw_histogram(&counted.parts.iter().map(count).collect::<Vec<_>>());
             text.push_str(&format!("{name:9}  {bars}  {total}\n"));
         }
     }
     if !text.is_empty() {
-        let (since, until) = (times.moment(since), times.moment(counted.until));
-        text = format!("{what} from {since} to {until}\n\n{text}\n");
+        let (since, until) = (times.format_time(since), times.format_time(counted.until));
+        text = format!("{noun} from {since} to {until}\n\n{text}\n");
     }
-    let takes = Duration::from_secs(to_replay.div_ceil(rate_limit.max(1).into()));
+    let estimate = Duration::from_secs(to_replay.div_ceil(rate_limit.max(1).into()));
     text.push_str(&match (to_replay, rate_limit) {
         (0, _) => "nothing to replay\n".to_owned(),
         (_, 0) => format!("to replay: {to_replay}\n"),
         _ => {
-            let takes = times::length(takes);
-            format!("to replay: {to_replay}; at {rate_limit} events per second this takes at least {takes}\n")
+            let estimate = times::format_duration(estimate);
+            format!(
+                "to replay: {to_replay}; at {rate_limit} events per second this takes at least {estimate}\n"
+            )
         }
     });
     text
@@ -160,7 +168,7 @@ fn render(counted: &CountReplayResponse, what: &str, rate_limit: u32, times: &Ti
 
 /// Draws a histogram with one character for each count. The largest count gets a full-height bar, and zero gets a
 /// space.
-fn bars(counts: &[u64]) -> String {
+fn draw_histogram(counts: &[u64]) -> String {
     let largest = counts.iter().copied().max().unwrap_or_default().max(1);
     let bar = |count: u64| {
         // The height is rounded up, so that every count above zero is visible.
@@ -174,19 +182,19 @@ fn bars(counts: &[u64]) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::times::tests::{fixed, proto};
+    use crate::times::tests::{fixed_formatter, proto_timestamp};
 
     #[test]
-    fn the_largest_part_has_the_full_height_and_an_empty_one_none() {
-        assert_eq!(bars(&[0, 1, 50, 100]), " ▁▄█");
-        assert_eq!(bars(&[0, 0]), "  ");
-        assert_eq!(bars(&[u64::MAX, 1]), "█▁");
+    fn bars_scale_from_empty_to_full() {
+        assert_eq!(draw_histogram(&[0, 1, 50, 100]), " ▁▄█");
+        assert_eq!(draw_histogram(&[0, 0]), "  ");
+        assert_eq!(draw_histogram(&[u64::MAX, 1]), "█▁");
     }
 
     #[test]
-    fn a_count_fits_eighty_columns_and_says_how_long_it_takes() {
+    fn count_fits_80_columns_with_estimate() {
         let part = |delivered, dead| ReplayPart {
-            start: proto("2026-11-24T10:00:00Z"),
+            start: proto_timestamp("2026-11-24T10:00:00Z"),
             to_replay: delivered + dead,
             delivered,
             dead,
@@ -194,7 +202,7 @@ mod tests {
         };
         let first = CountReplayResponse {
             parts: vec![part(1_000_000, 0); 60],
-            until: proto("2026-11-24T12:00:00Z"),
+            until: proto_timestamp("2026-11-24T12:00:00Z"),
             ..CountReplayResponse::default()
         };
         let second = CountReplayResponse {
@@ -202,7 +210,7 @@ mod tests {
             ..first.clone()
         };
 
-        let text = render(&add(first, second), "accepted", 100, &fixed());
+        let text = render_counts(&merge_counts(first, second), "accepted", 100, &fixed_formatter());
 
         assert!(
             text.starts_with("accepted from 12:00:00 +02:00 to 14:00:00 +02:00\n"),

@@ -10,13 +10,13 @@ use pushrail_api::json::of;
 use pushrail_api::v1::{Delivery, DeliveryState, ListDeliveriesRequest};
 use serde_json::Value;
 
-use crate::connection_args::{ConnectionArgs, Fresh, Pages, TenantFlag, text};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, TenantFlag, parse_text};
 use crate::error::CliError;
 use crate::filter_args::{self, FilterArgs};
 use crate::format;
 use crate::resource::Resource;
 use crate::session::Session;
-use crate::times::Times;
+use crate::times::TimeFormatter;
 
 const LIST_EXAMPLES: &str = "\
 Examples:
@@ -40,40 +40,40 @@ Examples:
 
 /// List, retry, replay, recover and backfill deliveries
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct DeliveriesArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: DeliveriesCommand,
 }
 
 /// The subcommands of `pushrail deliveries`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum DeliveriesCommand {
     /// List a tenant's deliveries, newest event first
     #[command(after_help = LIST_EXAMPLES)]
-    List(List),
+    List(ListArgs),
     /// Immediately send deliveries that are waiting for a retry. Select them by ID or by destination
     #[command(after_help = RETRY_EXAMPLES)]
-    Retry(retry::Retry),
+    Retry(retry::RetryArgs),
     /// Resend the events of a time range to one destination or to all, in a background job
     #[command(after_help = REPLAY_EXAMPLES)]
-    Replay(replay::Replay),
+    Replay(replay::ReplayRangeArgs),
     /// After an outage, send a destination's waiting deliveries and dead letters, in a background job
     #[command(after_help = RECOVER_EXAMPLES)]
-    Recover(recover::Recover),
+    Recover(recover::RecoverArgs),
     /// Send a destination the stored events that were never routed to it, in a background job
     #[command(after_help = BACKFILL_EXAMPLES)]
-    Backfill(backfill::Backfill),
+    Backfill(backfill::BackfillArgs),
 }
 
 /// The arguments of `deliveries list`.
 #[derive(Debug, Args)]
-pub(crate) struct List {
+pub(crate) struct ListArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only deliveries to this destination
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     destination: Option<String>,
     /// Only deliveries in this state
     #[arg(long, value_parser = filter_args::state())]
@@ -81,23 +81,23 @@ pub(crate) struct List {
     #[command(flatten)]
     filters: FilterArgs,
     #[command(flatten)]
-    pages: Pages,
+    pages: PagingFlags,
     #[command(flatten)]
-    fresh: Fresh,
+    fresh: ConsistencyFlag,
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
-    match verb {
-        Verb::List(list) => self::list(session, list).await,
-        Verb::Retry(retry) => retry::run(session, retry).await,
-        Verb::Replay(replay) => replay::run(session, replay).await,
-        Verb::Recover(recover) => recover::run(session, recover).await,
-        Verb::Backfill(backfill) => backfill::run(session, backfill).await,
+pub(crate) async fn run(session: &mut Session, command: DeliveriesCommand) -> Result<(), CliError> {
+    match command {
+        DeliveriesCommand::List(list) => self::list(session, list).await,
+        DeliveriesCommand::Retry(retry) => retry::run(session, retry).await,
+        DeliveriesCommand::Replay(replay) => replay::run(session, replay).await,
+        DeliveriesCommand::Recover(recover) => recover::run(session, recover).await,
+        DeliveriesCommand::Backfill(backfill) => backfill::run(session, backfill).await,
     }
 }
 
-async fn list(session: &Session, list: List) -> Result<(), CliError> {
-    let (since, until) = list.filters.period.span(session)?;
+async fn list(session: &Session, list: ListArgs) -> Result<(), CliError> {
+    let (since, until) = list.filters.period.parse_bounds(session)?;
     let request = ListDeliveriesRequest {
         tenant: list.tenant.tenant,
         destination: list.destination.unwrap_or_default(),
@@ -117,14 +117,14 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
         })
     };
     session
-        .list(&list.pages, || "list deliveries".to_owned(), page)
+        .list_and_print(&list.pages, || "list deliveries".to_owned(), page)
         .await
 }
 
 impl Resource for Delivery {
-    const ONE: &'static str = "delivery";
-    const MANY: &'static str = "deliveries";
-    const HEADS: &'static [&'static str] = &[
+    const SINGULAR: &'static str = "delivery";
+    const PLURAL: &'static str = "deliveries";
+    const HEADERS: &'static [&'static str] = &[
         "delivery",
         "destination",
         "type",
@@ -134,29 +134,29 @@ impl Resource for Delivery {
         "run",
         "attempts",
     ];
-    const OPTIONAL: &'static [&'static str] = &["run", "accepted", "due or ended", "type"];
+    const OPTIONAL_COLUMNS: &'static [&'static str] = &["run", "accepted", "due or ended", "type"];
 
     fn id(&self) -> String {
         self.delivery.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
             self.delivery.clone(),
             self.destination.clone(),
             self.event_type.clone(),
-            times.moment(self.accepted),
+            times.format_time(self.accepted),
             match self.excluded {
                 true => "excluded".to_owned(),
-                false => format::plain(&format::delivery_state(self.state)),
+                false => format::humanize(&format::delivery_state(self.state)),
             },
-            times.moment(self.due.or(self.ended)),
+            times.format_time(self.due.or(self.ended)),
             self.run.to_string(),
             self.attempts_made.to_string(),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }

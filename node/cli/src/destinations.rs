@@ -7,11 +7,11 @@ use pushrail_api::v1::{
     ResumeDestinationRequest,
 };
 
-use crate::change_args::{Confirm, Version, removed};
-use crate::connection_args::{ConnectionArgs, Fresh, RequestId, TenantFlag, text};
+use crate::change_args::{ConfirmFlag, VersionFlag, print_removed};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, RequestIdFlag, TenantFlag, parse_text};
 use crate::error::CliError;
 use crate::preview;
-use crate::session::{Session, Trying as _};
+use crate::session::{ErrorContext as _, Session};
 
 mod change;
 mod create;
@@ -22,7 +22,7 @@ mod send_test;
 pub(crate) mod setting_args;
 mod show;
 
-pub(crate) use show::target;
+pub(crate) use show::describe_target;
 
 const CREATE_EXAMPLES: &str = "\
 Examples:
@@ -51,88 +51,90 @@ Examples:
 
 /// Manage destinations
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct DestinationsArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: DestinationsCommand,
 }
 
 /// The subcommands of `pushrail destinations`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum DestinationsCommand {
     /// Create a destination. For a webhook, this generates a signing secret and shows it once
     #[command(after_help = CREATE_EXAMPLES)]
-    Create(Box<create::Create>),
+    Create(Box<create::CreateArgs>),
     /// Show a destination
     Get {
         /// Also show the response rules, which determine whether a failed attempt is retried
         #[arg(long)]
         rules: bool,
         /// ID of the destination
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         destination: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// List the destinations of one tenant or of all tenants
     #[command(after_help = LIST_EXAMPLES)]
-    List(field_args::List),
+    List(field_args::ListArgs),
     /// Update a destination. Fields that you omit keep their values
     #[command(after_help = UPDATE_EXAMPLES)]
-    Update(Box<change::Update>),
+    Update(Box<change::UpdateArgs>),
     /// Replace a destination's credential. A generated signing secret is shown once
     #[command(after_help = ROTATE_EXAMPLES)]
-    Rotate(change::Rotate),
+    Rotate(change::RotateArgs),
     /// Delete a destination and its routes, and cancel its deliveries. Once this returns, no new attempt starts
     Delete {
         /// ID of the destination
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         destination: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        version: Version,
+        version: VersionFlag,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Pause a destination and queue its deliveries. Once this returns, no new attempt starts
     Pause {
         /// ID of the destination
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         destination: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Resume a paused or disabled destination
     Resume {
         /// ID of the destination
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         destination: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Send a test event and show the request and the response. Also works while the destination is paused
     #[command(after_help = TEST_EXAMPLES)]
-    Test(send_test::SendTest),
+    Test(send_test::SendTestArgs),
     /// Try a transform on one event and on the last 100 events, without saving or sending anything
-    Preview(preview::Preview),
+    Preview(preview::PreviewArgs),
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+pub(crate) async fn run(session: &mut Session, command: DestinationsCommand) -> Result<(), CliError> {
     let client = &session.client;
-    match verb {
-        Verb::Create(create) if create.test_only => send_test::draft(session, &create).await,
-        Verb::Create(create) => make(session, &create).await,
-        Verb::Get {
+    match command {
+        DestinationsCommand::Create(create) if create.test_only => {
+            send_test::test_draft(session, &create).await
+        }
+        DestinationsCommand::Create(create) => create_destination(session, &create).await,
+        DestinationsCommand::Get {
             destination,
             rules,
             tenant,
@@ -143,23 +145,23 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 destination: destination.clone(),
                 consistency: Some(fresh.consistency),
             };
-            let answer = client.get_destination(request).await;
-            let answer = answer.trying(|| format!("show destination {destination}"))?;
-            show::one(session, answer, rules)
+            let response = client.get_destination(request).await;
+            let response = response.with_action(|| format!("show destination {destination}"))?;
+            show::print_destination(session, response, rules)
         }
-        Verb::Preview(what) => preview::transform(session, what).await,
-        Verb::List(list) => field_args::list(session, list).await,
-        Verb::Update(update) => change::update(session, *update).await,
-        Verb::Rotate(rotate) => change::rotate(session, rotate).await,
-        Verb::Delete {
+        DestinationsCommand::Preview(args) => preview::preview_transform(session, args).await,
+        DestinationsCommand::List(list) => field_args::list(session, list).await,
+        DestinationsCommand::Update(update) => change::update(session, *update).await,
+        DestinationsCommand::Rotate(rotate) => change::rotate(session, rotate).await,
+        DestinationsCommand::Delete {
             destination,
             tenant,
             version,
             confirm,
             request,
         } => {
-            let tried = format!("delete destination {destination}");
-            confirm.check(&tried)?;
+            let action = format!("delete destination {destination}");
+            confirm.require(&action)?;
             let delete = |request_id| {
                 client.delete_destination(DeleteDestinationRequest {
                     tenant: tenant.tenant,
@@ -168,15 +170,15 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                 })
             };
-            let answer = session.change(|| tried, &request, delete).await?;
-            removed(session, "destination", &destination, &answer.token)
+            let response = session.send_change(|| action, &request, delete).await?;
+            print_removed(session, "destination", &destination, &response.token)
         }
-        Verb::Pause {
+        DestinationsCommand::Pause {
             destination,
             tenant,
             request,
         } => {
-            let tried = || format!("pause destination {destination}");
+            let action = || format!("pause destination {destination}");
             let pause = |request_id| {
                 client.pause_destination(PauseDestinationRequest {
                     tenant: tenant.tenant,
@@ -184,14 +186,14 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                 })
             };
-            session.show_change(session.change(tried, &request, pause).await?)
+            session.show_change(session.send_change(action, &request, pause).await?)
         }
-        Verb::Resume {
+        DestinationsCommand::Resume {
             destination,
             tenant,
             request,
         } => {
-            let tried = || format!("resume destination {destination}");
+            let action = || format!("resume destination {destination}");
             let resume = |request_id| {
                 client.resume_destination(ResumeDestinationRequest {
                     tenant: tenant.tenant,
@@ -199,15 +201,15 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                 })
             };
-            session.show_change(session.change(tried, &request, resume).await?)
+            session.show_change(session.send_change(action, &request, resume).await?)
         }
-        Verb::Test(trial) => send_test::run(session, trial).await,
+        DestinationsCommand::Test(args) => send_test::run(session, args).await,
     }
 }
 
-async fn make(session: &Session, create: &create::Create) -> Result<(), CliError> {
-    let request = create.request()?;
-    let tried = || {
+async fn create_destination(session: &Session, create: &create::CreateArgs) -> Result<(), CliError> {
+    let request = create.build_request()?;
+    let action = || {
         let tenant = &create.tenant.tenant;
         match &create.destination {
             Some(id) => format!("create destination {id} for tenant {tenant}"),
@@ -216,23 +218,23 @@ async fn make(session: &Session, create: &create::Create) -> Result<(), CliError
     };
     let is_subscribed = request.subscription.is_some();
     if is_subscribed {
-        crate::node_release::require_third(session, &create.tenant.tenant, "--pattern").await?;
+        crate::node_release::require_format_v3(session, &create.tenant.tenant, "--pattern").await?;
     }
-    let make = |request_id| {
+    let send = |request_id| {
         session.client.create_destination(CreateDestinationRequest {
             request_id,
             ..request
         })
     };
-    let answer = session.change(tried, &create.request, make).await;
-    let answer = answer.map_err(|error| error.of_kind(&create.kind))?;
-    let credential = answer.credential.clone();
-    let route = answer.route.clone();
+    let response = session.send_change(action, &create.request, send).await;
+    let response = response.map_err(|error| error.with_destination_kind(&create.kind))?;
+    let credential = response.credential.clone();
+    let route = response.route.clone();
     if is_subscribed && route.is_none() {
         session.warn(
             "warning: the destination has no route for --pattern, so it does not receive the matching events; \
              add a route with `pushrail routes create`",
         );
     }
-    create::once(session, answer, &create.kind, &credential, route.as_ref())
+    create::print_with_credential(session, response, &create.kind, &credential, route.as_ref())
 }

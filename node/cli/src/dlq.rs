@@ -1,7 +1,7 @@
 //! `pushrail dlq`: lists, replays and discards dead letters. If the user names dead letters by id, the command handles
 //! them immediately. With `--all`, it starts a background job for all dead letters of a destination.
 
-pub(crate) mod chosen;
+pub(crate) mod by_id;
 pub(crate) mod jobs;
 pub(crate) mod outcome;
 mod watch;
@@ -15,14 +15,16 @@ use pushrail_api::v1::{
 use pushrail_model::limits;
 use serde_json::{Value, json};
 
-use crate::change_args::Confirm;
-use crate::connection_args::{ConnectionArgs, Fresh, Pages, RequestId, TenantFlag, number, text};
+use crate::change_args::ConfirmFlag;
+use crate::connection_args::{
+    ConnectionArgs, ConsistencyFlag, PagingFlags, RequestIdFlag, TenantFlag, parse_text, range_parser,
+};
 use crate::error::CliError;
 use crate::filter_args::{self, FilterArgs};
-use crate::replay_args::Rerun;
+use crate::replay_args::RerunFlags;
 use crate::resource::{Resource, StateInfo};
-use crate::session::{Output, Session, Trying as _};
-use crate::times::Times;
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::times::TimeFormatter;
 use crate::{count, explain, format, json as to_json};
 
 const LIST_EXAMPLES: &str = "\
@@ -40,60 +42,60 @@ Examples:
 
 /// Manage dead letters
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct DlqArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: DlqCommand,
 }
 
 /// The subcommands of `pushrail dlq`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum DlqCommand {
     /// List dead letters, newest first for each destination
     #[command(after_help = LIST_EXAMPLES)]
-    List(List),
+    List(ListArgs),
     /// Show a dead letter with all its attempts
     Show {
         /// ID of the delivery (dlv_…)
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         delivery: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Resend dead letters with the same payload and event ID, and reset their retry count
     #[command(after_help = REPLAY_EXAMPLES)]
     Replay {
         #[command(flatten)]
-        which: Which,
+        which: DeadLetterSelection,
         /// Count the dead letters and show a chart of when they failed, without replaying them. Requires --all
         #[arg(long, requires = "all", conflicts_with_all = ["deliveries", "wait", "request_id"])]
         dry_run: bool,
         #[command(flatten)]
-        rerun: Rerun,
+        rerun: RerunFlags,
     },
     /// Permanently discard dead letters. Their attempts are kept
     #[command(after_help = DISCARD_EXAMPLES)]
     Discard {
         #[command(flatten)]
-        which: Which,
+        which: DeadLetterSelection,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmFlag,
     },
     /// Manage background jobs. Same as `pushrail jobs`
     #[command(subcommand)]
-    Jobs(jobs::Verb),
+    Jobs(jobs::JobsCommand),
 }
 
 /// The arguments of `dlq list`.
 #[derive(Debug, Args)]
-pub(crate) struct List {
+pub(crate) struct ListArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only dead letters of this destination
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     destination: Option<String>,
     /// Count dead letters by cause instead of listing them
     #[arg(long, conflicts_with_all = ["cause", "status", "event_type", "since", "until", "oldest_first"])]
@@ -104,31 +106,31 @@ pub(crate) struct List {
     #[arg(long, value_parser = filter_args::cause())]
     cause: Option<Cause>,
     /// Only dead letters whose last attempt had this response status, such as 401
-    #[arg(long, value_parser = number(1, 999))]
+    #[arg(long, value_parser = range_parser(1, 999))]
     status: Option<u32>,
     #[command(flatten)]
     filters: FilterArgs,
     #[command(flatten)]
-    pages: Pages,
+    pages: PagingFlags,
     #[command(flatten)]
-    fresh: Fresh,
+    fresh: ConsistencyFlag,
 }
 
 /// The dead letters to replay or discard.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("which").required(true).args(["deliveries", "all"])))]
-pub(crate) struct Which {
+pub(crate) struct DeadLetterSelection {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Delivery IDs (dlv_…), or - to read them from stdin, one per line. `dlq list --all -o name` prints IDs in this
     /// form
-    #[arg(value_name = "DELIVERY", value_parser = text)]
+    #[arg(value_name = "DELIVERY", value_parser = parse_text)]
     deliveries: Vec<String>,
     /// Process all of a destination's current dead letters in a background job
     #[arg(long, requires = "destination")]
     all: bool,
     /// ID of the destination. Requires --all
-    #[arg(long, value_parser = text, requires = "all", conflicts_with = "deliveries")]
+    #[arg(long, value_parser = parse_text, requires = "all", conflicts_with = "deliveries")]
     destination: Option<String>,
     /// Only dead letters whose last attempt failed with this cause. `bystander` means that another event in the batch
     /// failed, `duplicate` that the receiver already had the event, and `missing` that the URL, table or queue does not
@@ -144,18 +146,18 @@ pub(crate) struct Which {
         value_name = "EVENTS",
         requires = "all",
         conflicts_with = "deliveries",
-        value_parser = number(1, limits::JOB_RATE_MAX)
+        value_parser = range_parser(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: Option<u32>,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
-    match verb {
-        Verb::List(list) if list.by_cause => causes(session, list).await,
-        Verb::List(list) => letters(session, list).await,
-        Verb::Show {
+pub(crate) async fn run(session: &mut Session, command: DlqCommand) -> Result<(), CliError> {
+    match command {
+        DlqCommand::List(list) if list.by_cause => list_causes(session, list).await,
+        DlqCommand::List(list) => list_dead_letters(session, list).await,
+        DlqCommand::Show {
             delivery,
             tenant,
             fresh,
@@ -165,13 +167,13 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 delivery: delivery.clone(),
                 consistency: Some(fresh.consistency),
             };
-            let answer = session.client.get_dead_letter(request).await;
-            show(
+            let response = session.client.get_dead_letter(request).await;
+            print_dead_letter(
                 session,
-                &answer.trying(|| format!("show dead letter {delivery}"))?,
+                &response.with_action(|| format!("show dead letter {delivery}"))?,
             )
         }
-        Verb::Replay {
+        DlqCommand::Replay {
             which, dry_run: true, ..
         } => {
             let request = CountDeadLettersRequest {
@@ -180,15 +182,15 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 cause: i32::from(which.cause.unwrap_or_default()),
                 ..CountDeadLettersRequest::default()
             };
-            count::dead_letters(session, request, which.rate_limit.unwrap_or_default()).await
+            count::count_dead_letters(session, request, which.rate_limit.unwrap_or_default()).await
         }
-        Verb::Replay { which, rerun, .. } if which.all => {
-            rerun.check(session, &which.tenant.tenant).await?;
-            begin(session, which, DeadLetterJobKind::Replay, rerun).await
+        DlqCommand::Replay { which, rerun, .. } if which.all => {
+            rerun.check_supported(session, &which.tenant.tenant).await?;
+            start_job(session, which, DeadLetterJobKind::Replay, rerun).await
         }
-        Verb::Replay { which, rerun, .. } => {
-            rerun.check(session, &which.tenant.tenant).await?;
-            chosen::replay(
+        DlqCommand::Replay { which, rerun, .. } => {
+            rerun.check_supported(session, &which.tenant.tenant).await?;
+            by_id::replay(
                 session,
                 &which.tenant.tenant,
                 which.deliveries,
@@ -197,19 +199,19 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             )
             .await
         }
-        Verb::Discard { which, confirm } => {
-            confirm.check("discard dead letters")?;
+        DlqCommand::Discard { which, confirm } => {
+            confirm.require("discard dead letters")?;
             if which.all {
-                return begin(session, which, DeadLetterJobKind::Discard, Rerun::default()).await;
+                return start_job(session, which, DeadLetterJobKind::Discard, RerunFlags::default()).await;
             }
-            chosen::discard(session, &which.tenant.tenant, which.deliveries, &which.request).await
+            by_id::discard(session, &which.tenant.tenant, which.deliveries, &which.request).await
         }
-        Verb::Jobs(verb) => jobs::run(session, verb).await,
+        DlqCommand::Jobs(command) => jobs::run(session, command).await,
     }
 }
 
-async fn letters(session: &Session, list: List) -> Result<(), CliError> {
-    let (since, until) = list.filters.period.span(session)?;
+async fn list_dead_letters(session: &Session, list: ListArgs) -> Result<(), CliError> {
+    let (since, until) = list.filters.period.parse_bounds(session)?;
     let request = ListDeadLettersRequest {
         tenant: list.tenant.tenant,
         destination: list.destination.unwrap_or_default(),
@@ -222,7 +224,7 @@ async fn letters(session: &Session, list: List) -> Result<(), CliError> {
         consistency: Some(list.fresh.consistency),
         ..ListDeadLettersRequest::default()
     };
-    let tried = || format!("list dead letters of {}", request.tenant);
+    let action = || format!("list dead letters of {}", request.tenant);
     let page = |page_size, page_token| {
         session.client.list_dead_letters(ListDeadLettersRequest {
             page_size,
@@ -230,17 +232,17 @@ async fn letters(session: &Session, list: List) -> Result<(), CliError> {
             ..request.clone()
         })
     };
-    session.list(&list.pages, tried, page).await
+    session.list_and_print(&list.pages, action, page).await
 }
 
-async fn causes(session: &Session, list: List) -> Result<(), CliError> {
+async fn list_causes(session: &Session, list: ListArgs) -> Result<(), CliError> {
     let request = ListDeadLetterCausesRequest {
         tenant: list.tenant.tenant,
         destination: list.destination.unwrap_or_default(),
         consistency: Some(list.fresh.consistency),
         ..ListDeadLetterCausesRequest::default()
     };
-    let tried = || format!("count dead letters of {}", request.tenant);
+    let action = || format!("count dead letters of {}", request.tenant);
     let page = |page_size, page_token| {
         session
             .client
@@ -250,31 +252,31 @@ async fn causes(session: &Session, list: List) -> Result<(), CliError> {
                 ..request.clone()
             })
     };
-    session.list(&list.pages, tried, page).await
+    session.list_and_print(&list.pages, action, page).await
 }
 
-async fn begin(
+async fn start_job(
     session: &Session,
-    which: Which,
+    selection: DeadLetterSelection,
     kind: DeadLetterJobKind,
-    rerun: Rerun,
+    rerun: RerunFlags,
 ) -> Result<(), CliError> {
-    let wish = jobs::NewJob {
-        tenant: which.tenant.tenant,
+    let new_job = jobs::NewJob {
+        tenant: selection.tenant.tenant,
         kind,
         rerun,
-        destination: which.destination.unwrap_or_default(),
-        cause: which.cause.unwrap_or_default(),
-        rate_limit: which.rate_limit.unwrap_or_default(),
+        destination: selection.destination.unwrap_or_default(),
+        cause: selection.cause.unwrap_or_default(),
+        rate_limit: selection.rate_limit.unwrap_or_default(),
     };
-    jobs::begin(session, wish, which.wait, &which.request).await
+    jobs::start_job(session, new_job, selection.wait, &selection.request).await
 }
 
-fn show(session: &Session, answer: &GetDeadLetterResponse) -> Result<(), CliError> {
-    let reflected = StateInfo::new(&answer.applied, answer.age);
-    let letter = answer.dead_letter.clone().unwrap_or_default();
-    let event = answer.event.clone().unwrap_or_default();
-    let size = usize::try_from(answer.payload_bytes).unwrap_or_default();
+fn print_dead_letter(session: &Session, response: &GetDeadLetterResponse) -> Result<(), CliError> {
+    let state_info = StateInfo::new(&response.applied, response.age);
+    let letter = response.dead_letter.clone().unwrap_or_default();
+    let event = response.event.clone().unwrap_or_default();
+    let size = usize::try_from(response.payload_bytes).unwrap_or_default();
     let mut text = format!(
         "{}  {}  ({}, {})\n",
         event.event,
@@ -284,58 +286,58 @@ fn show(session: &Session, answer: &GetDeadLetterResponse) -> Result<(), CliErro
     );
     text.push_str(&format!(
         "died       {}: {}\n",
-        session.times.with_distance(letter.died),
-        format::death_in_words(letter.reason)
+        session.times.format_with_relative(letter.died),
+        format::describe_death(letter.reason)
     ));
     text.push_str(&format!(
         "kept until {}\n\n",
-        session.times.moment(answer.kept_until)
+        session.times.format_time(response.kept_until)
     ));
-    if let Some(story) = &answer.story {
-        explain::one_delivery(&mut text, &event.tenant, story, &session.times);
+    if let Some(explanation) = &response.story {
+        explain::write_delivery(&mut text, &event.tenant, explanation, &session.times);
     }
     let value = json!({
         "letter": of(&letter),
-        "event": to_json::event(&event, false),
-        "payload_bytes": answer.payload_bytes,
-        "story": answer.story.as_ref().map(to_json::explained_delivery),
-        "kept_until": to_json::time(answer.kept_until),
+        "event": to_json::from_event(&event, false),
+        "payload_bytes": response.payload_bytes,
+        "story": response.story.as_ref().map(to_json::from_explained_delivery),
+        "kept_until": to_json::from_timestamp(response.kept_until),
     });
-    session.show(&Output {
+    session.show(&CommandOutput {
         text,
-        json: reflected.beside("dead_letter", value),
+        json: state_info.wrap_json("dead_letter", value),
         names: vec![letter.delivery],
     })?;
-    session.reflects(&reflected);
+    session.note_state_info(&state_info);
     Ok(())
 }
 
 impl Resource for DeadLetterCause {
-    const ONE: &'static str = "cause";
-    const MANY: &'static str = "causes";
-    const HEADS: &'static [&'static str] = &["destination", "cause", "dead"];
+    const SINGULAR: &'static str = "cause";
+    const PLURAL: &'static str = "causes";
+    const HEADERS: &'static [&'static str] = &["destination", "cause", "dead"];
 
     fn id(&self) -> String {
         format::cause(self.cause)
     }
 
-    fn row(&self, _: &Times) -> Vec<String> {
+    fn table_row(&self, _: &TimeFormatter) -> Vec<String> {
         vec![
             self.destination.clone(),
-            format::plain(&format::cause(self.cause)),
+            format::humanize(&format::cause(self.cause)),
             self.dead.to_string(),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         json!({ "destination": self.destination, "cause": format::cause(self.cause), "dead": self.dead })
     }
 }
 
 impl Resource for DeadLetter {
-    const ONE: &'static str = "dead_letter";
-    const MANY: &'static str = "dead_letters";
-    const HEADS: &'static [&'static str] = &[
+    const SINGULAR: &'static str = "dead_letter";
+    const PLURAL: &'static str = "dead_letters";
+    const HEADERS: &'static [&'static str] = &[
         "delivery",
         "destination",
         "type",
@@ -346,20 +348,20 @@ impl Resource for DeadLetter {
         "attempts",
         "detail",
     ];
-    const OPTIONAL: &'static [&'static str] = &["attempts", "reason", "detail", "type"];
+    const OPTIONAL_COLUMNS: &'static [&'static str] = &["attempts", "reason", "detail", "type"];
 
     fn id(&self) -> String {
         self.delivery.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
             self.delivery.clone(),
             self.destination.clone(),
             self.event_type.clone(),
-            times.moment(self.died),
-            format::plain(&format::death(self.reason)),
-            format::plain(&format::cause(self.cause)),
+            times.format_time(self.died),
+            format::humanize(&format::death(self.reason)),
+            format::humanize(&format::cause(self.cause)),
             self.status
                 .map_or_else(|| "-".to_owned(), |status| status.to_string()),
             self.attempts_made.to_string(),
@@ -367,7 +369,7 @@ impl Resource for DeadLetter {
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
@@ -379,14 +381,14 @@ mod tests {
     use super::*;
 
     #[derive(Debug, Parser)]
-    struct Line {
+    struct TestCli {
         #[command(flatten)]
-        which: Which,
+        which: DeadLetterSelection,
     }
 
     #[test]
-    fn job_flags_are_rejected_together_with_delivery_ids() {
-        let read = |line: &str| Line::try_parse_from(format!("x --tenant acme {line}").split_whitespace());
+    fn job_flags_conflict_with_delivery_ids() {
+        let read = |line: &str| TestCli::try_parse_from(format!("x --tenant acme {line}").split_whitespace());
 
         assert!(read("dlv_1 dlv_2").is_ok());
         assert!(read("--all --destination hook --cause auth --wait").is_ok());

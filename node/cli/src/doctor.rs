@@ -4,20 +4,20 @@ mod certificates;
 mod cluster;
 pub mod report;
 
-pub use crate::doctor::cluster::examine;
-use crate::doctor::report::Report;
+pub use crate::doctor::cluster::diagnose;
+use crate::doctor::report::DoctorReport;
 use crate::error::CliError;
 use crate::format;
 use crate::session::Session;
 
 /// Prints a report, and fails if it contains an error.
-pub fn conclude(session: &Session, report: &Report) -> Result<(), CliError> {
-    session.show(&report.output())?;
-    match report.errors() {
+pub fn print_and_check(session: &Session, report: &DoctorReport) -> Result<(), CliError> {
+    session.show(&report.to_output())?;
+    match report.error_count() {
         0 => Ok(()),
-        errors => Err(CliError::failed(
+        errors => Err(CliError::new(
             "pass the health check",
-            format!("found {}", format::count(errors, "error", "errors")),
+            format!("found {}", format::pluralize(errors, "error", "errors")),
         )),
     }
 }

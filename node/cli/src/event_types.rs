@@ -13,65 +13,67 @@ use pushrail_api::v1::{
 };
 use serde_json::Value;
 
-use crate::change_args::{Confirm, Version, linearizable, removed};
-use crate::connection_args::{ConnectionArgs, Format, Fresh, Pages, RequestId, bare, text};
+use crate::change_args::{ConfirmFlag, VersionFlag, linearizable, print_removed};
+use crate::connection_args::{
+    ConnectionArgs, ConsistencyFlag, OutputFormat, PagingFlags, RequestIdFlag, parse_text, parse_trimmed,
+};
 use crate::error::CliError;
-use crate::free_text::FreeText;
-use crate::resource::{Detailed, Resource};
-use crate::session::{Session, Trying as _};
-use crate::times::Times;
+use crate::free_text::FreeTextParser;
+use crate::resource::{DetailedResource, Resource};
+use crate::session::{ErrorContext as _, Session};
+use crate::times::TimeFormatter;
 use crate::{format, input};
 
 /// Manage the catalogue of event types that tenants can subscribe to
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct EventTypesArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: EventTypesCommand,
 }
 
 /// The subcommands of `pushrail event-types`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum EventTypesCommand {
     /// Register or replace event types from an OpenAPI document or a list of event types. Types that are not in the
     /// file are kept
     #[command(after_help = "\
 Examples:
   pushrail event-types import openapi.yaml --dry-run
   pushrail event-types import event-types.json")]
-    Import(import::Import),
+    Import(import::ImportEventTypesArgs),
     /// Register an event type
     #[command(after_help = "\
 Examples:
   pushrail event-types create order.paid --description 'An order was paid.' --example '{\"total\": 12}'")]
     Create {
         /// The type's name, such as order.paid
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         event_type: String,
         #[command(flatten)]
-        content: Content,
+        content: EventTypeFlags,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Show a registered event type; -o json includes its whole schema
     Get {
         /// The type's name
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         event_type: String,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// List event types; the output of -o json can be imported
     #[command(mut_arg("limit", |limit| limit.default_value("3000")))]
     List {
         /// Also list the types of this tenant's newest 1,000 events. Required if your API key is limited to one tenant
-        #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+        #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
         tenant: Option<String>,
         #[command(flatten)]
-        pages: Pages,
+        pages: PagingFlags,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Update a registered event type
     #[command(group(ArgGroup::new("what").required(true).multiple(true).args([
@@ -79,10 +81,10 @@ Examples:
     ])))]
     Update {
         /// The type's name
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         event_type: String,
         #[command(flatten)]
-        content: Content,
+        content: EventTypeFlags,
         /// Remove the schema
         #[arg(long, conflicts_with_all = ["schema", "schema_file"])]
         no_schema: bool,
@@ -90,38 +92,38 @@ Examples:
         #[arg(long, conflicts_with_all = ["example", "example_file"])]
         no_example: bool,
         #[command(flatten)]
-        version: Version,
+        version: VersionFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Remove an event type from the catalogue; its routes and events are not affected
     Delete {
         /// The type's name
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         event_type: String,
         #[command(flatten)]
-        version: Version,
+        version: VersionFlag,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
 }
 
 /// The flags that describe an event type.
 #[derive(Debug, Args)]
-pub(crate) struct Content {
+pub(crate) struct EventTypeFlags {
     /// A description of when events of this type are sent
-    #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+    #[arg(long, allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
     description: Option<String>,
     /// The JSON Schema of the payload
-    #[arg(long, value_name = "JSON", value_parser = text)]
+    #[arg(long, value_name = "JSON", value_parser = parse_text)]
     schema: Option<String>,
     /// JSON file that contains the schema, or - for stdin
     #[arg(long, value_name = "FILE", conflicts_with = "schema")]
     schema_file: Option<PathBuf>,
     /// An example of the payload. Every tenant can read it, so do not use real data
-    #[arg(long, value_name = "JSON", value_parser = text)]
+    #[arg(long, value_name = "JSON", value_parser = parse_text)]
     example: Option<String>,
     /// JSON file that contains the example, or - for stdin
     #[arg(long, value_name = "FILE", conflicts_with = "example")]
@@ -131,18 +133,18 @@ pub(crate) struct Content {
     deprecated: Option<bool>,
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+pub(crate) async fn run(session: &mut Session, command: EventTypesCommand) -> Result<(), CliError> {
     let client = &session.client;
-    match verb {
-        Verb::Import(import) => import::run(session, import).await,
-        Verb::Create {
+    match command {
+        EventTypesCommand::Import(import) => import::run(session, import).await,
+        EventTypesCommand::Create {
             event_type,
             content,
             request,
         } => {
-            let tried = format!("register event type {event_type}");
-            let schema = document(content.schema, content.schema_file.as_deref())?;
-            let example = document(content.example, content.example_file.as_deref())?;
+            let action = format!("register event type {event_type}");
+            let schema = read_json_arg(content.schema, content.schema_file.as_deref())?;
+            let example = read_json_arg(content.example, content.example_file.as_deref())?;
             let create = |request_id| {
                 client.create_event_type(CreateEventTypeRequest {
                     event_type,
@@ -153,29 +155,31 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                 })
             };
-            session.show_change(session.change(|| tried, &request, create).await?)
+            session.show_change(session.send_change(|| action, &request, create).await?)
         }
-        Verb::Get { event_type, fresh } => {
-            let tried = format!("show event type {event_type}");
+        EventTypesCommand::Get { event_type, fresh } => {
+            let action = format!("show event type {event_type}");
             let request = GetEventTypeRequest {
                 event_type,
                 consistency: Some(fresh.consistency),
             };
-            session.show_one(client.get_event_type(request).await.trying(|| tried)?)
+            session.show_one(client.get_event_type(request).await.with_action(|| action)?)
         }
-        Verb::List { tenant, pages, fresh } => {
+        EventTypesCommand::List { tenant, pages, fresh } => {
             let page = |page_size, page_token| {
                 client.list_event_types(ListEventTypesRequest {
                     tenant: tenant.clone().unwrap_or_default(),
-                    brief: session.format != Format::Json,
+                    brief: session.format != OutputFormat::Json,
                     page_size,
                     page_token,
                     consistency: Some(fresh.consistency.clone()),
                 })
             };
-            session.list(&pages, || "list event types".to_owned(), page).await
+            session
+                .list_and_print(&pages, || "list event types".to_owned(), page)
+                .await
         }
-        Verb::Update {
+        EventTypesCommand::Update {
             event_type,
             content,
             no_schema,
@@ -186,9 +190,9 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             let changes = UpdateEventTypeRequest {
                 event_type,
                 description: content.description,
-                schema: document(content.schema, content.schema_file.as_deref())?
+                schema: read_json_arg(content.schema, content.schema_file.as_deref())?
                     .or(no_schema.then(String::new)),
-                example: document(content.example, content.example_file.as_deref())?
+                example: read_json_arg(content.example, content.example_file.as_deref())?
                     .or(no_example.then(String::new)),
                 deprecated: content.deprecated,
                 version: version.version.unwrap_or_default(),
@@ -196,14 +200,14 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             };
             update(session, changes, &request).await
         }
-        Verb::Delete {
+        EventTypesCommand::Delete {
             event_type,
             version,
             confirm,
             request,
         } => {
-            let tried = format!("delete event type {event_type}");
-            confirm.check(&tried)?;
+            let action = format!("delete event type {event_type}");
+            confirm.require(&action)?;
             let delete = |request_id| {
                 client.delete_event_type(DeleteEventTypeRequest {
                     event_type: event_type.clone(),
@@ -211,8 +215,8 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                 })
             };
-            let answer = session.change(|| tried, &request, delete).await?;
-            removed(session, "event type", &event_type, &answer.token)
+            let response = session.send_change(|| action, &request, delete).await?;
+            print_removed(session, "event type", &event_type, &response.token)
         }
     }
 }
@@ -221,9 +225,9 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
 async fn update(
     session: &Session,
     mut changes: UpdateEventTypeRequest,
-    request: &RequestId,
+    request: &RequestIdFlag,
 ) -> Result<(), CliError> {
-    let tried = format!("update event type {}", changes.event_type);
+    let action = format!("update event type {}", changes.event_type);
     if changes.version == 0 {
         let seen = session.client.get_event_type(GetEventTypeRequest {
             event_type: changes.event_type.clone(),
@@ -231,7 +235,7 @@ async fn update(
         });
         changes.version = seen
             .await
-            .trying(|| tried.clone())?
+            .with_action(|| action.clone())?
             .event_type
             .unwrap_or_default()
             .version;
@@ -242,14 +246,14 @@ async fn update(
             ..changes
         })
     };
-    session.show_change(session.change(|| tried, request, send).await?)
+    session.show_change(session.send_change(|| action, request, send).await?)
 }
 
 /// Returns the JSON that was given on the command line or in a file. An empty file is rejected, because sending it
 /// would remove the stored document.
-fn document(given: Option<String>, file: Option<&Path>) -> Result<Option<String>, CliError> {
+fn read_json_arg(inline: Option<String>, file: Option<&Path>) -> Result<Option<String>, CliError> {
     let Some(file) = file else {
-        return Ok(given);
+        return Ok(inline);
     };
     let content = input::read_text(file)?;
     match content.trim() {
@@ -258,7 +262,7 @@ fn document(given: Option<String>, file: Option<&Path>) -> Result<Option<String>
     }
 }
 
-fn status(event_type: &EventType) -> String {
+fn status_label(event_type: &EventType) -> String {
     match (event_type.registered, event_type.deprecated) {
         (false, _) => "not registered",
         (true, true) => "deprecated",
@@ -268,33 +272,33 @@ fn status(event_type: &EventType) -> String {
 }
 
 impl Resource for EventType {
-    const ONE: &'static str = "event_type";
-    const MANY: &'static str = "event_types";
-    const HEADS: &'static [&'static str] = &["event type", "status", "schema", "example", "description"];
-    const OPTIONAL: &'static [&'static str] = &["schema", "example"];
+    const SINGULAR: &'static str = "event_type";
+    const PLURAL: &'static str = "event_types";
+    const HEADERS: &'static [&'static str] = &["event type", "status", "schema", "example", "description"];
+    const OPTIONAL_COLUMNS: &'static [&'static str] = &["schema", "example"];
 
     fn id(&self) -> String {
         self.event_type.clone()
     }
 
-    fn row(&self, _: &Times) -> Vec<String> {
+    fn table_row(&self, _: &TimeFormatter) -> Vec<String> {
         let mark = |has: bool| if has { "yes" } else { "-" }.to_owned();
         vec![
             self.event_type.clone(),
-            status(self),
+            status_label(self),
             mark(self.has_schema),
             mark(self.has_example),
-            format::beginning(self.description.lines().next().unwrap_or_default()),
+            format::script_preview(self.description.lines().next().unwrap_or_default()),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
 
-impl Detailed for EventType {
-    fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
+impl DetailedResource for EventType {
+    fn details(&self, times: &TimeFormatter) -> Vec<(&'static str, String)> {
         // If a document does not fit on a few lines, show its size instead.
         let shown = |document: Option<&str>| match document {
             None => "-".to_owned(),
@@ -304,11 +308,11 @@ impl Detailed for EventType {
         let words: Vec<&str> = self.description.split_whitespace().collect();
         vec![
             ("event type", self.event_type.clone()),
-            ("status", status(self)),
+            ("status", status_label(self)),
             ("description", words.join(" ")),
             ("schema", shown(self.schema.as_deref())),
             ("example", shown(self.example.as_deref())),
-            ("created", times.with_distance(self.created)),
+            ("created", times.format_with_relative(self.created)),
             ("version", self.version.to_string()),
         ]
     }

@@ -6,38 +6,40 @@ use clap::{Args, Subcommand};
 use pushrail_api::v1::{Event, EventOutcome, ExplainEventRequest, GetEventRequest, ListEventsRequest};
 use serde_json::Value;
 
-use crate::change_args::Confirm;
-use crate::connection_args::{ConnectionArgs, Format, Fresh, Pages, TenantFlag, bare, text};
+use crate::change_args::ConfirmFlag;
+use crate::connection_args::{
+    ConnectionArgs, ConsistencyFlag, OutputFormat, PagingFlags, TenantFlag, parse_text, parse_trimmed,
+};
 use crate::error::CliError;
-use crate::explain::Routes;
-use crate::filter_args::{Period, event_outcome};
+use crate::explain::RouteFilter;
+use crate::filter_args::{TimeRangeFlags, event_outcome};
 use crate::identity::IdentityFlag;
-use crate::input::pair;
+use crate::input::parse_name_value;
 use crate::resource::{Resource, StateInfo};
-use crate::session::{Output, Session, Trying as _};
-use crate::table::pairs;
-use crate::times::Times;
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::format_pairs;
+use crate::times::TimeFormatter;
 use crate::{explain, expunge, format, json, stdout};
 
 /// List, show, explain, replay and erase events
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct EventsArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: EventsCommand,
 }
 
 /// The subcommands of `pushrail events`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum EventsCommand {
     /// List or search a tenant's events, most recently accepted first
     #[command(after_help = "\
 Examples:
   pushrail events list --tenant acme --type 'order.*' --since 2h
   pushrail events list --tenant acme --attribute order=4711
   pushrail events list --tenant acme ann@example.com --outcome failed")]
-    List(List),
+    List(ListArgs),
     /// Show an event with its payload
     #[command(after_help = "\
 Examples:
@@ -45,17 +47,17 @@ Examples:
   pushrail events get evt_… --tenant acme --payload > payload.json")]
     Get {
         /// The ID of the event, or of one of its deliveries or attempts
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         event: String,
         #[command(flatten)]
-        tenant: AnyTenant,
+        tenant: OptionalTenantFlag,
         /// Print only the payload. Pipes and files get the exact bytes; on a terminal, control characters are escaped
         #[arg(long)]
         payload: bool,
         #[command(flatten)]
         identity: IdentityFlag,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Explain what happened to an event: its routes, deliveries and attempts, and what happens next
     #[command(after_help = "\
@@ -64,62 +66,62 @@ Examples:
   pushrail events explain evt_… --tenant acme --all --consistency linearizable")]
     Explain {
         /// The ID of the event, or of one of its deliveries or attempts
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         event: String,
         #[command(flatten)]
-        tenant: AnyTenant,
+        tenant: OptionalTenantFlag,
         /// Include routes that did not match
         #[arg(long)]
         all: bool,
         #[command(flatten)]
         identity: IdentityFlag,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Send an event again with the same payload and event ID, even if it was already delivered
     #[command(after_help = "\
 Examples:
   pushrail events replay evt_… --tenant acme
   pushrail events replay evt_… --tenant acme --destination shop")]
-    Replay(replay::Replay),
+    Replay(replay::ReplayEventArgs),
     /// Erase an event's payload and the receivers' responses, and discard its scheduled deliveries and dead letters.
     /// The time and status of each attempt are kept
     Expunge {
         /// The event's ID
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         event: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmFlag,
     },
 }
 
 /// The `--tenant` flag of commands that can find an event by its ID alone.
 #[derive(Debug, Args)]
-pub(crate) struct AnyTenant {
+pub(crate) struct OptionalTenantFlag {
     /// Look only in this tenant [default: all tenants that your API key may read]
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
     tenant: Option<String>,
 }
 
 /// The arguments of `events list`.
 #[derive(Debug, Args)]
-pub(crate) struct List {
+pub(crate) struct ListArgs {
     /// What to search for: the value of any attribute (4711, ann@example.com), an idempotency key, an ordering key, an
     /// event type, NAME=VALUE, or an ID
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     query: Option<String>,
     #[command(flatten)]
     tenant: TenantFlag,
     /// Only events whose type matches this pattern, such as 'order.*'. Can be repeated
-    #[arg(long = "type", value_name = "PATTERN", value_parser = text)]
+    #[arg(long = "type", value_name = "PATTERN", value_parser = parse_text)]
     event_types: Vec<String>,
     /// Only events with this attribute, such as order=4711. Can be repeated
-    #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = pair)]
+    #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = parse_name_value)]
     attributes: Vec<(String, String)>,
     /// Only the event that was published with this idempotency key
-    #[arg(long, value_name = "KEY", value_parser = text)]
+    #[arg(long, value_name = "KEY", value_parser = parse_text)]
     idempotency_key: Option<String>,
     /// Only events that no route matched
     #[arg(long)]
@@ -129,27 +131,27 @@ pub(crate) struct List {
     #[arg(long, value_parser = event_outcome())]
     outcome: Option<EventOutcome>,
     /// Only events that were accepted after the event with this ID
-    #[arg(long, value_name = "EVENT", value_parser = text)]
+    #[arg(long, value_name = "EVENT", value_parser = parse_text)]
     after: Option<String>,
     /// Include payloads (requires -o json)
     #[arg(long)]
     payloads: bool,
     #[command(flatten)]
-    period: Period,
+    period: TimeRangeFlags,
     #[command(flatten)]
-    pages: Pages,
+    pages: PagingFlags,
     #[command(flatten)]
-    fresh: Fresh,
+    fresh: ConsistencyFlag,
 }
 
-async fn list(session: &Session, list: List) -> Result<(), CliError> {
-    if list.payloads && session.format != Format::Json {
+async fn list(session: &Session, list: ListArgs) -> Result<(), CliError> {
+    if list.payloads && session.format != OutputFormat::Json {
         return Err(
             CliError::usage("list payloads", "--payloads requires JSON output")
-                .helping("the same command with -o json"),
+                .with_suggested_command("the same command with -o json"),
         );
     }
-    let (since, until) = list.period.span(session)?;
+    let (since, until) = list.period.parse_bounds(session)?;
     let request = ListEventsRequest {
         tenant: list.tenant.tenant,
         event_types: list.event_types,
@@ -175,10 +177,14 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
             page_size: 1,
             ..ListEventsRequest::default()
         });
-        if !probe.await.trying(|| "list events".to_owned())?.supports_query {
-            let why =
+        if !probe
+            .await
+            .with_action(|| "list events".to_owned())?
+            .supports_query
+        {
+            let reason =
                 "the node is too old for text search or --outcome; upgrade it, or search with --attribute";
-            return Err(CliError::failed("list events", why));
+            return Err(CliError::new("list events", reason));
         }
     }
     let page = |page_size, page_token| {
@@ -192,34 +198,36 @@ async fn list(session: &Session, list: List) -> Result<(), CliError> {
                 if !page.indexed_queries.is_empty() {
                     session.warn(&format!(
                         "this search scans all events; to use the faster index instead, search for {}",
-                        format::one_line(&page.indexed_queries.join(" or "))
+                        format::escape_to_one_line(&page.indexed_queries.join(" or "))
                     ));
                 }
             })
         }
     };
-    session.list(&list.pages, || "list events".to_owned(), page).await
+    session
+        .list_and_print(&list.pages, || "list events".to_owned(), page)
+        .await
 }
 
 impl Resource for Event {
-    const ONE: &'static str = "event";
-    const MANY: &'static str = "events";
-    const HEADS: &'static [&'static str] = &["accepted", "event", "type"];
-    const WIDE: &'static [&'static str] = &["content type", "idempotency key", "attributes"];
+    const SINGULAR: &'static str = "event";
+    const PLURAL: &'static str = "events";
+    const HEADERS: &'static [&'static str] = &["accepted", "event", "type"];
+    const WIDE_HEADERS: &'static [&'static str] = &["content type", "idempotency key", "attributes"];
 
     fn id(&self) -> String {
         self.event.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
-            times.brief(self.accepted),
+            times.format_short(self.accepted),
             self.event.clone(),
             self.event_type.clone(),
         ]
     }
 
-    fn wide(&self) -> Vec<String> {
+    fn wide_cells(&self) -> Vec<String> {
         let attributes = self.attributes.iter();
         let attributes = attributes.map(|(name, value)| format!("{name}={value}"));
         vec![
@@ -229,22 +237,22 @@ impl Resource for Event {
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         // Events in a list have a payload only with `--payloads`, so omit the field if the payload is empty.
-        json::event(self, !self.payload.is_empty())
+        json::from_event(self, !self.payload.is_empty())
     }
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
-    match verb {
-        Verb::Replay(replay) => replay::run(session, replay).await,
-        Verb::Expunge {
+pub(crate) async fn run(session: &mut Session, command: EventsCommand) -> Result<(), CliError> {
+    match command {
+        EventsCommand::Replay(replay) => replay::run(session, replay).await,
+        EventsCommand::Expunge {
             event,
             tenant,
             confirm,
-        } => expunge::event(session, tenant.tenant, event, confirm).await,
-        Verb::List(filters) => list(session, filters).await,
-        Verb::Get {
+        } => expunge::expunge_event(session, tenant.tenant, event, confirm).await,
+        EventsCommand::List(filters) => list(session, filters).await,
+        EventsCommand::Get {
             event,
             tenant,
             payload,
@@ -256,16 +264,16 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 event: event.clone(),
                 consistency: Some(fresh.consistency.clone()),
             };
-            let answer = session.client.get_event(request).await;
-            let answer = answer.trying(|| format!("show event {event}"));
-            let answer = answer.map_err(|error| fresh.found(error))?;
-            let reflected = StateInfo::new(&answer.applied, answer.age);
-            let mut found = answer.event.unwrap_or_default();
-            if let Some(opener) = identity.opener(&found)? {
-                found.sealed = !opener.open(&mut found.payload);
+            let response = session.client.get_event(request).await;
+            let response = response.with_action(|| format!("show event {event}"));
+            let response = response.map_err(|error| fresh.adjust_not_found_hint(error))?;
+            let state_info = StateInfo::new(&response.applied, response.age);
+            let mut found = response.event.unwrap_or_default();
+            if let Some(decryptor) = identity.decryptor_for(&found)? {
+                found.sealed = !decryptor.decrypt_in_place(&mut found.payload);
             }
             if payload && found.payload_dropped.is_some() {
-                return Err(CliError::failed(
+                return Err(CliError::new(
                     format!("show the payload of {event}"),
                     "the payload was erased, or deleted after its retention period",
                 ));
@@ -273,15 +281,15 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             if payload {
                 return session.write(&found.payload);
             }
-            session.show(&Output {
-                text: details(session, &found),
-                json: reflected.beside("event", json::event(&found, true)),
+            session.show(&CommandOutput {
+                text: format_details(session, &found),
+                json: state_info.wrap_json("event", json::from_event(&found, true)),
                 names: vec![found.event],
             })?;
-            session.reflects(&reflected);
+            session.note_state_info(&state_info);
             Ok(())
         }
-        Verb::Explain {
+        EventsCommand::Explain {
             event,
             tenant,
             all,
@@ -289,66 +297,73 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             fresh,
         } => {
             let tenant = tenant.tenant.unwrap_or_default();
-            let opener = identity.fetch(session, &tenant, &event).await?;
-            let routes = if all { Routes::All } else { Routes::Matched };
+            let decryptor = identity.fetch_decryptor(session, &tenant, &event).await?;
+            let routes = if all {
+                RouteFilter::All
+            } else {
+                RouteFilter::Matched
+            };
             let request = ExplainEventRequest {
                 tenant,
                 event: event.clone(),
                 consistency: Some(fresh.consistency.clone()),
             };
-            let answer = session.client.explain_event(request).await;
-            let story = answer.trying(|| format!("explain event {event}"));
-            let mut story = story.map_err(|error| fresh.found(error))?;
-            if let Some(opener) = opener {
-                for delivery in &mut story.deliveries {
-                    opener.attempts(&mut delivery.attempts);
+            let response = session.client.explain_event(request).await;
+            let explanation = response.with_action(|| format!("explain event {event}"));
+            let mut explanation = explanation.map_err(|error| fresh.adjust_not_found_hint(error))?;
+            if let Some(decryptor) = decryptor {
+                for delivery in &mut explanation.deliveries {
+                    decryptor.decrypt_attempts(&mut delivery.attempts);
                 }
             }
-            session.show(&Output {
-                text: explain::render(&story, routes, &session.times.at(story.now)),
-                json: json::explained(&story),
-                names: story
+            session.show(&CommandOutput {
+                text: explain::render(&explanation, routes, &session.times.with_now(explanation.now)),
+                json: json::from_explanation(&explanation),
+                names: explanation
                     .deliveries
                     .iter()
-                    .filter_map(|one| Some(one.delivery.as_ref()?.delivery.clone()))
+                    .filter_map(|item| Some(item.delivery.as_ref()?.delivery.clone()))
                     .collect(),
             })?;
-            session.reflects(&StateInfo::new(&story.applied, story.age));
+            session.note_state_info(&StateInfo::new(&explanation.applied, explanation.age));
             Ok(())
         }
     }
 }
 
-fn details(session: &Session, event: &Event) -> String {
+fn format_details(session: &Session, event: &Event) -> String {
     let mut rows = vec![
         ("event", event.event.clone()),
         ("tenant", event.tenant.clone()),
         ("type", event.event_type.clone()),
         ("content type", event.content_type.clone()),
-        ("accepted", session.times.with_distance(event.accepted)),
+        ("accepted", session.times.format_with_relative(event.accepted)),
         ("through", format!("node {}", event.door_node)),
-        ("idempotency key", explain::key(&event.idempotency_key)),
+        (
+            "idempotency key",
+            explain::format_idempotency_key(&event.idempotency_key),
+        ),
     ];
     if !event.sealed && event.payload_dropped.is_none() {
         rows.push(("payload", format::bytes(event.payload.len())));
     }
-    rows.extend(explain::details(event, &session.times));
-    let mut text = pairs(&rows);
+    rows.extend(explain::optional_fields(event, &session.times));
+    let mut text = format_pairs(&rows);
     if !event.sealed {
-        text.push_str(&payload(&event.payload));
+        text.push_str(&format_payload(&event.payload));
     }
     text
 }
 
 /// Formats a payload for display. For a binary payload, returns a hint that names the flags that print it.
-fn payload(payload: &[u8]) -> String {
+fn format_payload(payload: &[u8]) -> String {
     if payload.is_empty() {
         return String::new();
     }
-    let readable = |letter: char| !letter.is_control() || letter.is_whitespace();
+    let readable = |character: char| !character.is_control() || character.is_whitespace();
     match std::str::from_utf8(payload) {
         Ok(text) if text.chars().all(readable) => {
-            format!("\n{}\n", stdout::quoted(text.trim_end_matches('\n')))
+            format!("\n{}\n", stdout::quote_on_terminal(text.trim_end_matches('\n')))
         }
         Ok(_) | Err(_) => {
             "\nthe payload is binary; use --payload for the raw bytes or -o json for base64\n".to_owned()
@@ -361,11 +376,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_payload_that_is_no_text_says_how_to_come_by_it() {
-        assert_eq!(payload(b"{}\n"), "\n{}\n");
-        assert_eq!(payload(b""), "");
+    fn binary_payload_shows_how_to_fetch_it() {
+        assert_eq!(format_payload(b"{}\n"), "\n{}\n");
+        assert_eq!(format_payload(b""), "");
         for binary in [&b"\x00\x01"[..], b"\xff\xfe", b"\x1b[2J"] {
-            let shown = payload(binary);
+            let shown = format_payload(binary);
             assert!(shown.contains("--payload") && shown.contains("base64"), "{shown}");
         }
     }

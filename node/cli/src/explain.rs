@@ -7,13 +7,13 @@ use pushrail_api::v1::{
     next_step,
 };
 
-use crate::explain::attempt::one_attempt;
-use crate::times::Times;
+use crate::explain::attempt::write_attempt;
+use crate::times::TimeFormatter;
 use crate::{destinations, format, identity};
 
 /// Which routing decisions are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Routes {
+pub(crate) enum RouteFilter {
     /// Shows only the routes whose pattern matched, and the number of other routes.
     Matched,
     /// All routes.
@@ -22,10 +22,14 @@ pub(crate) enum Routes {
 
 /// Formats the explanation of an event as text. The current time in `times` should come from the cluster's clock, so
 /// that relative times are correct.
-pub(crate) fn render(story: &ExplainEventResponse, routes: Routes, times: &Times) -> String {
-    let nothing = Event::default();
-    let event = story.event.as_ref().unwrap_or(&nothing);
-    let size = usize::try_from(story.payload_bytes).unwrap_or_default();
+pub(crate) fn render(
+    explanation: &ExplainEventResponse,
+    routes: RouteFilter,
+    times: &TimeFormatter,
+) -> String {
+    let empty = Event::default();
+    let event = explanation.event.as_ref().unwrap_or(&empty);
+    let size = usize::try_from(explanation.payload_bytes).unwrap_or_default();
     let mut text = format!(
         "{}  {}  ({}, {})\n",
         event.event,
@@ -36,44 +40,47 @@ pub(crate) fn render(story: &ExplainEventResponse, routes: Routes, times: &Times
     text.push_str(&format!("tenant     {}\n", event.tenant));
     text.push_str(&format!(
         "accepted   {}, through node {}\n",
-        times.with_distance(event.accepted),
+        times.format_with_relative(event.accepted),
         event.door_node
     ));
-    for (name, value) in details(event, times) {
-        text.push_str(&format!("{name:10} {}\n", format::one_line(&value)));
+    for (name, value) in optional_fields(event, times) {
+        text.push_str(&format!("{name:10} {}\n", format::escape_to_one_line(&value)));
     }
     text.push_str(&format!(
         "key        {}\n",
-        format::one_line(&key(&event.idempotency_key))
+        format::escape_to_one_line(&format_idempotency_key(&event.idempotency_key))
     ));
-    routing(&mut text, &story.decisions, routes);
-    for delivery in &story.deliveries {
+    write_routing(&mut text, &explanation.decisions, routes);
+    for delivery in &explanation.deliveries {
         text.push('\n');
-        one_delivery(&mut text, &event.tenant, delivery, times);
+        write_delivery(&mut text, &event.tenant, delivery, times);
     }
     text
 }
 
 /// Returns the name and value of each optional field that is set on the event.
-pub(crate) fn details(event: &Event, times: &Times) -> Vec<(&'static str, String)> {
+pub(crate) fn optional_fields(event: &Event, times: &TimeFormatter) -> Vec<(&'static str, String)> {
     let attributes = event.attributes.iter();
     let attributes: Vec<String> = attributes
         .map(|(name, value)| format!("{name}={value}"))
         .collect();
-    let moment = |at: Option<_>| at.map(|at| times.with_distance(Some(at))).unwrap_or_default();
+    let format_time = |at: Option<_>| {
+        at.map(|at| times.format_with_relative(Some(at)))
+            .unwrap_or_default()
+    };
     let payload = match event.payload_dropped {
         Some(_) => format!(
             "erased, or deleted after its retention period, at {}",
-            moment(event.payload_dropped)
+            format_time(event.payload_dropped)
         ),
-        None if event.sealed => identity::sealed("get", &event.tenant, &event.event),
+        None if event.sealed => identity::encrypted_placeholder("get", &event.tenant, &event.event),
         None => String::new(),
     };
     let all = [
         ("payload", payload),
-        ("happened", moment(event.time)),
-        ("deliver at", moment(event.deliver_at)),
-        ("expires at", moment(event.expires_at)),
+        ("happened", format_time(event.time)),
+        ("deliver at", format_time(event.deliver_at)),
+        ("expires at", format_time(event.expires_at)),
         ("attributes", attributes.join(", ")),
         ("order by", event.ordering_key.clone()),
     ];
@@ -81,7 +88,7 @@ pub(crate) fn details(event: &Event, times: &Times) -> Vec<(&'static str, String
 }
 
 /// Formats an idempotency key in quotes, or returns "none" if the key is empty.
-pub(crate) fn key(key: &str) -> String {
+pub(crate) fn format_idempotency_key(key: &str) -> String {
     if key.is_empty() {
         "none".to_owned()
     } else {
@@ -89,7 +96,7 @@ pub(crate) fn key(key: &str) -> String {
     }
 }
 
-fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
+fn write_routing(text: &mut String, decisions: &[RoutingDecision], routes: RouteFilter) {
     if decisions.is_empty() {
         text.push_str("routing    the tenant had no routes\n");
         return;
@@ -103,8 +110,8 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
     };
     let matched = decisions.iter().filter(sends).count();
     let shown: Vec<&RoutingDecision> = match routes {
-        Routes::Matched => decisions.iter().filter(matches).collect(),
-        Routes::All => decisions.iter().collect(),
+        RouteFilter::Matched => decisions.iter().filter(matches).collect(),
+        RouteFilter::All => decisions.iter().collect(),
     };
     let hidden = match decisions.len() - shown.len() {
         0 => String::new(),
@@ -112,7 +119,7 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
     };
     text.push_str(&format!(
         "routing    {matched} of {} matched{hidden}\n",
-        format::count(decisions.len(), "route", "routes")
+        format::pluralize(decisions.len(), "route", "routes")
     ));
     let widest = |part: fn(&RoutingDecision) -> &str| {
         shown
@@ -127,7 +134,7 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
         widest(|decision| &decision.destination),
     );
     for decision in shown {
-        let (mark, why) = match decision.reason() {
+        let (mark, reason) = match decision.reason() {
             DecisionReason::Matched => ("+", "matched"),
             DecisionReason::AlreadyChosen => {
                 ("+", "matched; another route already selected this destination")
@@ -139,7 +146,7 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
             DecisionReason::Unspecified => ("?", "the reason is unknown to this version of pushrail"),
         };
         text.push_str(&format!(
-            "  {mark} {:ids$}  {:patterns$} → {:targets$}  {why}\n",
+            "  {mark} {:ids$}  {:patterns$} → {:targets$}  {reason}\n",
             decision.route, decision.pattern, decision.destination
         ));
         if decision.reason() == DecisionReason::TypeDiffers && decision.pattern_count > 1 {
@@ -161,20 +168,28 @@ fn routing(text: &mut String, decisions: &[RoutingDecision], routes: Routes) {
             ));
         }
         if !decision.filter_error.is_empty() {
-            text.push_str(&format!("      {}\n", format::one_line(&decision.filter_error)));
+            text.push_str(&format!(
+                "      {}\n",
+                format::escape_to_one_line(&decision.filter_error)
+            ));
         }
     }
 }
 
 /// Prints one delivery with every attempt and the next step.
-pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDelivery, times: &Times) {
-    let delivery = one.delivery.clone().unwrap_or_default();
-    let target = one
+pub(crate) fn write_delivery(
+    text: &mut String,
+    tenant: &str,
+    explained: &ExplainedDelivery,
+    times: &TimeFormatter,
+) {
+    let delivery = explained.delivery.clone().unwrap_or_default();
+    let target = explained
         .destination
         .as_ref()
-        .map(|destination| format::one_line(&destinations::target(destination)))
+        .map(|destination| format::escape_to_one_line(&destinations::describe_target(destination)))
         .unwrap_or_default();
-    let kind = one
+    let kind = explained
         .destination
         .as_ref()
         .map(|destination| destination.kind.as_str())
@@ -183,10 +198,13 @@ pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
         "{} → {}  ({kind} {target})\n",
         delivery.delivery, delivery.destination
     ));
-    let settings = one.destination.as_ref().map_or("", |one| one.settings.as_str());
+    let settings = explained
+        .destination
+        .as_ref()
+        .map_or("", |explained| explained.settings.as_str());
     let has_url = pushrail_model::json::parse(settings).is_ok_and(|settings| settings["url"].is_string());
     let (mut run, mut previous) = (0, None);
-    for attempt in &one.attempts {
+    for attempt in &explained.attempts {
         if attempt.run != run {
             run = attempt.run;
             if run > 1 {
@@ -196,10 +214,10 @@ pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
         // A request line is printed for the first attempt, and then whenever it changes.
         let request = attempt::request_line(attempt).filter(|_| has_url);
         let changed = request.as_deref().filter(|_| request != previous);
-        one_attempt(text, tenant, attempt, changed, times);
+        write_attempt(text, tenant, attempt, changed, times);
         previous = request;
     }
-    if one.attempts.is_empty() {
+    if explained.attempts.is_empty() {
         text.push_str(match delivery.attempts_made {
             0 if delivery.ended.is_some() => "  nothing was sent\n",
             0 => "  no attempt recorded yet\n",
@@ -211,18 +229,21 @@ pub(crate) fn one_delivery(text: &mut String, tenant: &str, one: &ExplainedDeliv
             delivery.run
         ));
     }
-    text.push_str(&format!("  ⇒ {}\n", format::one_line(&next(tenant, one, times))));
+    text.push_str(&format!(
+        "  ⇒ {}\n",
+        format::escape_to_one_line(&describe_next_step(tenant, explained, times))
+    ));
 }
 
-fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
-    let owner = one.owner.unwrap_or_default();
-    match one.next.as_ref().and_then(|next| next.step.as_ref()) {
+fn describe_next_step(tenant: &str, explained: &ExplainedDelivery, times: &TimeFormatter) -> String {
+    let owner = explained.owner.unwrap_or_default();
+    match explained.next.as_ref().and_then(|next| next.step.as_ref()) {
         Some(next_step::Step::Attempt(attempt)) => {
             format!(
                 "{}, {}{}",
-                tried(attempt, times),
-                by(&owner),
-                under_way(attempt, &owner, times)
+                describe_due_attempt(attempt, times),
+                describe_owner(&owner),
+                in_flight_remark(attempt, &owner, times)
             )
         }
         Some(next_step::Step::Waiting(waiting)) => {
@@ -239,57 +260,58 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
                     "paused".to_owned()
                 }
             };
-            let then = held.then.as_ref().map(which).unwrap_or_default();
+            let then = held.then.as_ref().map(attempt_label).unwrap_or_default();
             format!(
                 "on hold: the destination has been {state} since {}; next when resumed: {then}",
-                times.with_distance(held.since)
+                times.format_with_relative(held.since)
             )
         }
         Some(next_step::Step::Delivered(delivered)) => {
-            format!("delivered at {}", times.with_distance(delivered.at))
+            format!("delivered at {}", times.format_with_relative(delivered.at))
         }
         Some(next_step::Step::Dead(dead)) => format!(
             "dead since {}: {}; kept until {}; to replay it: pushrail dlq replay {} --tenant {tenant}",
-            times.with_distance(dead.at),
-            format::death_in_words(dead.reason),
-            times.moment(dead.kept_until),
-            one.delivery
+            times.format_with_relative(dead.at),
+            format::describe_death(dead.reason),
+            times.format_time(dead.kept_until),
+            explained
+                .delivery
                 .as_ref()
                 .map(|delivery| delivery.delivery.as_str())
                 .unwrap_or_default()
         ),
         Some(next_step::Step::Expired(expired)) => format!(
             "expired {}: dead since {} ({}), and not replayed within its retention period",
-            times.with_distance(expired.at),
-            times.moment(expired.died),
-            format::death_in_words(expired.reason),
+            times.format_with_relative(expired.at),
+            times.format_time(expired.died),
+            format::describe_death(expired.reason),
         ),
         Some(next_step::Step::Discarded(discarded)) => {
             let by = match discarded.by.as_str() {
                 "" => String::new(),
                 by => format!(" by {by}"),
             };
-            format!("discarded{by} at {}", times.with_distance(discarded.at))
+            format!("discarded{by} at {}", times.format_with_relative(discarded.at))
         }
         Some(next_step::Step::Cancelled(cancelled)) if cancelled.by_filter => format!(
             "excluded at {}: a replay ran the current routes and filters, and none selected the event for this \
              destination",
-            times.with_distance(cancelled.at)
+            times.format_with_relative(cancelled.at)
         ),
         Some(next_step::Step::Cancelled(cancelled)) if cancelled.by_transform => format!(
             "cancelled by its transform at {}",
-            times.with_distance(cancelled.at)
+            times.format_with_relative(cancelled.at)
         ),
         Some(next_step::Step::Cancelled(cancelled)) => {
             let by = match cancelled.by.as_str() {
                 "" => String::new(),
                 name => format!(" by {name}"),
             };
-            let removed = times.with_distance(cancelled.removed);
+            let removed = times.format_with_relative(cancelled.removed);
             match cancelled.at {
                 Some(at) => format!(
                     "cancelled at {}: its destination was deleted{by}, {removed}",
-                    times.moment(Some(at))
+                    times.format_time(Some(at))
                 ),
                 None => format!("about to be cancelled: its destination was deleted{by}, {removed}"),
             }
@@ -300,7 +322,7 @@ fn next(tenant: &str, one: &ExplainedDelivery, times: &Times) -> String {
 
 /// Returns a remark to print if the delivery's next attempt is blocked or may already be running. Attempts are recorded
 /// only when they finish, so the command cannot tell whether a due attempt has started.
-fn under_way(attempt: &next_step::Attempt, owner: &Owner, times: &Times) -> String {
+fn in_flight_remark(attempt: &next_step::Attempt, owner: &Owner, times: &TimeFormatter) -> String {
     if !attempt.locked.is_empty() {
         format!(
             "; blocked until the credential can be decrypted: {}",
@@ -313,26 +335,30 @@ fn under_way(attempt: &next_step::Attempt, owner: &Owner, times: &Times) -> Stri
     }
 }
 
-fn tried(attempt: &next_step::Attempt, times: &Times) -> String {
+fn describe_due_attempt(attempt: &next_step::Attempt, times: &TimeFormatter) -> String {
     if times.is_past(attempt.due) {
         format!(
             "{}, due since {}",
-            which(attempt),
-            times.with_distance(attempt.due)
+            attempt_label(attempt),
+            times.format_with_relative(attempt.due)
         )
     } else {
-        format!("{}, next at {}", which(attempt), times.with_distance(attempt.due))
+        format!(
+            "{}, next at {}",
+            attempt_label(attempt),
+            times.format_with_relative(attempt.due)
+        )
     }
 }
 
-fn which(attempt: &next_step::Attempt) -> String {
+fn attempt_label(attempt: &next_step::Attempt) -> String {
     match attempt.retry {
         0 => "first attempt".to_owned(),
         retry => format!("retry {retry} of {}", attempt.retries_max),
     }
 }
 
-fn by(owner: &Owner) -> String {
+fn describe_owner(owner: &Owner) -> String {
     let moving = match owner.moving_to {
         0 => String::new(),
         node => format!(", moving to node {node}"),

@@ -16,24 +16,24 @@ use pushrail_api::{Client, ClientError};
 
 use crate::change_args::linearizable;
 use crate::error::CliError;
-use crate::export::target::{Position, Target};
-use crate::filter_args::moment;
-use crate::follow::Nodes;
+use crate::export::target::{ExportPosition, ExportTarget};
+use crate::filter_args::parse_time_flag;
+use crate::follow::RetryingCaller;
 use crate::format;
 use crate::session::Session;
-use crate::stdout::{self, Reader};
+use crate::stdout::{self, PipeState};
 
 mod csv;
 mod target;
 
 /// The number of rows per page.
-const PAGE: u32 = 1000;
+const PAGE_SIZE: u32 = 1000;
 /// How long an export keeps retrying while no node responds.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RETRY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The file format of an export.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, ValueEnum)]
-enum Form {
+enum ExportFormat {
     /// One JSON object per line
     #[default]
     Ndjson,
@@ -44,7 +44,7 @@ enum Form {
 
 /// The time range and the output of an export.
 #[derive(Debug, Args)]
-pub(crate) struct Export {
+pub(crate) struct ExportFlags {
     /// Export only records at or after this time, such as '2026-11-24 10:00', 2026-11-24, yesterday, or 2h (ago)
     /// [default: the oldest record]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
@@ -57,26 +57,26 @@ pub(crate) struct Export {
     file: Option<PathBuf>,
     /// File format
     #[arg(long, value_enum, default_value_t)]
-    format: Form,
+    format: ExportFormat,
     /// Start the CSV with a byte-order mark, which some spreadsheets need to recognize UTF-8
     #[arg(long)]
     bom: bool,
 }
 
 /// A row of an export.
-pub(crate) trait Exported {
+pub(crate) trait ExportRow {
     /// The CSV column headings.
-    const HEADS: &'static [&'static str];
+    const HEADERS: &'static [&'static str];
 
     /// Returns the row as a JSON object on one line.
-    fn line(&self) -> String;
+    fn to_json_line(&self) -> String;
     /// The CSV cells, in the order of the headings.
-    fn cells(&self) -> Vec<String>;
+    fn csv_cells(&self) -> Vec<String>;
 }
 
 /// The request for one page.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Asked {
+pub(crate) struct PageRequest {
     pub(crate) since: Option<Timestamp>,
     pub(crate) until: Option<Timestamp>,
     pub(crate) page_size: u32,
@@ -85,65 +85,71 @@ pub(crate) struct Asked {
 }
 
 /// One page of rows.
-pub(crate) struct Page<R> {
+pub(crate) struct ExportPage<R> {
     pub(crate) rows: Vec<R>,
     pub(crate) next_page_token: String,
     pub(crate) applied: String,
 }
 
-/// Exports all rows that `fetch` returns. `which` identifies the export in the position file. `names` are the singular
+/// Exports all rows that `fetch` returns. `description` identifies the export in the position file. `names` are the singular
 /// and the plural noun for its rows.
-pub(crate) async fn run<R: Exported>(
+pub(crate) async fn run<R: ExportRow>(
     session: &Session,
-    export: &Export,
-    which: &str,
+    export: &ExportFlags,
+    description: &str,
     names: [&str; 2],
-    fetch: impl AsyncFn(&Client, Asked) -> Result<Page<R>, ClientError>,
+    fetch: impl AsyncFn(&Client, PageRequest) -> Result<ExportPage<R>, ClientError>,
 ) -> Result<(), CliError> {
-    if export.bom && export.format != Form::Csv {
+    if export.bom && export.format != ExportFormat::Csv {
         return Err(CliError::usage("export", "--bom requires --format csv"));
     }
-    let (mut target, position) = Target::open(export.file.as_deref(), || begin(session, export, which))?;
+    let (mut target, position) = ExportTarget::open(export.file.as_deref(), || {
+        initial_position(session, export, description)
+    })?;
     if export.file.is_some() && position.bytes > 0 {
         session.warn("resuming the interrupted export");
     }
-    let mut nodes = Nodes::new(session, "export").giving_up_after(PATIENCE);
+    let mut nodes = RetryingCaller::new(session, "export").with_timeout(RETRY_TIMEOUT);
     let mut position = position;
     let to_terminal = export.file.is_none() && stdout::is_terminal();
-    let mut asked = Asked {
-        since: time(&position.since)?,
-        until: time(&position.until)?,
-        page_size: PAGE,
+    let mut page_request = PageRequest {
+        since: parse_saved_time(&position.since)?,
+        until: parse_saved_time(&position.until)?,
+        page_size: PAGE_SIZE,
         page_token: position.page_token.clone(),
         consistency: linearizable(),
     };
     loop {
-        let page = nodes.answer(async |client| fetch(client, asked.clone()).await);
+        let page = nodes.call(async |client| fetch(client, page_request.clone()).await);
         let page = page.await.map_err(|error| match export.file {
-            Some(_) => error.helping("the same command again to resume the export"),
+            Some(_) => error.with_suggested_command("the same command again to resume the export"),
             None => error,
         })?;
         let mut text = String::new();
-        if export.format == Form::Csv && position.bytes == 0 {
+        if export.format == ExportFormat::Csv && position.bytes == 0 {
             text.push_str(if export.bom { "\u{feff}" } else { "" });
-            csv::line(&mut text, R::HEADS.iter().copied());
+            csv::write_row(&mut text, R::HEADERS.iter().copied());
         }
         for row in &page.rows {
             match export.format {
-                Form::Ndjson => {
-                    text.push_str(&row.line());
+                ExportFormat::Ndjson => {
+                    text.push_str(&row.to_json_line());
                     text.push('\n');
                 }
                 // On a terminal, escape line breaks in cells, because the text after a line break would look like
                 // another row.
-                Form::Csv if to_terminal => {
-                    let cells: Vec<String> = row.cells().iter().map(|cell| format::one_line(cell)).collect();
-                    csv::line(&mut text, cells.iter().map(String::as_str));
+                ExportFormat::Csv if to_terminal => {
+                    let cells: Vec<String> = row
+                        .csv_cells()
+                        .iter()
+                        .map(|cell| format::escape_to_one_line(cell))
+                        .collect();
+                    csv::write_row(&mut text, cells.iter().map(String::as_str));
                 }
-                Form::Csv => csv::line(&mut text, row.cells().iter().map(String::as_str)),
+                ExportFormat::Csv => csv::write_row(&mut text, row.csv_cells().iter().map(String::as_str)),
             }
         }
-        if target.write(&text)? == Reader::Gone {
+        if target.write(&text)? == PipeState::Closed {
             return Ok(());
         }
         position.bytes += u64::try_from(text.len()).unwrap_or(u64::MAX);
@@ -152,55 +158,61 @@ pub(crate) async fn run<R: Exported>(
             break;
         }
         position.page_token.clone_from(&page.next_page_token);
-        target.save(&position)?;
-        asked.page_token = page.next_page_token;
+        target.save_position(&position)?;
+        page_request.page_token = page.next_page_token;
         // The next request may go to a node whose state is older. Require a state that is at least as recent as the
         // state that produced this page.
-        asked.consistency = Some(Consistency {
+        page_request.consistency = Some(Consistency {
             level: Some(consistency::Level::AtLeast(page.applied)),
         });
     }
     target.finish()?;
     if let Some(file) = &export.file {
-        let count = format::count(position.rows, names[0], names[1]);
-        session.note(&format!("exported {count} to {}", file.display()));
+        let count = format::pluralize(position.rows, names[0], names[1]);
+        session.print_note(&format!("exported {count} to {}", file.display()));
     }
     Ok(())
 }
 
 /// Returns the position at which a new export starts. Relative times such as `2h` are converted to absolute times here
 /// and saved, so that a resumed export covers the same range.
-fn begin(session: &Session, export: &Export, which: &str) -> Result<Position, CliError> {
+fn initial_position(
+    session: &Session,
+    export: &ExportFlags,
+    description: &str,
+) -> Result<ExportPosition, CliError> {
     let read = |flag: &str, text: &Option<String>| match text {
-        Some(text) => moment(session, flag, text).map(|moment| Some(moment.to_string())),
+        Some(text) => parse_time_flag(session, flag, text).map(|timestamp| Some(timestamp.to_string())),
         None => Ok(None),
     };
-    let Export {
+    let ExportFlags {
         since,
         until,
         file: _,
         format,
         bom,
     } = export;
-    Ok(Position {
-        export: format!("{which}, since {since:?}, until {until:?}, {format:?}, byte-order mark: {bom}"),
+    Ok(ExportPosition {
+        export: format!(
+            "{description}, since {since:?}, until {until:?}, {format:?}, byte-order mark: {bom}"
+        ),
         since: read("--since", since)?,
         until: read("--until", until)?,
-        ..Position::default()
+        ..ExportPosition::default()
     })
 }
 
-fn time(text: &Option<String>) -> Result<Option<Timestamp>, CliError> {
+fn parse_saved_time(text: &Option<String>) -> Result<Option<Timestamp>, CliError> {
     let read = text.as_deref().map(str::parse::<Timestamp>).transpose();
     read.map_err(|error| {
-        CliError::failed(
+        CliError::new(
             "read the export's position file, which records its progress",
             error.to_string(),
         )
     })
 }
 
-/// Returns a function that converts an I/O error to a `CliError`. `tried` describes the operation that failed.
-fn failed(tried: String) -> impl FnOnce(io::Error) -> CliError {
-    move |error| CliError::failed(tried, error.to_string())
+/// Returns a function that converts an I/O error to a `CliError`. `action` describes the operation that failed.
+fn to_cli_error(action: String) -> impl FnOnce(io::Error) -> CliError {
+    move |error| CliError::new(action, error.to_string())
 }

@@ -5,77 +5,80 @@ use std::time::Duration;
 use pushrail_api::json::of;
 use pushrail_api::v1::{ExpungeEventRequest, ExpungeTenantRequest, GetExpungeRequest};
 
-use crate::change_args::{Confirm, linearizable};
-use crate::connection_args::RequestId;
+use crate::change_args::{ConfirmFlag, linearizable};
+use crate::connection_args::RequestIdFlag;
 use crate::error::CliError;
-use crate::session::{Output, Session, Trying as _};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
 
 /// How often the progress of a tenant's erasure or deletion is checked.
-pub(crate) const LOOK_EVERY: Duration = Duration::from_millis(250);
+pub(crate) const POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The last line of the output after an erasure.
-pub(crate) const DISKS: &str = "running nodes will remove the data from their disks within 24 hours\n";
+pub(crate) const DISK_NOTICE: &str = "running nodes will remove the data from their disks within 24 hours\n";
 
-pub(crate) async fn event(
+pub(crate) async fn expunge_event(
     session: &Session,
     tenant: String,
     event: String,
-    confirm: Confirm,
+    confirm: ConfirmFlag,
 ) -> Result<(), CliError> {
-    let tried = format!("erase the payload of {event}");
-    confirm.check(&tried)?;
+    let action = format!("erase the payload of {event}");
+    confirm.require(&action)?;
     let request = ExpungeEventRequest {
         tenant,
         event: event.clone(),
     };
-    let answer = session.client.expunge_event(request).await.trying(|| tried)?;
-    session.show(&Output {
+    let response = session
+        .client
+        .expunge_event(request)
+        .await
+        .with_action(|| action)?;
+    session.show(&CommandOutput {
         text: format!(
             "erased the payload of {event}\nnumber of scheduled deliveries and dead letters discarded: \
-             {}\n{DISKS}",
-            answer.discarded
+             {}\n{DISK_NOTICE}",
+            response.discarded
         ),
-        json: of(&answer),
+        json: of(&response),
         names: vec![event],
     })
 }
 
-pub(crate) async fn tenant(
+pub(crate) async fn expunge_tenant(
     session: &Session,
     tenant: String,
-    confirm: Confirm,
-    request: &RequestId,
+    confirm: ConfirmFlag,
+    request: &RequestIdFlag,
 ) -> Result<(), CliError> {
-    let tried = format!("erase all payloads of {tenant}");
-    confirm.check(&tried)?;
+    let action = format!("erase all payloads of {tenant}");
+    confirm.require(&action)?;
     let begin = |request_id| {
         session.client.expunge_tenant(ExpungeTenantRequest {
             tenant: tenant.clone(),
             request_id,
         })
     };
-    session.change(|| tried, request, begin).await?;
-    session
-        .note("erasing the payloads; if you interrupt this command, the erasure continues in the background");
+    session.send_change(|| action, request, begin).await?;
+    session.print_note(
+        "erasing the payloads; if you interrupt this command, the erasure continues in the background",
+    );
     loop {
         let request = GetExpungeRequest {
             tenant: tenant.clone(),
             consistency: linearizable(),
         };
-        let progress = session
-            .client
-            .get_expunge(request)
-            .await
-            .trying(|| "check the progress of the erasure (it continues in the background)".to_owned())?;
+        let progress = session.client.get_expunge(request).await.with_action(|| {
+            "check the progress of the erasure (it continues in the background)".to_owned()
+        })?;
         if !progress.running {
-            return session.show(&Output {
+            return session.show(&CommandOutput {
                 text: format!(
-                    "number of payloads of tenant {tenant} erased: {}\n{DISKS}",
+                    "number of payloads of tenant {tenant} erased: {}\n{DISK_NOTICE}",
                     progress.events
                 ),
                 json: of(&progress),
                 names: vec![tenant],
             });
         }
-        tokio::time::sleep(LOOK_EVERY).await;
+        tokio::time::sleep(POLL_INTERVAL).await;
     }
 }

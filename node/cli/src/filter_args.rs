@@ -4,7 +4,7 @@ use clap::Args;
 use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use pushrail_api::v1::{AttemptOutcome, Cause, DeliveryState, EventOutcome, HealthStatus, Order, StatsGroup};
 
-use crate::connection_args::text;
+use crate::connection_args::parse_text;
 use crate::error::CliError;
 use crate::session::Session;
 
@@ -12,15 +12,15 @@ use crate::session::Session;
 #[derive(Clone, Debug, Args)]
 pub(crate) struct FilterArgs {
     /// Only events of this type
-    #[arg(long = "type", value_name = "TYPE", value_parser = text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
     pub(crate) event_type: Option<String>,
     #[command(flatten)]
-    pub(crate) period: Period,
+    pub(crate) period: TimeRangeFlags,
 }
 
 /// The flags that filter a list by time range, and set its sort order.
 #[derive(Clone, Debug, Args)]
-pub(crate) struct Period {
+pub(crate) struct TimeRangeFlags {
     /// Only results at or after this time, such as '2026-11-24 10:00', 08:26 (today), 2026-11-24, yesterday, or 2h
     /// (ago). Times are local unless you pass --utc
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
@@ -33,14 +33,14 @@ pub(crate) struct Period {
     oldest_first: bool,
 }
 
-type Moment = Option<prost_types::Timestamp>;
+type TimeBound = Option<prost_types::Timestamp>;
 
-impl Period {
+impl TimeRangeFlags {
     /// Parses `--since` and `--until`, and returns them in that order.
-    pub(crate) fn span(&self, session: &Session) -> Result<(Moment, Moment), CliError> {
+    pub(crate) fn parse_bounds(&self, session: &Session) -> Result<(TimeBound, TimeBound), CliError> {
         let read = |text: &Option<String>, flag: &str| {
             let text = text.as_deref();
-            text.map(|text| moment(session, flag, text)).transpose()
+            text.map(|text| parse_time_flag(session, flag, text)).transpose()
         };
         Ok((read(&self.since, "--since")?, read(&self.until, "--until")?))
     }
@@ -56,9 +56,13 @@ impl Period {
 }
 
 /// Parses the value of a time flag.
-pub(crate) fn moment(session: &Session, flag: &str, text: &str) -> Result<prost_types::Timestamp, CliError> {
-    let read = session.times.read(text);
-    read.map_err(|wrong| CliError::usage(format!("parse {flag} {text}"), format!("expected {wrong}")))
+pub(crate) fn parse_time_flag(
+    session: &Session,
+    flag: &str,
+    text: &str,
+) -> Result<prost_types::Timestamp, CliError> {
+    let read = session.times.parse_time(text);
+    read.map_err(|expected| CliError::usage(format!("parse {flag} {text}"), format!("expected {expected}")))
 }
 
 macro_rules! choices {
@@ -97,7 +101,7 @@ mod tests {
     use super::*;
 
     #[derive(Parser)]
-    struct Line {
+    struct TestCli {
         #[arg(long, value_parser = cause())]
         cause: Option<Cause>,
         #[arg(long, value_parser = outcome())]
@@ -107,8 +111,8 @@ mod tests {
     }
 
     #[test]
-    fn choices_are_read_as_they_are_shown_and_a_wrong_one_is_met_with_all() {
-        let read = |line: &str| Line::try_parse_from(line.split_whitespace());
+    fn parses_choices_and_lists_them_on_error() {
+        let read = |line: &str| TestCli::try_parse_from(line.split_whitespace());
 
         assert_eq!(read("x --cause too-large").unwrap().cause, Some(Cause::TooLarge));
         assert_eq!(read("x --cause too_large").unwrap().cause, Some(Cause::TooLarge));
@@ -117,9 +121,12 @@ mod tests {
             (both.outcome, both.state),
             (Some(AttemptOutcome::Failed), Some(DeliveryState::Dead))
         );
-        for wrong in ["unspecified", "401"] {
-            let why = read(&format!("x --cause {wrong}")).err().unwrap().to_string();
-            assert!(why.contains("auth") && why.contains("too-large"), "{why}");
+        for invalid in ["unspecified", "401"] {
+            let reason = read(&format!("x --cause {invalid}")).err().unwrap().to_string();
+            assert!(
+                reason.contains("auth") && reason.contains("too-large"),
+                "{reason}"
+            );
         }
     }
 }

@@ -6,7 +6,7 @@ use pushrail_api::v1::{
     FailureClass, HealthStatus, RuleClass, delivery_result, discard_result, replay_result,
 };
 
-macro_rules! words {
+macro_rules! enum_names {
     ($($name:ident, $choice:ty, $prefix:literal;)*) => {
         $(
             /// Returns the lowercase name of this enum value without its prefix, or `unspecified` if the value is
@@ -19,7 +19,7 @@ macro_rules! words {
     };
 }
 
-words! {
+enum_names! {
     cause, Cause, "CAUSE_";
     class, FailureClass, "FAILURE_CLASS_";
     rule_class, RuleClass, "RULE_CLASS_";
@@ -36,12 +36,12 @@ words! {
 }
 
 /// Replaces the underscores in an enum value's name with spaces, for human-readable output.
-pub(crate) fn plain(word: &str) -> String {
-    word.replace('_', " ")
+pub(crate) fn humanize(name: &str) -> String {
+    name.replace('_', " ")
 }
 
 /// Returns why a delivery is dead, as part of a sentence.
-pub(crate) fn death_in_words(number: i32) -> &'static str {
+pub(crate) fn describe_death(number: i32) -> &'static str {
     match DeathReason::try_from(number).unwrap_or_default() {
         DeathReason::Unspecified => "the reason is unknown",
         DeathReason::Permanent => "the failure was permanent",
@@ -74,13 +74,13 @@ pub(crate) fn bytes(count: usize) -> String {
 }
 
 /// Escapes the characters that control a terminal or change the direction of text. Line feeds and tabs are kept.
-pub(crate) fn harmless(text: &str) -> String {
-    spelt(text, |letter| letter == '\n' || letter == '\t')
+pub(crate) fn escape_controls(text: &str) -> String {
+    escape_controls_except(text, |character| character == '\n' || character == '\t')
 }
 
-/// Like [`harmless`], but also escapes line breaks and tabs.
-pub(crate) fn one_line(text: &str) -> String {
-    spelt(text, |_| false)
+/// Like [`escape_controls`], but also escapes line breaks and tabs.
+pub(crate) fn escape_to_one_line(text: &str) -> String {
+    escape_controls_except(text, |_| false)
 }
 
 /// Returns whether a character controls a terminal, separates lines or changes the direction of writing.
@@ -89,25 +89,25 @@ pub(crate) fn is_control(character: char) -> bool {
         || matches!(character, '\u{61c}' | '\u{200e}' | '\u{200f}' | '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}')
 }
 
-fn spelt(text: &str, allowed: impl Fn(char) -> bool) -> String {
+fn escape_controls_except(text: &str, allowed: impl Fn(char) -> bool) -> String {
     let mut safe = String::with_capacity(text.len());
-    for letter in text.chars() {
-        if is_control(letter) && !allowed(letter) {
-            safe.extend(letter.escape_default());
+    for character in text.chars() {
+        if is_control(character) && !allowed(character) {
+            safe.extend(character.escape_default());
         } else {
-            safe.push(letter);
+            safe.push(character);
         }
     }
     safe
 }
 
 /// Formats a number followed by the singular or plural noun, such as "1 event" or "2 events".
-pub(crate) fn count(number: usize, one: &str, many: &str) -> String {
-    format!("{number} {}", if number == 1 { one } else { many })
+pub(crate) fn pluralize(number: usize, singular: &str, plural: &str) -> String {
+    format!("{number} {}", if number == 1 { singular } else { plural })
 }
 
 /// Returns the start of a script, for a table cell.
-pub(crate) fn beginning(script: &str) -> String {
+pub(crate) fn script_preview(script: &str) -> String {
     let line = script.split_whitespace().collect::<Vec<_>>().join(" ");
     let more = if line.chars().count() > 40 { "…" } else { "" };
     format!("{line:.40}{more}")
@@ -118,19 +118,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn choices_are_read_as_words() {
+    fn formats_enum_values_as_words() {
         assert_eq!(cause(i32::from(Cause::TooLarge)), "too_large");
-        assert_eq!(plain(&cause(i32::from(Cause::TooLarge))), "too large");
+        assert_eq!(humanize(&cause(i32::from(Cause::TooLarge))), "too large");
         assert_eq!(delivery_state(99), "unspecified");
     }
 
     #[test]
-    fn a_text_of_many_lines_keeps_them() {
-        assert_eq!(harmless("a\n\tb\r\u{7}ü→\n"), "a\n\tb\\r\\u{7}ü→\n");
+    fn escaping_keeps_line_breaks() {
+        assert_eq!(escape_controls("a\n\tb\r\u{7}ü→\n"), "a\n\tb\\r\\u{7}ü→\n");
     }
 
     #[test]
-    fn sizes_have_their_unit() {
+    fn formats_sizes_with_units() {
         assert_eq!(bytes(12), "12 B");
         assert_eq!(bytes(1229), "1.2 KiB");
         assert_eq!(bytes(1024 * 1024), "1.0 MiB");

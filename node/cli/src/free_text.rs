@@ -9,9 +9,9 @@ use clap::{Arg, Command, Error};
 /// Wraps the parser of an option with `allow_hyphen_values`, and rejects a value that is the name of another option.
 /// For example, `--description --yes` means that the user forgot the value or that a shell variable was empty.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct FreeText<P>(pub(crate) P);
+pub(crate) struct FreeTextParser<P>(pub(crate) P);
 
-impl<P: TypedValueParser> TypedValueParser for FreeText<P> {
+impl<P: TypedValueParser> TypedValueParser for FreeTextParser<P> {
     type Value = P::Value;
 
     fn parse_ref(&self, cmd: &Command, arg: Option<&Arg>, value: &OsStr) -> Result<P::Value, Error> {
@@ -44,21 +44,21 @@ mod tests {
     use super::*;
 
     #[derive(Debug, Parser)]
-    struct Line {
-        #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+    struct TestCli {
+        #[arg(long, allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
         note: String,
         #[arg(short, long)]
         yes: bool,
     }
 
     #[test]
-    fn a_text_may_begin_with_a_dash_and_a_forgotten_one_is_named() {
+    fn accepts_leading_dash_but_not_option_name() {
         for text in ["- item", "-5", "--- a\nb: 1", "-x", "--", "--yes, please", ""] {
-            let line = Line::try_parse_from(["x", "--note", text, "--yes"]).unwrap();
+            let line = TestCli::try_parse_from(["x", "--note", text, "--yes"]).unwrap();
             assert_eq!((line.note.as_str(), line.yes), (text, true));
         }
         for flag in ["--yes", "-y", "--yes=1"] {
-            let error = Line::try_parse_from(["x", "--note", flag]).unwrap_err();
+            let error = TestCli::try_parse_from(["x", "--note", flag]).unwrap_err();
             let text = error.to_string();
             assert!(text.contains("required for '--note <NOTE>'"), "{text}");
             assert_eq!(error.exit_code(), 2);

@@ -12,7 +12,7 @@ use pushrail_api::v1::{Attempt, Event, GetEventRequest};
 use crate::change_args::linearizable;
 use crate::error::CliError;
 use crate::input;
-use crate::session::{Session, Trying as _};
+use crate::session::{ErrorContext as _, Session};
 
 /// The `--identity` flag, which names a file with private keys.
 #[derive(Debug, Args)]
@@ -23,7 +23,7 @@ pub(crate) struct IdentityFlag {
 }
 
 /// The keys that decrypt one private event.
-pub(crate) struct Opener {
+pub(crate) struct EventDecryptor {
     identities: Vec<x25519::Identity>,
     pub(crate) key: EventKey,
 }
@@ -31,12 +31,12 @@ pub(crate) struct Opener {
 impl IdentityFlag {
     /// Fetches an event, and uses the identities to recover the key that decrypts the event's data. Returns `None` if
     /// `--identity` is not set or the event is not encrypted.
-    pub(crate) async fn fetch(
+    pub(crate) async fn fetch_decryptor(
         &self,
         session: &Session,
         tenant: &str,
         event: &str,
-    ) -> Result<Option<Opener>, CliError> {
+    ) -> Result<Option<EventDecryptor>, CliError> {
         if self.identity.is_none() {
             return Ok(None);
         }
@@ -45,16 +45,16 @@ impl IdentityFlag {
             event: event.to_owned(),
             consistency: linearizable(),
         };
-        let answer = session
+        let response = session
             .client
             .get_event(request)
             .await
-            .trying(|| format!("decrypt event {event}"))?;
-        self.opener(&answer.event.unwrap_or_default())
+            .with_action(|| format!("decrypt event {event}"))?;
+        self.decryptor_for(&response.event.unwrap_or_default())
     }
 
-    /// Like [`Self::fetch`], for an event that was already fetched with its payload.
-    pub(crate) fn opener(&self, event: &Event) -> Result<Option<Opener>, CliError> {
+    /// Like [`Self::fetch_decryptor`], for an event that was already fetched with its payload.
+    pub(crate) fn decryptor_for(&self, event: &Event) -> Result<Option<EventDecryptor>, CliError> {
         let Some(path) = self.identity.as_ref().filter(|_| event.sealed) else {
             return Ok(None);
         };
@@ -65,7 +65,7 @@ impl IdentityFlag {
             .iter()
             .find_map(|identity| EventKey::of(&event.payload, identity))
         else {
-            let wrong = match identities.is_empty() {
+            let message = match identities.is_empty() {
                 true => format!(
                     "{} contains no age identity; expected a line that starts with AGE-SECRET-KEY-1, as written \
                      by `age-keygen`",
@@ -76,20 +76,20 @@ impl IdentityFlag {
                     path.display()
                 ),
             };
-            return Err(CliError::failed(format!("decrypt event {}", event.event), wrong));
+            return Err(CliError::new(format!("decrypt event {}", event.event), message));
         };
-        Ok(Some(Opener { identities, key }))
+        Ok(Some(EventDecryptor { identities, key }))
     }
 }
 
-impl Opener {
+impl EventDecryptor {
     /// Decrypts a delivery's attempts, including any URL and method that its transform set.
-    pub(crate) fn attempts(&self, attempts: &mut [Attempt]) {
+    pub(crate) fn decrypt_attempts(&self, attempts: &mut [Attempt]) {
         // A transform's result is stored only with the first attempt that sent it, but it also applies to the attempts
         // that follow.
         let (mut by, mut changes) = (String::new(), serde_json::Value::Null);
         for attempt in attempts {
-            self.attempt(attempt);
+            self.decrypt_attempt(attempt);
             if let Some(json) = attempt.sent_request.as_ref().filter(|_| !attempt.sent_sealed) {
                 by.clone_from(&attempt.transformed_by);
                 changes = pushrail_model::json::parse(json).unwrap_or_default();
@@ -105,20 +105,20 @@ impl Opener {
     }
 
     /// Decrypts an attempt's request and responses.
-    fn attempt(&self, attempt: &mut Attempt) {
-        attempt.excerpt_sealed &= !self.open(&mut attempt.excerpt);
-        for refusal in &mut attempt.refusals {
-            refusal.excerpt_sealed &= !self.open(&mut refusal.excerpt);
+    fn decrypt_attempt(&self, attempt: &mut Attempt) {
+        attempt.excerpt_sealed &= !self.decrypt_in_place(&mut attempt.excerpt);
+        for rejection in &mut attempt.refusals {
+            rejection.excerpt_sealed &= !self.decrypt_in_place(&mut rejection.excerpt);
         }
         for sent in attempt.sent_payload.iter_mut().chain(&mut attempt.sent_request) {
-            attempt.sent_sealed &= !self.open(sent);
+            attempt.sent_sealed &= !self.decrypt_in_place(sent);
         }
     }
 
     /// Decrypts `sealed` in place, and returns whether it succeeded. If the event's key cannot decrypt the data, the
     /// identities are tried too. That is needed because the response to a batch may be encrypted with the key of
     /// another event in the batch.
-    pub(crate) fn open(&self, sealed: &mut Bytes) -> bool {
+    pub(crate) fn decrypt_in_place(&self, sealed: &mut Bytes) -> bool {
         let by_identity = || {
             self.identities
                 .iter()
@@ -130,7 +130,7 @@ impl Opener {
 }
 
 /// Returns the text that is shown instead of encrypted data. It includes the command that decrypts the data.
-pub(crate) fn sealed(verb: &str, tenant: &str, event: &str) -> String {
+pub(crate) fn encrypted_placeholder(verb: &str, tenant: &str, event: &str) -> String {
     format!(
         "sealed (encrypted); to decrypt it: pushrail events {verb} {event} --tenant {tenant} --identity FILE"
     )

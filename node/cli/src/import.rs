@@ -10,26 +10,26 @@ use crate::session::Session;
 
 /// Copy the configuration of another webhook service
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct ImportArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: ImportCommand,
 }
 
 /// The subcommands of `pushrail import`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum ImportCommand {
     /// Copy event types, applications and endpoints from Svix. A second run adds only what is new
     #[command(after_help = "\
 Examples:
   pushrail import svix --from https://api.eu.svix.com --token-file svix-token --dry-run
   pushrail import svix --from http://localhost:8071 --token-file svix-token --app acme")]
-    Svix(svix::Import),
+    Svix(svix::SvixArgs),
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
-    match verb {
-        Verb::Svix(import) => svix::run(session, import).await,
+pub(crate) async fn run(session: &mut Session, command: ImportCommand) -> Result<(), CliError> {
+    match command {
+        ImportCommand::Svix(import) => svix::run(session, import).await,
     }
 }

@@ -11,16 +11,16 @@ use crate::error::CliError;
 
 /// Returns the exact bytes of a file, or of stdin if `path` is `-`.
 pub(crate) fn read(path: &Path) -> Result<Vec<u8>, CliError> {
-    let tried = || format!("read {}", path.display());
+    let action = || format!("read {}", path.display());
     if path == Path::new("-") {
         let mut bytes = Vec::new();
         io::stdin()
             .lock()
             .read_to_end(&mut bytes)
-            .map_err(|error| CliError::failed("read stdin", error.to_string()))?;
+            .map_err(|error| CliError::new("read stdin", error.to_string()))?;
         return Ok(bytes);
     }
-    fs::read(path).map_err(|error| CliError::failed(tried(), error.to_string()))
+    fs::read(path).map_err(|error| CliError::new(action(), error.to_string()))
 }
 
 /// Reads a text file and removes any byte-order mark.
@@ -30,7 +30,7 @@ pub(crate) fn read_text(path: &Path) -> Result<String, CliError> {
 }
 
 /// Parses an argument of the form `NAME=VALUE`.
-pub(crate) fn pair(text: &str) -> Result<(String, String), String> {
+pub(crate) fn parse_name_value(text: &str) -> Result<(String, String), String> {
     let (name, value) = text
         .split_once('=')
         .filter(|(name, _)| !name.is_empty())
@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_byte_order_mark_is_skipped_in_texts_and_kept_in_payloads() {
+    fn bom_is_stripped_from_text_not_payloads() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let saved = "\u{feff}whsec_abc\n";
         fs::write(file.path(), saved).unwrap();

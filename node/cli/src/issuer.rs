@@ -10,31 +10,31 @@ use pushrail_api::v1::{
 };
 use serde_json::Value;
 
-use crate::change_args::Confirm;
-use crate::connection_args::{ConnectionArgs, Fresh, RequestId, TenantFlag, text};
+use crate::change_args::ConfirmFlag;
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, RequestIdFlag, TenantFlag, parse_text};
 use crate::error::CliError;
-use crate::resource::{Detailed, Resource};
-use crate::session::{Output, Session, Trying as _};
-use crate::table::pairs;
-use crate::times::{self, Times};
+use crate::resource::{DetailedResource, Resource};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::format_pairs;
+use crate::times::{self, TimeFormatter};
 
 /// Manage the OpenID Connect issuer
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct IssuerArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: IssuerCommand,
 }
 
 /// The subcommands of `pushrail issuer`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum IssuerCommand {
     /// Show the issuer's URL and signing keys
     #[command(alias = "show")]
     Get {
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Turn the issuer on, or change its URL
     #[command(after_help = "\
@@ -44,10 +44,10 @@ Examples:
 Customers enter this URL in their clouds. If you change it, all of them have to update their trust settings.")]
     Set {
         /// The public URL at which clouds reach the nodes' HTTP port. It can have a path
-        #[arg(long, value_parser = text)]
+        #[arg(long, value_parser = parse_text)]
         url: String,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Replace the signing key
     #[command(after_help = "\
@@ -56,20 +56,20 @@ Examples:
   pushrail issuer rotate --revoke")]
     Rotate {
         /// How long the new key is published before it signs, up to 7d [default: 24h]
-        #[arg(long, value_name = "DURATION", value_parser = times::span)]
+        #[arg(long, value_name = "DURATION", value_parser = times::parse_duration)]
         overlap: Option<Duration>,
         /// Sign with the new key immediately, and withdraw all other keys. Use this if a key has leaked
         #[arg(long, conflicts_with = "overlap")]
         revoke: bool,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Turn the issuer off and delete its keys; keyless destinations stop working
     Disable {
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Show the issuer and the subject that a tenant's cloud has to trust
     Subject {
@@ -78,48 +78,48 @@ Examples:
     },
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+pub(crate) async fn run(session: &mut Session, command: IssuerCommand) -> Result<(), CliError> {
     let session = &*session;
-    match verb {
-        Verb::Get { fresh } => {
+    match command {
+        IssuerCommand::Get { fresh } => {
             let consistency = Some(fresh.consistency);
             let response = session.client.get_issuer(GetIssuerRequest { consistency }).await;
-            session.show_one(response.trying(|| "show the issuer".to_owned())?)
+            session.show_one(response.with_action(|| "show the issuer".to_owned())?)
         }
-        Verb::Set { url, request } => {
+        IssuerCommand::Set { url, request } => {
             let send = |request_id| session.client.set_issuer(SetIssuerRequest { url, request_id });
-            let tried = || "set the issuer's URL".to_owned();
-            session.show_change(session.change(tried, &request, send).await?)
+            let action = || "set the issuer's URL".to_owned();
+            session.show_change(session.send_change(action, &request, send).await?)
         }
-        Verb::Rotate {
+        IssuerCommand::Rotate {
             overlap,
             revoke,
             request,
         } => {
             let send = |request_id| {
                 session.client.rotate_issuer_key(RotateIssuerKeyRequest {
-                    overlap: overlap.map(times::duration),
+                    overlap: overlap.map(times::duration_to_proto),
                     revoke,
                     request_id,
                 })
             };
-            let tried = || "rotate the issuer's key".to_owned();
-            session.show_change(session.change(tried, &request, send).await?)
+            let action = || "rotate the issuer's key".to_owned();
+            session.show_change(session.send_change(action, &request, send).await?)
         }
-        Verb::Disable { confirm, request } => {
-            let tried = "turn the issuer off";
-            confirm.check(tried)?;
+        IssuerCommand::Disable { confirm, request } => {
+            let action = "turn the issuer off";
+            confirm.require(action)?;
             let send = |request_id| session.client.disable_issuer(DisableIssuerRequest { request_id });
-            session.show_change(session.change(|| tried.to_owned(), &request, send).await?)
+            session.show_change(session.send_change(|| action.to_owned(), &request, send).await?)
         }
-        Verb::Subject {
+        IssuerCommand::Subject {
             tenant: TenantFlag { tenant },
         } => {
-            let tried = format!("show the subject of tenant {tenant}");
+            let action = format!("show the subject of tenant {tenant}");
             let found = session.client.get_subject(GetSubjectRequest { tenant }).await;
-            let found = found.trying(|| tried)?;
-            session.show(&Output {
-                text: pairs(&[
+            let found = found.with_action(|| action)?;
+            session.show(&CommandOutput {
+                text: format_pairs(&[
                     ("issuer", found.issuer.clone()),
                     ("subject", found.subject.clone()),
                 ]),
@@ -131,25 +131,25 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
 }
 
 impl Resource for IssuerSettings {
-    const ONE: &'static str = "issuer";
-    const MANY: &'static str = "issuers";
-    const HEADS: &'static [&'static str] = &["url"];
+    const SINGULAR: &'static str = "issuer";
+    const PLURAL: &'static str = "issuers";
+    const HEADERS: &'static [&'static str] = &["url"];
 
     fn id(&self) -> String {
         self.url.clone()
     }
 
-    fn row(&self, _: &Times) -> Vec<String> {
+    fn table_row(&self, _: &TimeFormatter) -> Vec<String> {
         vec![self.url.clone()]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
 
-impl Detailed for IssuerSettings {
-    fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
+impl DetailedResource for IssuerSettings {
+    fn details(&self, times: &TimeFormatter) -> Vec<(&'static str, String)> {
         if self.url.is_empty() {
             return vec![("url", "none; the issuer is off".to_owned())];
         }
@@ -158,13 +158,13 @@ impl Detailed for IssuerSettings {
     }
 }
 
-fn key_line(key: &IssuerKey, times: &Times) -> (&'static str, String) {
+fn key_line(key: &IssuerKey, times: &TimeFormatter) -> (&'static str, String) {
     let (name, relation, time) = match key.state() {
         IssuerKeyState::Pending => ("pending key", "signs from", key.signs_from),
         IssuerKeyState::Retired => ("retired key", "published until", key.published_until),
         IssuerKeyState::Active | IssuerKeyState::Unspecified => ("active key", "signs since", key.signs_from),
     };
-    let (id, time, ring) = (&key.key_id, times.moment(time), &key.encrypted_with);
+    let (id, time, ring) = (&key.key_id, times.format_time(time), &key.encrypted_with);
     (
         name,
         format!("{id}, {relation} {time}, encrypted with key `{ring}`"),

@@ -7,9 +7,9 @@ use crate::dlq::jobs;
 
 /// Manage jobs
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct JobsArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: jobs::Verb,
+    pub(crate) verb: jobs::JobsCommand,
 }

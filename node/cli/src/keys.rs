@@ -11,27 +11,27 @@ use pushrail_api::v1::{
 };
 use serde_json::{Value, json};
 
-use crate::change_args::{Confirm, removed_saying};
-use crate::connection_args::{ConnectionArgs, Fresh, Pages, bare, text};
+use crate::change_args::{ConfirmFlag, print_removed_with_message};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, parse_text, parse_trimmed};
 use crate::error::CliError;
-use crate::free_text::FreeText;
+use crate::free_text::FreeTextParser;
 use crate::portal::{self, ThemeName};
-use crate::resource::{Detailed, Resource};
-use crate::session::{Output, Session, Trying as _};
-use crate::times::{self, Times};
+use crate::resource::{DetailedResource, Resource};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::times::{self, TimeFormatter};
 
 /// Manage API keys
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct KeysArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: KeysCommand,
 }
 
 /// The subcommands of `pushrail keys`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum KeysCommand {
     /// Create an API key and print its secret, which is shown only once
     #[command(after_help = "\
 Examples:
@@ -42,22 +42,22 @@ Examples:
   pushrail keys create acme-orders --role publisher --tenant acme --ttl 90d")]
     Create {
         /// The key's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         key: Option<String>,
         /// The key's role, which determines its permissions
         #[arg(long, value_enum)]
         role: RoleName,
         /// The tenant to limit the key to. Applies to the roles `tenant`, `publisher` and `reader`
-        #[arg(long, value_name = "TENANT", value_parser = bare)]
+        #[arg(long, value_name = "TENANT", value_parser = parse_trimmed)]
         tenant: Option<String>,
         /// Make a publisher or reader key valid for all tenants, including future ones
         #[arg(long, conflicts_with = "tenant")]
         all_tenants: bool,
         /// How long the key is valid, such as 90d [default: until it is revoked]
-        #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
+        #[arg(long, value_name = "DURATION", value_parser = times::parse_nonzero_duration)]
         ttl: Option<Duration>,
         /// A description of the key
-        #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+        #[arg(long, allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
         description: Option<String>,
     },
     /// Create a portal link, which opens the console for one tenant without an API key
@@ -68,35 +68,35 @@ Examples:
     /// Show a key without its secret
     Get {
         /// The key's ID
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         key: String,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// List keys without their secrets
     List {
         /// Only keys of this tenant
-        #[arg(long, value_name = "TENANT", value_parser = bare)]
+        #[arg(long, value_name = "TENANT", value_parser = parse_trimmed)]
         tenant: Option<String>,
         #[command(flatten)]
-        pages: Pages,
+        pages: PagingFlags,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Revoke a key; once this returns, no node accepts it
     Revoke {
         /// The key's ID
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         key: String,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmFlag,
     },
     /// List the calls denied in the last 90 days, grouped by key, node and minute
     Denied {
         #[command(flatten)]
-        pages: Pages,
+        pages: PagingFlags,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
 }
 
@@ -104,31 +104,31 @@ Examples:
 #[derive(Debug, Args)]
 pub(crate) struct LinkArgs {
     /// The tenant
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
     tenant: String,
     /// The link's role: `tenant` can make changes, and `reader` can only read
     #[arg(long, value_parser = ["tenant", "reader"])]
     role: String,
     /// How long the link's sessions remain valid, counted from now. At most 24h [default: 1h]
-    #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
+    #[arg(long, value_name = "DURATION", value_parser = times::parse_nonzero_duration)]
     ttl: Option<Duration>,
     /// An origin that may embed the portal, such as https://app.example.com. Can be repeated
-    #[arg(long = "embed-origin", value_name = "ORIGIN", value_parser = text)]
+    #[arg(long = "embed-origin", value_name = "ORIGIN", value_parser = parse_text)]
     embed_origins: Vec<String>,
     /// The URL at which browsers reach the nodes' HTTP port [default: print only the link's path]
-    #[arg(long, value_name = "URL", value_parser = text)]
+    #[arg(long, value_name = "URL", value_parser = parse_text)]
     base_url: Option<String>,
     /// The theme of the link's sessions [default: the theme in the portal's settings]
     #[arg(long, value_enum, ignore_case = true)]
     theme: Option<ThemeName>,
     /// The page that the link opens, such as destinations or events/evt_… [default: live]
-    #[arg(long, value_name = "PAGE", value_parser = text)]
+    #[arg(long, value_name = "PAGE", value_parser = parse_text)]
     start_page: Option<String>,
     /// Hide the name, logo and navigation, so that your product can provide its own
     #[arg(long)]
     hide_navigation: bool,
     /// A URL in your product to which the visitor returns when the link or its session has expired
-    #[arg(long, value_name = "URL", value_parser = text)]
+    #[arg(long, value_name = "URL", value_parser = parse_text)]
     return_url: Option<String>,
 }
 
@@ -154,7 +154,7 @@ pub(crate) enum RoleName {
 }
 
 impl RoleName {
-    fn message(self) -> Role {
+    fn to_proto(self) -> Role {
         match self {
             Self::Admin => Role::Admin,
             Self::Operator => Role::Operator,
@@ -185,10 +185,10 @@ impl RoleName {
     }
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+pub(crate) async fn run(session: &mut Session, command: KeysCommand) -> Result<(), CliError> {
     let client = &session.client;
-    match verb {
-        Verb::Create {
+    match command {
+        KeysCommand::Create {
             key,
             role,
             tenant,
@@ -196,40 +196,40 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             ttl,
             description,
         } => {
-            let tried = || match &key {
+            let action = || match &key {
                 Some(key) => format!("create API key {key}"),
                 None => "create an API key".to_owned(),
             };
             if let Some(problem) = role.scope_problem(tenant.as_deref(), all_tenants) {
-                return Err(CliError::usage(tried(), problem));
+                return Err(CliError::usage(action(), problem));
             }
             let request = CreateApiKeyRequest {
                 api_key: key.clone().unwrap_or_default(),
-                role: role.message().into(),
+                role: role.to_proto().into(),
                 tenant: tenant.unwrap_or_default(),
                 all_tenants,
                 description: description.unwrap_or_default(),
-                ttl: ttl.map(times::duration),
+                ttl: ttl.map(times::duration_to_proto),
             };
-            let answer = client.create_api_key(request).await.trying(tried)?;
-            let secret = answer.secret.clone();
-            session.show_change_with(answer, &[("secret", secret.clone(), json!(secret))])?;
-            session.note(
+            let response = client.create_api_key(request).await.with_action(action)?;
+            let secret = response.secret.clone();
+            session.show_change_with(response, &[("secret", secret.clone(), json!(secret))])?;
+            session.print_note(
                 "save the secret now, because it is not shown again; to use the key, pass the secret in \
                  PUSHRAIL_API_KEY or in the header `authorization: Bearer …`",
             );
             Ok(())
         }
-        Verb::Link(args) => link(session, args).await,
-        Verb::Get { key, fresh } => {
+        KeysCommand::Link(args) => create_portal_link(session, args).await,
+        KeysCommand::Get { key, fresh } => {
             let request = GetApiKeyRequest {
                 api_key: key.clone(),
                 consistency: Some(fresh.consistency),
             };
-            let answer = client.get_api_key(request).await;
-            session.show_one(answer.trying(|| format!("show API key {key}"))?)
+            let response = client.get_api_key(request).await;
+            session.show_one(response.with_action(|| format!("show API key {key}"))?)
         }
-        Verb::List { tenant, pages, fresh } => {
+        KeysCommand::List { tenant, pages, fresh } => {
             let page = |page_size, page_token| {
                 client.list_api_keys(ListApiKeysRequest {
                     tenant: tenant.clone().unwrap_or_default(),
@@ -238,16 +238,18 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     consistency: Some(fresh.consistency.clone()),
                 })
             };
-            session.list(&pages, || "list API keys".to_owned(), page).await
+            session
+                .list_and_print(&pages, || "list API keys".to_owned(), page)
+                .await
         }
-        Verb::Revoke { key, confirm } => {
-            let tried = format!("revoke API key {key}");
-            confirm.check(&tried)?;
+        KeysCommand::Revoke { key, confirm } => {
+            let action = format!("revoke API key {key}");
+            confirm.require(&action)?;
             let request = RevokeApiKeyRequest { api_key: key.clone() };
-            let answer = client.revoke_api_key(request).await.trying(|| tried)?;
-            removed_saying(session, format!("API key {key} revoked\n"), &key, &answer.token)
+            let response = client.revoke_api_key(request).await.with_action(|| action)?;
+            print_removed_with_message(session, format!("API key {key} revoked\n"), &key, &response.token)
         }
-        Verb::Denied { pages, fresh } => {
+        KeysCommand::Denied { pages, fresh } => {
             let page = |page_size, page_token| {
                 client.list_denied(ListDeniedRequest {
                     page_size,
@@ -256,14 +258,14 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                 })
             };
             session
-                .list(&pages, || "list denied calls".to_owned(), page)
+                .list_and_print(&pages, || "list denied calls".to_owned(), page)
                 .await
         }
     }
 }
 
-async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
-    let tried = format!("create a portal link for {}", args.tenant);
+async fn create_portal_link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
+    let action = format!("create a portal link for {}", args.tenant);
     let role = if args.role.eq_ignore_ascii_case("tenant") {
         Role::Tenant
     } else {
@@ -276,10 +278,10 @@ async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
     let request = CreatePortalLinkRequest {
         tenant: args.tenant,
         role: role.into(),
-        ttl: args.ttl.map(times::duration),
+        ttl: args.ttl.map(times::duration_to_proto),
         embed_origins: args.embed_origins,
         base_url: args.base_url.unwrap_or_default(),
-        theme: portal::theme(args.theme),
+        theme: portal::theme_to_proto(args.theme),
         start_page: args.start_page.unwrap_or_default(),
         hide_navigation: args.hide_navigation,
         return_url: args.return_url.unwrap_or_default(),
@@ -288,91 +290,91 @@ async fn link(session: &Session, args: LinkArgs) -> Result<(), CliError> {
         .client
         .create_portal_link(request)
         .await
-        .trying(|| tried.clone())?;
+        .with_action(|| action.clone())?;
     if has_options && link.start_page.is_empty() {
-        let why = "the node's version does not support --theme, --start-page, --hide-navigation or --return-url; \
+        let reason = "the node's version does not support --theme, --start-page, --hide-navigation or --return-url; \
                    upgrade the node, or omit these flags";
-        return Err(CliError::failed(tried, why));
+        return Err(CliError::new(action, reason));
     }
-    session.show(&Output {
+    session.show(&CommandOutput {
         text: format!("{}\n", link.url),
         json: of(&link),
         names: vec![link.url],
     })?;
-    session.note("keep this link secret: anyone who opens it within 10 minutes is signed in");
+    session.print_note("keep this link secret: anyone who opens it within 10 minutes is signed in");
     Ok(())
 }
 
 impl Resource for ApiKey {
-    const ONE: &'static str = "api_key";
-    const MANY: &'static str = "api_keys";
-    const HEADS: &'static [&'static str] = &["key", "role", "tenant", "expires", "description"];
+    const SINGULAR: &'static str = "api_key";
+    const PLURAL: &'static str = "api_keys";
+    const HEADERS: &'static [&'static str] = &["key", "role", "tenant", "expires", "description"];
 
     fn id(&self) -> String {
         self.api_key.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
             self.api_key.clone(),
-            role(self),
-            scope(self),
-            expiry(self, times),
+            format_role(self),
+            format_scope(self),
+            format_expiry(self, times),
             self.description.clone(),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
 
-impl Detailed for ApiKey {
-    fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
+impl DetailedResource for ApiKey {
+    fn details(&self, times: &TimeFormatter) -> Vec<(&'static str, String)> {
         vec![
             ("key", self.api_key.clone()),
-            ("role", role(self)),
-            ("tenant", scope(self)),
+            ("role", format_role(self)),
+            ("tenant", format_scope(self)),
             ("description", self.description.clone()),
-            ("created", times.with_distance(self.created)),
-            ("expires", expiry(self, times)),
+            ("created", times.format_with_relative(self.created)),
+            ("expires", format_expiry(self, times)),
         ]
     }
 }
 
-fn role(key: &ApiKey) -> String {
+fn format_role(key: &ApiKey) -> String {
     let role = of(key).get("role").and_then(Value::as_str).map(str::to_owned);
     role.unwrap_or_default()
 }
 
 /// Returns the key's tenant for display. A key for all tenants gets a label that cannot be mistaken for a tenant's ID.
-fn scope(key: &ApiKey) -> String {
+fn format_scope(key: &ApiKey) -> String {
     match key.tenant.as_str() {
         "" => "(all)".to_owned(),
         tenant => tenant.to_owned(),
     }
 }
 
-fn expiry(key: &ApiKey, times: &Times) -> String {
+fn format_expiry(key: &ApiKey, times: &TimeFormatter) -> String {
     match (key.expires.is_some(), key.expired) {
         (false, _) => "never".to_owned(),
-        (true, false) => times.with_distance(key.expires),
-        (true, true) => format!("{}, expired", times.moment(key.expires)),
+        (true, false) => times.format_with_relative(key.expires),
+        (true, true) => format!("{}, expired", times.format_time(key.expires)),
     }
 }
 
 impl Resource for DeniedRequests {
-    const ONE: &'static str = "denied";
-    const MANY: &'static str = "denied";
-    const HEADS: &'static [&'static str] = &["minute", "node", "key", "calls", "last one", "from", "why"];
+    const SINGULAR: &'static str = "denied";
+    const PLURAL: &'static str = "denied";
+    const HEADERS: &'static [&'static str] = &["minute", "node", "key", "calls", "last one", "from", "why"];
 
     fn id(&self) -> String {
         self.api_key.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
-            times.moment(self.minute),
+            times.format_time(self.minute),
             self.node.to_string(),
             self.api_key.clone(),
             self.count.to_string(),
@@ -382,7 +384,7 @@ impl Resource for DeniedRequests {
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }

@@ -8,37 +8,37 @@ use pushrail_api::v1::{
 };
 use serde_json::json;
 
-use crate::connection_args::{ConnectionArgs, bare, text};
+use crate::connection_args::{ConnectionArgs, parse_text, parse_trimmed};
 use crate::destinations::setting_args::SettingArgs;
 use crate::error::CliError;
 use crate::format;
-use crate::session::{Output, Session, Trying as _};
-use crate::table::{pairs, table};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::{format_pairs, format_table};
 
 /// Show the destination types
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct KindsArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: KindsCommand,
 }
 
 /// The subcommands of `pushrail kinds`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum KindsCommand {
     /// Show a destination type's settings, credential fields and response rules
     #[command(alias = "get")]
     Show {
         /// The destination type, such as webhook
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         kind: String,
     },
     /// List all destination types
     List,
     /// Show what to create in the receiving system, with the names from your settings filled in
     #[command(after_help = SETUP_EXAMPLES)]
-    Setup(Box<Setup>),
+    Setup(Box<SetupArgs>),
 }
 
 const SETUP_EXAMPLES: &str = "\
@@ -48,45 +48,47 @@ Examples:
 
 /// The arguments of `kinds setup`.
 #[derive(Debug, Args)]
-pub(crate) struct Setup {
+pub(crate) struct SetupArgs {
     /// The destination type, such as postgres
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     kind: String,
     #[command(flatten)]
     given: SettingArgs,
     /// Name of the user that the setup steps create. Use it instead of passing a credential
-    #[arg(long, value_parser = text, conflicts_with_all = ["credential_file", "secret_file"])]
+    #[arg(long, value_parser = parse_text, conflicts_with_all = ["credential_file", "secret_file"])]
     user: Option<String>,
     /// ID of the tenant, which replaces `{tenant}` in the settings
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
     tenant: Option<String>,
     /// An event type, which replaces `{type}` in the name of a table or topic [default: order.paid]
-    #[arg(long = "type", value_name = "TYPE", value_parser = text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
     event_type: Option<String>,
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
-    match verb {
-        Verb::Show { kind } => {
+pub(crate) async fn run(session: &mut Session, command: KindsCommand) -> Result<(), CliError> {
+    match command {
+        KindsCommand::Show { kind } => {
             let request = GetKindRequest { kind: kind.clone() };
-            let answer = session.client.get_kind(request).await;
-            let answer = answer.trying(|| format!("show destination type {kind}"))?;
-            let kind = answer.kind.unwrap_or_default();
-            session.show(&Output {
-                text: details(&kind),
+            let response = session.client.get_kind(request).await;
+            let response = response.with_action(|| format!("show destination type {kind}"))?;
+            let kind = response.kind.unwrap_or_default();
+            session.show(&CommandOutput {
+                text: format_details(&kind),
                 json: json!({ "kind": of(&kind) }),
                 names: vec![kind.kind],
             })
         }
-        Verb::Setup(arguments) => setup(session, *arguments).await,
-        Verb::List => {
-            let answer = session.client.list_kinds(ListKindsRequest {}).await;
-            let kinds = answer.trying(|| "list destination types".to_owned())?.kinds;
+        KindsCommand::Setup(arguments) => print_setup(session, *arguments).await,
+        KindsCommand::List => {
+            let response = session.client.list_kinds(ListKindsRequest {}).await;
+            let kinds = response
+                .with_action(|| "list destination types".to_owned())?
+                .kinds;
             let rows = kinds
                 .iter()
                 .map(|kind| vec![kind.kind.clone(), kind.family.clone(), kind.description.clone()]);
-            session.show(&Output {
-                text: table(&["kind", "family", "description"], rows),
+            session.show(&CommandOutput {
+                text: format_table(&["kind", "family", "description"], rows),
                 json: json!({ "kinds": kinds.iter().map(of).collect::<Vec<_>>() }),
                 names: kinds.iter().map(|kind| kind.kind.clone()).collect(),
             })
@@ -94,60 +96,64 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
     }
 }
 
-async fn setup(session: &Session, setup: Setup) -> Result<(), CliError> {
+async fn print_setup(session: &Session, setup: SetupArgs) -> Result<(), CliError> {
     let request = SetupKindRequest {
         kind: setup.kind.clone(),
-        settings: setup.given.settings(&setup.kind)?,
+        settings: setup.given.settings_json(&setup.kind)?,
         credential: match setup.user {
             Some(user) => json!({ "user": user }).to_string(),
-            None => setup.given.credential()?,
+            None => setup.given.credential_json()?,
         },
         tenant_name: setup.tenant.unwrap_or_default(),
         event_type: setup.event_type.unwrap_or_default(),
     };
-    let answer = session.client.setup_kind(request).await;
-    let answer = answer.trying(|| format!("show the setup steps of {}", setup.kind))?;
-    for warning in &answer.warnings {
+    let response = session.client.setup_kind(request).await;
+    let response = response.with_action(|| format!("show the setup steps of {}", setup.kind))?;
+    for warning in &response.warnings {
         session.warn(&format!("{warning}; the steps use an example value instead"));
     }
     let step = |(number, step): (u32, &SetupStep)| match step.code.as_str() {
         "" => format!("{number}. {}\n", step.text),
         code => format!("{number}. {}\n\n{code}\n", step.text),
     };
-    session.show(&Output {
-        text: (1..).zip(&answer.steps).map(step).collect::<Vec<_>>().join("\n"),
-        json: of(&answer),
+    session.show(&CommandOutput {
+        text: (1..)
+            .zip(&response.steps)
+            .map(step)
+            .collect::<Vec<_>>()
+            .join("\n"),
+        json: of(&response),
         names: vec![setup.kind],
     })
 }
 
-fn details(kind: &Kind) -> String {
-    let mut text = pairs(&[
+fn format_details(kind: &Kind) -> String {
+    let mut text = format_pairs(&[
         ("kind", kind.kind.clone()),
         ("family", kind.family.clone()),
         ("description", kind.description.clone()),
         ("repeats", kind.repeats.clone()),
-        ("request", request(kind)),
+        ("request", describe_batching(kind)),
     ]);
     text.push_str("\nsettings\n");
-    text.push_str(&fields(&kind.settings));
+    text.push_str(&format_fields(&kind.settings));
     text.push_str("\ncredential\n");
-    text.push_str(&fields(&kind.credential));
-    text.push_str(&rules(&kind.rules));
+    text.push_str(&format_fields(&kind.credential));
+    text.push_str(&format_rules(&kind.rules));
     text
 }
 
 /// Formats response rules as a table with a heading.
-pub(crate) fn rules(rules: &[KindRule]) -> String {
+pub(crate) fn format_rules(rules: &[KindRule]) -> String {
     let mut text = "\nresponse rules (the first matching rule applies)\n".to_owned();
     let rows = rules.iter().map(|rule| {
         let delivered = rule.class() == RuleClass::Delivered;
-        let mut why = rule.why.clone();
+        let mut reason = rule.why.clone();
         if rule.disables_destination {
-            why.push_str("; disables the destination");
+            reason.push_str("; disables the destination");
         }
         if rule.floors {
-            why.push_str(
+            reason.push_str(
                 "; the retry delay is at least --retry-floor, unless the response specifies a delay",
             );
         }
@@ -157,24 +163,24 @@ pub(crate) fn rules(rules: &[KindRule]) -> String {
             if delivered {
                 "-".to_owned()
             } else {
-                format::plain(&format::cause(rule.cause))
+                format::humanize(&format::cause(rule.cause))
             },
-            why,
+            reason,
         ]
     });
-    text.push_str(&table(&["on", "class", "cause", "why"], rows));
+    text.push_str(&format_table(&["on", "class", "cause", "why"], rows));
     text
 }
 
-fn request(kind: &Kind) -> String {
+fn describe_batching(kind: &Kind) -> String {
     let events = usize::try_from(kind.batch_events_max).unwrap_or_default();
     match kind.settings.iter().any(|field| field.name == "batch") {
         true => format!("up to {events} events, unless `batch.events` sets another limit"),
-        false => format::count(events, "event", "events at most"),
+        false => format::pluralize(events, "event", "events at most"),
     }
 }
 
-fn fields(fields: &[KindField]) -> String {
+fn format_fields(fields: &[KindField]) -> String {
     let rows = fields.iter().map(|field| {
         let presence = match field.presence() {
             Presence::Required => "required".to_owned(),
@@ -190,5 +196,5 @@ fn fields(fields: &[KindField]) -> String {
             field.description.clone(),
         ]
     });
-    table(&["field", "presence", "form", "meaning"], rows)
+    format_table(&["field", "presence", "form", "meaning"], rows)
 }

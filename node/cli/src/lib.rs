@@ -1,5 +1,5 @@
 //! Implements the commands that are clients of the public API. They print data to stdout and everything else to stderr.
-//! Scripts can detect failures by the exit code ([`error::Exit`]).
+//! Scripts can detect failures by the exit code ([`error::ExitKind`]).
 
 #![cfg_attr(test, allow(clippy::unwrap_used, reason = "a test may fail loudly"))]
 
@@ -62,132 +62,138 @@ use crate::session::Session;
 
 /// A client command.
 #[derive(Debug, Subcommand)]
-pub enum Verb {
+pub enum ClientCommand {
     /// Drain or resume a node
-    Node(node::Noun),
+    Node(node::NodeArgs),
     /// Manage tenants
-    Tenants(tenants::Noun),
+    Tenants(tenants::TenantsArgs),
     /// Manage destinations
-    Destinations(destinations::Noun),
+    Destinations(destinations::DestinationsArgs),
     /// Manage routes from event types to destinations
-    Routes(routes::Noun),
+    Routes(routes::RoutesArgs),
     /// Manage the catalogue of event types that tenants can subscribe to
-    EventTypes(event_types::Noun),
+    EventTypes(event_types::EventTypesArgs),
     /// Publish events
-    Publish(publish::Publish),
+    Publish(publish::PublishArgs),
     /// List, show, explain and replay events
-    Events(events::Noun),
+    Events(events::EventsArgs),
     /// Stream a tenant's events to this machine, and print them or forward them to a local URL
-    Listen(listen::Listen),
+    Listen(listen::ListenArgs),
     /// List, retry and replay deliveries
-    Deliveries(deliveries::Noun),
+    Deliveries(deliveries::DeliveriesArgs),
     /// List, follow and export delivery attempts
-    Attempts(attempts::Noun),
+    Attempts(attempts::AttemptsArgs),
     /// Show delivery counts, success rate and latency
-    Stats(stats::Stats),
+    Stats(stats::StatsArgs),
     /// Manage dead letters, which are deliveries that failed permanently or ran out of retries
-    Dlq(dlq::Noun),
+    Dlq(dlq::DlqArgs),
     /// Manage background jobs that replay, retry or discard many deliveries
-    Jobs(jobs::Noun),
+    Jobs(jobs::JobsArgs),
     /// List, export and verify the change log, which records who changed what and when
-    Changes(changes::Noun),
+    Changes(changes::ChangesArgs),
     /// Show the destination types and their settings
-    Kinds(kinds::Noun),
+    Kinds(kinds::KindsArgs),
     /// Manage API keys and portal links
-    Keys(keys::Noun),
+    Keys(keys::KeysArgs),
     /// Manage the portal's appearance and the features that it offers to your customers
-    Portal(portal::Noun),
+    Portal(portal::PortalArgs),
     /// Manage the OpenID Connect issuer, which lets destinations access a cloud without a stored key
-    Issuer(issuer::Noun),
+    Issuer(issuer::IssuerArgs),
     /// Copy the configuration of another webhook service, such as Svix
-    Import(import::Noun),
+    Import(import::ImportArgs),
     /// Benchmark publishing and delivery, on a cluster or on temporary local nodes
-    Bench(bench::Bench),
+    Bench(bench::BenchArgs),
 }
 
 /// Runs a client command.
-pub fn run(verb: Verb) -> Result<(), CliError> {
-    match verb {
-        Verb::Node(noun) => run_client(noun.connection, |session| Box::pin(node::run(session, noun.verb))),
-        Verb::Tenants(noun) => run_client(noun.connection, |session| {
+pub fn run(command: ClientCommand) -> Result<(), CliError> {
+    match command {
+        ClientCommand::Node(noun) => {
+            run_client(noun.connection, |session| Box::pin(node::run(session, noun.verb)))
+        }
+        ClientCommand::Tenants(noun) => run_client(noun.connection, |session| {
             Box::pin(tenants::run(session, noun.verb))
         }),
-        Verb::Destinations(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Destinations(noun) => run_client(noun.connection, |session| {
             Box::pin(destinations::run(session, noun.verb))
         }),
-        Verb::Routes(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Routes(noun) => run_client(noun.connection, |session| {
             Box::pin(routes::run(session, noun.verb))
         }),
-        Verb::EventTypes(noun) => run_client(noun.connection, |session| {
+        ClientCommand::EventTypes(noun) => run_client(noun.connection, |session| {
             Box::pin(event_types::run(session, noun.verb))
         }),
-        Verb::Publish(publish) => run_client(publish.connection, |session| {
+        ClientCommand::Publish(publish) => run_client(publish.connection, |session| {
             Box::pin(publish::run(session, publish.what))
         }),
-        Verb::Events(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Events(noun) => run_client(noun.connection, |session| {
             Box::pin(events::run(session, noun.verb))
         }),
-        Verb::Listen(listen) => run_client(listen.connection, |session| {
+        ClientCommand::Listen(listen) => run_client(listen.connection, |session| {
             Box::pin(listen::run(session, listen.what))
         }),
-        Verb::Deliveries(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Deliveries(noun) => run_client(noun.connection, |session| {
             Box::pin(deliveries::run(session, noun.verb))
         }),
-        Verb::Attempts(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Attempts(noun) => run_client(noun.connection, |session| {
             Box::pin(attempts::run(session, noun.verb))
         }),
-        Verb::Stats(stats) => run_client(stats.connection, |session| {
+        ClientCommand::Stats(stats) => run_client(stats.connection, |session| {
             Box::pin(stats::run(session, stats.what))
         }),
-        Verb::Dlq(noun) => run_client(noun.connection, |session| Box::pin(dlq::run(session, noun.verb))),
-        Verb::Jobs(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Dlq(noun) => {
+            run_client(noun.connection, |session| Box::pin(dlq::run(session, noun.verb)))
+        }
+        ClientCommand::Jobs(noun) => run_client(noun.connection, |session| {
             Box::pin(dlq::jobs::run(session, noun.verb))
         }),
-        Verb::Changes(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Changes(noun) => run_client(noun.connection, |session| {
             Box::pin(changes::run(session, noun.verb))
         }),
-        Verb::Kinds(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Kinds(noun) => run_client(noun.connection, |session| {
             Box::pin(kinds::run(session, noun.verb))
         }),
-        Verb::Keys(noun) => run_client(noun.connection, |session| Box::pin(keys::run(session, noun.verb))),
-        Verb::Portal(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Keys(noun) => {
+            run_client(noun.connection, |session| Box::pin(keys::run(session, noun.verb)))
+        }
+        ClientCommand::Portal(noun) => run_client(noun.connection, |session| {
             Box::pin(portal::run(session, noun.verb))
         }),
-        Verb::Issuer(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Issuer(noun) => run_client(noun.connection, |session| {
             Box::pin(issuer::run(session, noun.verb))
         }),
-        Verb::Import(noun) => run_client(noun.connection, |session| {
+        ClientCommand::Import(noun) => run_client(noun.connection, |session| {
             Box::pin(import::run(session, noun.verb))
         }),
-        Verb::Bench(bench) => run_client(bench.connection, |session| {
+        ClientCommand::Bench(bench) => run_client(bench.connection, |session| {
             Box::pin(bench::run(session, bench.options))
         }),
     }
 }
 
 /// The boxed future that runs a command.
-pub type Work<'a> = std::pin::Pin<Box<dyn Future<Output = Result<(), CliError>> + 'a>>;
+pub type CommandFuture<'a> = std::pin::Pin<Box<dyn Future<Output = Result<(), CliError>> + 'a>>;
 
 /// Runs a client command on one thread. Ctrl-C interrupts it at any point.
 pub fn run_client(
     connection: connection_args::ConnectionArgs,
-    work: impl for<'a> FnOnce(&'a mut Session) -> Work<'a>,
+    work: impl for<'a> FnOnce(&'a mut Session) -> CommandFuture<'a>,
 ) -> Result<(), CliError> {
     let runtime = tokio::runtime::Builder::new_current_thread()
         .enable_all()
         .build()
-        .map_err(|error| CliError::failed("start", error.to_string()))?;
+        .map_err(|error| CliError::new("start", error.to_string()))?;
     runtime.block_on(async {
         let mut session = Session::open(&connection)?;
-        or_interrupted(tokio::signal::ctrl_c(), &mut session, work).await
+        run_until_interrupted(tokio::signal::ctrl_c(), &mut session, work).await
     })
 }
 
 /// Runs `work`. If `interrupted` resolves first, returns an error that describes any pending request.
-async fn or_interrupted(
+async fn run_until_interrupted(
     interrupted: impl Future,
     session: &mut Session,
-    work: impl for<'a> FnOnce(&'a mut Session) -> Work<'a>,
+    work: impl for<'a> FnOnce(&'a mut Session) -> CommandFuture<'a>,
 ) -> Result<(), CliError> {
     let outcome = tokio::select! {
         // Order: poll `work` before `interrupted`, because the first poll of `interrupted` installs the Ctrl-C handler.
@@ -207,33 +213,33 @@ mod tests {
     use super::*;
 
     #[derive(Parser)]
-    struct Cli {
+    struct TestCli {
         #[command(subcommand)]
-        verb: Verb,
+        verb: ClientCommand,
     }
 
-    type Doing = Box<dyn for<'a> FnOnce(&'a mut Session) -> Work<'a>>;
+    type CommandFn = Box<dyn for<'a> FnOnce(&'a mut Session) -> CommandFuture<'a>>;
 
-    fn parse(line: &str) -> Result<Cli, clap::Error> {
-        Cli::try_parse_from(line.split_whitespace())
+    fn parse(line: &str) -> Result<TestCli, clap::Error> {
+        TestCli::try_parse_from(line.split_whitespace())
     }
 
     /// Runs a command against a server that never responds, interrupts it immediately, and returns its error.
-    async fn interrupted(line: &str) -> CliError {
-        let mute = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let line = format!("{line} --server {}", mute.local_addr().unwrap());
+    async fn run_and_interrupt(line: &str) -> CliError {
+        let silent_server = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+        let line = format!("{line} --server {}", silent_server.local_addr().unwrap());
         let verb = parse(&line).unwrap().verb;
-        let (connection, work): (_, Doing) = if let Verb::Publish(publish) = verb {
+        let (connection, work): (_, CommandFn) = if let ClientCommand::Publish(publish) = verb {
             (
                 publish.connection,
                 Box::new(|session| Box::pin(publish::run(session, publish.what))),
             )
-        } else if let Verb::Tenants(noun) = verb {
+        } else if let ClientCommand::Tenants(noun) = verb {
             (
                 noun.connection,
                 Box::new(|session| Box::pin(tenants::run(session, noun.verb))),
             )
-        } else if let Verb::Dlq(noun) = verb {
+        } else if let ClientCommand::Dlq(noun) = verb {
             (
                 noun.connection,
                 Box::new(|session| Box::pin(dlq::run(session, noun.verb))),
@@ -242,13 +248,13 @@ mod tests {
             panic!("{verb:?} is not supported by this test");
         };
         let mut session = Session::open(&connection).unwrap();
-        or_interrupted(std::future::ready(()), &mut session, work)
+        run_until_interrupted(std::future::ready(()), &mut session, work)
             .await
             .unwrap_err()
     }
 
     #[test]
-    fn help_lists_the_flags_of_a_command_before_the_connection_flags() {
+    fn help_lists_connection_flags_last() {
         for command in ["destinations create", "dlq list", "publish"] {
             let Err(help) = parse(&format!("pushrail {command} --help")) else {
                 panic!("{command} printed no help");
@@ -268,7 +274,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_interrupted_write_reports_how_to_repeat_it_safely() {
+    async fn interrupted_write_suggests_safe_retry() {
         let batch = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(batch.path(), "{\"type\":\"a\",\"data\":1}\n").unwrap();
         let batch = format!(
@@ -289,18 +295,18 @@ mod tests {
                 "--request-id mine: ",
             ),
         ] {
-            let error = interrupted(line).await;
+            let error = run_and_interrupt(line).await;
 
-            let text = error.text();
-            assert_eq!(error.exit(), error::Exit::Interrupted, "{line}: {text}");
+            let text = error.render();
+            assert_eq!(error.exit_kind(), error::ExitKind::Interrupted, "{line}: {text}");
             assert!(text.contains("may have been accepted"), "{line}: {text}");
             assert!(
                 text.contains(&format!("try: the same command with {key}")),
                 "{line}: {text}"
             );
         }
-        let read = interrupted("pushrail tenants list").await;
-        assert_eq!(read.text(), "error: cannot finish the command: interrupted\n");
+        let read = run_and_interrupt("pushrail tenants list").await;
+        assert_eq!(read.render(), "error: cannot finish the command: interrupted\n");
     }
 
     #[tokio::test]
@@ -309,16 +315,16 @@ mod tests {
             "pushrail dlq discard --tenant acme dlv_1",
             "pushrail dlq discard --tenant acme --all --destination hook",
         ] {
-            let refused = interrupted(line).await;
-            let meant = interrupted(&format!("{line} --yes")).await;
+            let rejected = run_and_interrupt(line).await;
+            let confirmed = run_and_interrupt(&format!("{line} --yes")).await;
 
-            assert_eq!(refused.exit(), error::Exit::Usage, "{line}");
+            assert_eq!(rejected.exit_kind(), error::ExitKind::Usage, "{line}");
             assert_eq!(
-                refused.text(),
+                rejected.render(),
                 "error: cannot discard dead letters: this is irreversible and needs confirmation\n\
                  \x20 try: the same command with --yes\n"
             );
-            assert_eq!(meant.exit(), error::Exit::Interrupted, "{line}");
+            assert_eq!(confirmed.exit_kind(), error::ExitKind::Interrupted, "{line}");
         }
     }
 }

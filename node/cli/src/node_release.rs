@@ -13,7 +13,7 @@ use crate::session::Session;
 ///
 /// The check calls an API method that was added in the same release as those options. The client skips nodes that lack
 /// the method, and sends its next call to the node that responded.
-pub(crate) async fn require_third(session: &Session, tenant: &str, flag: &str) -> Result<(), CliError> {
+pub(crate) async fn require_format_v3(session: &Session, tenant: &str, flag: &str) -> Result<(), CliError> {
     let request = ListEventTypesRequest {
         tenant: tenant.to_owned(),
         brief: true,
@@ -24,6 +24,6 @@ pub(crate) async fn require_third(session: &Session, tenant: &str, flag: &str) -
         Ok(_) => Ok(()),
         // The command itself reports an unknown tenant.
         Err(ClientError::Refused { status, .. }) if status.code() == Code::NotFound => Ok(()),
-        Err(error) => Err(CliError::of(format!("use {flag}"), &error)),
+        Err(error) => Err(CliError::from_client_error(format!("use {flag}"), &error)),
     }
 }

@@ -5,7 +5,7 @@ use crate::error::CliError;
 
 /// A request that may still take effect.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Pending {
+pub(crate) enum PendingRequest {
     /// A write that may have been accepted. If the user repeats the command with `flag` set to `value`, the write takes
     /// effect only once.
     Write {
@@ -32,25 +32,27 @@ pub(crate) enum Pending {
     },
 }
 
-impl Pending {
+impl PendingRequest {
     /// Adds a note about this pending request to the command's error, and suggests how to repeat or check the request.
-    pub(crate) fn tell(&self, error: CliError) -> CliError {
+    pub(crate) fn annotate_error(&self, error: CliError) -> CliError {
         match self {
             Self::Write { flag, value } => error
-                .noting(["the request was already sent and may have been accepted".to_owned()].into_iter())
-                .helping(&repeat(flag, value)),
+                .with_notes(
+                    ["the request was already sent and may have been accepted".to_owned()].into_iter(),
+                )
+                .with_suggested_command(&retry_hint(flag, value)),
             Self::Members => error
-                .noting(["the membership change continues in the background".to_owned()].into_iter())
-                .helping("pushrail cluster status"),
+                .with_notes(["the membership change continues in the background".to_owned()].into_iter())
+                .with_suggested_command("pushrail cluster status"),
             Self::Tenant(tenant) => error
-                .noting([format!("tenant {tenant} may still exist")].into_iter())
-                .helping(&format!("pushrail tenants delete {tenant} --yes")),
+                .with_notes([format!("tenant {tenant} may still exist")].into_iter())
+                .with_suggested_command(&format!("pushrail tenants delete {tenant} --yes")),
             Self::Job { tenant, job } => error
-                .noting([format!("job {job} continues in the background")].into_iter())
-                .helping(&format!("pushrail dlq jobs get {job} --tenant {tenant}")),
+                .with_notes([format!("job {job} continues in the background")].into_iter())
+                .with_suggested_command(&format!("pushrail dlq jobs get {job} --tenant {tenant}")),
             Self::Drain { node } => error
-                .noting([format!("node {node} continues to drain")].into_iter())
-                .helping(
+                .with_notes([format!("node {node} continues to drain")].into_iter())
+                .with_suggested_command(
                     "the same command again to keep waiting, or `pushrail node resume` to cancel the drain",
                 ),
         }
@@ -58,6 +60,6 @@ impl Pending {
 }
 
 /// Returns a suggestion for how to retry the command safely.
-pub(crate) fn repeat(flag: &str, value: &str) -> String {
+pub(crate) fn retry_hint(flag: &str, value: &str) -> String {
     format!("the same command with {flag} {value}: anything already accepted is not repeated")
 }

@@ -9,34 +9,34 @@ use pushrail_api::v1::{GetPortalSettingsRequest, PortalSettings, Theme, UpdatePo
 use pushrail_model::portal::LOGO_BYTES_MAX;
 use serde_json::Value;
 
-use crate::change_args::Version;
-use crate::connection_args::{ConnectionArgs, Fresh, RequestId, text};
+use crate::change_args::VersionFlag;
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, RequestIdFlag, parse_text};
 use crate::error::CliError;
-use crate::free_text::FreeText;
+use crate::free_text::FreeTextParser;
 use crate::input;
-use crate::resource::{Detailed, Resource};
-use crate::session::{Session, Trying as _};
-use crate::times::Times;
+use crate::resource::{DetailedResource, Resource};
+use crate::session::{ErrorContext as _, Session};
+use crate::times::TimeFormatter;
 
 /// Manage the portal's appearance and features
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct PortalArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: PortalCommand,
 }
 
 /// The subcommands of `pushrail portal`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum PortalCommand {
     /// Show the portal's settings
     Get {
         /// Write the logo image to stdout instead of showing the settings
         #[arg(long)]
         logo: bool,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Update the portal's settings; those that you do not specify keep their values
     #[command(after_help = "\
@@ -52,7 +52,7 @@ To create a link to the portal, use `pushrail keys link`.")]
 #[derive(Debug, Args)]
 pub(crate) struct UpdateArgs {
     /// Your product's name, up to 64 characters. An empty string removes the name
-    #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+    #[arg(long, allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
     name: Option<String>,
     /// Your product's logo: a PNG, JPEG, WebP or SVG file of up to 64 KiB, or - for stdin
     #[arg(long, value_name = "FILE")]
@@ -67,7 +67,7 @@ pub(crate) struct UpdateArgs {
     #[arg(long, value_enum, ignore_case = true)]
     theme: Option<ThemeName>,
     /// The destination types that customers can add, separated by commas; the list replaces the previous one
-    #[arg(long, alias = "kind", value_name = "TYPES", value_delimiter = ',', value_parser = text)]
+    #[arg(long, alias = "kind", value_name = "TYPES", value_delimiter = ',', value_parser = parse_text)]
     kinds: Vec<String>,
     /// Let customers add all destination types
     #[arg(long, conflicts_with = "kinds")]
@@ -79,9 +79,9 @@ pub(crate) struct UpdateArgs {
     #[arg(long, value_name = "on|off", hide_possible_values = true, value_parser = BoolishValueParser::new())]
     transforms: Option<bool>,
     #[command(flatten)]
-    version: Version,
+    version: VersionFlag,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
 /// A theme of the portal.
@@ -96,7 +96,7 @@ pub(crate) enum ThemeName {
 }
 
 /// Converts a `--theme` flag to the value of a request's field.
-pub(crate) fn theme(name: Option<ThemeName>) -> i32 {
+pub(crate) fn theme_to_proto(name: Option<ThemeName>) -> i32 {
     let theme = match name {
         None => Theme::Unspecified,
         Some(ThemeName::Light) => Theme::Light,
@@ -106,36 +106,36 @@ pub(crate) fn theme(name: Option<ThemeName>) -> i32 {
     theme.into()
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
-    match verb {
-        Verb::Get { logo, fresh } => {
+pub(crate) async fn run(session: &mut Session, command: PortalCommand) -> Result<(), CliError> {
+    match command {
+        PortalCommand::Get { logo, fresh } => {
             let request = GetPortalSettingsRequest {
                 include_image: logo,
                 consistency: Some(fresh.consistency),
             };
-            let answer = session.client.get_portal_settings(request).await;
-            let answer = answer.trying(|| "show the portal's settings".to_owned())?;
-            match (logo, answer.image.is_empty()) {
-                (false, _) => session.show_one(answer),
-                (true, false) => session.write(&answer.image),
-                (true, true) => Err(CliError::failed("show the portal's logo", "no logo is set")),
+            let response = session.client.get_portal_settings(request).await;
+            let response = response.with_action(|| "show the portal's settings".to_owned())?;
+            match (logo, response.image.is_empty()) {
+                (false, _) => session.show_one(response),
+                (true, false) => session.write(&response.image),
+                (true, true) => Err(CliError::new("show the portal's logo", "no logo is set")),
             }
         }
-        Verb::Update(args) => update(session, args).await,
+        PortalCommand::Update(args) => update(session, args).await,
     }
 }
 
 async fn update(session: &Session, args: UpdateArgs) -> Result<(), CliError> {
-    let tried = "update the portal's settings";
+    let action = "update the portal's settings";
     let logo = args.logo.as_deref().map(input::read).transpose()?;
     // Check the size here, because the API would not report it clearly. The API treats an empty logo as no change, and
     // rejects an oversized request before it validates the fields.
     if let Some(size) = logo.as_ref().map(Vec::len)
         && !(1..=LOGO_BYTES_MAX).contains(&size)
     {
-        let why =
+        let reason =
             format!("--logo must be an image of 1 to {LOGO_BYTES_MAX} bytes, but the file has {size} bytes");
-        return Err(CliError::usage(tried, why));
+        return Err(CliError::usage(action, reason));
     }
     let request = UpdatePortalSettingsRequest {
         version: args.version.version.unwrap_or_default(),
@@ -143,7 +143,7 @@ async fn update(session: &Session, args: UpdateArgs) -> Result<(), CliError> {
         logo: logo.unwrap_or_default().into(),
         logo_reset: args.no_logo,
         accent: args.accent,
-        theme: theme(args.theme),
+        theme: theme_to_proto(args.theme),
         kinds: args.kinds.iter().map(|kind| kind.trim().to_owned()).collect(),
         kinds_reset: args.all_kinds,
         filters: args.filters,
@@ -157,30 +157,32 @@ async fn update(session: &Session, args: UpdateArgs) -> Result<(), CliError> {
         };
         session.client.update_portal_settings(request)
     };
-    let answer = session.change(|| tried.to_owned(), &args.request, send).await?;
-    session.show_change(answer)
+    let response = session
+        .send_change(|| action.to_owned(), &args.request, send)
+        .await?;
+    session.show_change(response)
 }
 
 impl Resource for PortalSettings {
-    const ONE: &'static str = "settings";
-    const MANY: &'static str = "settings";
-    const HEADS: &'static [&'static str] = &["name"];
+    const SINGULAR: &'static str = "settings";
+    const PLURAL: &'static str = "settings";
+    const HEADERS: &'static [&'static str] = &["name"];
 
     fn id(&self) -> String {
         self.name.clone()
     }
 
-    fn row(&self, _: &Times) -> Vec<String> {
+    fn table_row(&self, _: &TimeFormatter) -> Vec<String> {
         vec![self.name.clone()]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
 
-impl Detailed for PortalSettings {
-    fn details(&self, _: &Times) -> Vec<(&'static str, String)> {
+impl DetailedResource for PortalSettings {
+    fn details(&self, _: &TimeFormatter) -> Vec<(&'static str, String)> {
         let or = |text: &str, default: &str| if text.is_empty() { default } else { text }.to_owned();
         let switch = |is_on: bool| if is_on { "on" } else { "off" }.to_owned();
         let logo = self.logo.as_ref();

@@ -12,7 +12,7 @@ const LAST_PORT: u16 = 18_000;
 #[error(
     "too few ports between {FIRST_PORT} and {LAST_PORT} are free on 127.0.0.1; stop programs that use them"
 )]
-pub struct NoPort;
+pub struct NoFreePortError;
 
 /// A loopback address.
 pub fn loopback(port: u16) -> SocketAddr {
@@ -20,12 +20,12 @@ pub fn loopback(port: u16) -> SocketAddr {
 }
 
 /// Returns `count` different ports that are not in use.
-pub fn free(count: usize) -> Result<Vec<u16>, NoPort> {
+pub fn find_free(count: usize) -> Result<Vec<u16>, NoFreePortError> {
     let start = rand::random_range(FIRST_PORT..LAST_PORT);
     let all = (start..LAST_PORT).chain(FIRST_PORT..start);
     let found: Vec<u16> = all
         .filter(|port| TcpListener::bind(loopback(*port)).is_ok())
         .take(count)
         .collect();
-    (found.len() == count).then_some(found).ok_or(NoPort)
+    (found.len() == count).then_some(found).ok_or(NoFreePortError)
 }

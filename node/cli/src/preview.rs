@@ -10,9 +10,9 @@ use pushrail_api::v1::{
 };
 use pushrail_model::text;
 
-use crate::connection_args::{TenantFlag, text};
+use crate::connection_args::{TenantFlag, parse_text};
 use crate::error::CliError;
-use crate::session::{Output, Session, Trying as _};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::{format, input, routes, stdout};
 
 const NO_EVENT: &str = "no stored event to test with; supply a sample event with --type and --data\n";
@@ -22,10 +22,10 @@ const NO_EVENT: &str = "no stored event to test with; supply a sample event with
 pub(crate) struct FilterFlags {
     /// JavaScript expression that an event must satisfy, such as 'data.total > 100'. It can use the variables `data`,
     /// `type`, `attributes` and `time`
-    #[arg(long, value_name = "JAVASCRIPT", value_parser = text)]
+    #[arg(long, value_name = "JAVASCRIPT", value_parser = parse_text)]
     filter: Option<String>,
     /// Read the filter from this file
-    #[arg(long, value_name = "FILE", value_parser = script_file, conflicts_with = "filter")]
+    #[arg(long, value_name = "FILE", value_parser = read_script_file, conflicts_with = "filter")]
     filter_file: Option<String>,
     /// Use no filter, removing any existing one
     #[arg(long, conflicts_with_all = ["filter", "filter_file"])]
@@ -46,10 +46,10 @@ impl FilterFlags {
 pub(crate) struct TransformFlags {
     /// JavaScript that computes the payload to send: an expression, such as '({id: data.id})', or a function named
     /// `handler`
-    #[arg(long, value_name = "JAVASCRIPT", value_parser = text)]
+    #[arg(long, value_name = "JAVASCRIPT", value_parser = parse_text)]
     transform: Option<String>,
     /// Read the transform from this file
-    #[arg(long, value_name = "FILE", value_parser = script_file, conflicts_with = "transform")]
+    #[arg(long, value_name = "FILE", value_parser = read_script_file, conflicts_with = "transform")]
     transform_file: Option<String>,
     /// Use no transform, removing any existing one
     #[arg(long, conflicts_with_all = ["transform", "transform_file"])]
@@ -66,7 +66,7 @@ impl TransformFlags {
     }
 }
 
-fn script_file(path: &str) -> Result<String, String> {
+fn read_script_file(path: &str) -> Result<String, String> {
     let source = fs::read(path).map_err(|error| error.to_string())?;
     let source = text::decode(source).map_err(|error| error.to_string())?;
     match source.trim().is_empty() {
@@ -77,12 +77,12 @@ fn script_file(path: &str) -> Result<String, String> {
 
 /// The event to test.
 #[derive(Debug, Args)]
-struct Sample {
+struct SampleEventArgs {
     /// Test this stored event [default: the newest event of a matching type]
-    #[arg(long, value_parser = text, conflicts_with = "event_type")]
+    #[arg(long, value_parser = parse_text, conflicts_with = "event_type")]
     event: Option<String>,
     /// Test a sample event of this type instead of a stored event
-    #[arg(long = "type", value_name = "TYPE", value_parser = text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
     event_type: Option<String>,
     /// The sample event's payload [default: {}]
     #[arg(long, requires = "event_type")]
@@ -91,15 +91,15 @@ struct Sample {
     #[arg(long, value_name = "FILE", requires = "event_type", conflicts_with = "data")]
     data_file: Option<PathBuf>,
     /// The sample event's content type [default: application/json]
-    #[arg(long, value_parser = text, requires = "event_type")]
+    #[arg(long, value_parser = parse_text, requires = "event_type")]
     content_type: Option<String>,
     /// An attribute of the sample event. Can be repeated
-    #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = input::pair, requires = "event_type")]
+    #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = input::parse_name_value, requires = "event_type")]
     attributes: Vec<(String, String)>,
 }
 
-impl Sample {
-    fn message(self) -> Result<Option<SampleEvent>, CliError> {
+impl SampleEventArgs {
+    fn into_proto(self) -> Result<Option<SampleEvent>, CliError> {
         let Some(event_type) = self.event_type else {
             return Ok(self.event.map(|event| SampleEvent {
                 event,
@@ -122,109 +122,121 @@ impl Sample {
 
 /// The route to test.
 #[derive(Debug, Args)]
-pub(crate) struct TestRoute {
+pub(crate) struct TestRouteArgs {
     /// The ID of an existing route. Flags override its pattern and filter for this test
-    #[arg(value_parser = text, required_unless_present_any = ["pattern", "filter", "filter_file"])]
+    #[arg(value_parser = parse_text, required_unless_present_any = ["pattern", "filter", "filter_file"])]
     route: Option<String>,
     #[command(flatten)]
     tenant: TenantFlag,
     /// Pattern of event types, such as 'order.*'. Repeat the flag, or separate several patterns with commas [default:
     /// the route's patterns, or all types]
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     pattern: Vec<String>,
     #[command(flatten)]
     filter: FilterFlags,
     #[command(flatten)]
-    sample: Sample,
+    sample: SampleEventArgs,
 }
 
 /// The transform to test.
 #[derive(Debug, Args)]
-pub(crate) struct Preview {
+pub(crate) struct PreviewArgs {
     /// The ID of an existing destination. Flags override its transform for this preview
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     destination: Option<String>,
     #[command(flatten)]
     tenant: TenantFlag,
     #[command(flatten)]
     transform: TransformFlags,
     #[command(flatten)]
-    sample: Sample,
+    sample: SampleEventArgs,
 }
 
-pub(crate) async fn route(session: &Session, test: TestRoute) -> Result<(), CliError> {
+pub(crate) async fn test_route(session: &Session, test: TestRouteArgs) -> Result<(), CliError> {
     let request = TestRouteRequest {
         tenant: test.tenant.tenant,
         route: test.route.unwrap_or_default(),
         pattern: (!test.pattern.is_empty()).then(|| test.pattern.join(",")),
         patterns: Vec::new(),
         filter: test.filter.source(),
-        sample: test.sample.message()?,
+        sample: test.sample.into_proto()?,
     };
-    let answer = session
+    let response = session
         .client
         .test_route(request)
         .await
-        .trying(|| "test the route".to_owned())?;
-    let event = name(&answer.event);
-    let mut text = match answer.matches {
+        .with_action(|| "test the route".to_owned())?;
+    let event = event_label(&response.event);
+    let mut text = match response.matches {
         None => NO_EVENT.to_owned(),
         Some(true) => format!("{event} matches\n"),
-        Some(false) if !answer.error.is_empty() => {
+        Some(false) if !response.error.is_empty() => {
             format!("{event} would be a dead letter, because the filter failed\n")
         }
-        Some(false) if answer.type_matches => format!("{event} does not match: the filter returned false\n"),
+        Some(false) if response.type_matches => {
+            format!("{event} does not match: the filter returned false\n")
+        }
         Some(false) => format!("{event} does not match: its type is not covered by the pattern\n"),
     };
-    text.extend(answer.recent.as_ref().map(|events| recent(events, "match")));
-    if answer.disabled {
+    text.extend(
+        response
+            .recent
+            .as_ref()
+            .map(|events| format_recent_events(events, "match")),
+    );
+    if response.disabled {
         text.push_str("the route is disabled, so it sends no events until you enable it\n");
     }
-    routes::warn(session, &answer.warnings);
-    session.show(&Output {
+    routes::print_warnings(session, &response.warnings);
+    session.show(&CommandOutput {
         text,
-        json: of(&answer),
+        json: of(&response),
         names: Vec::new(),
     })?;
-    check("evaluate the filter", answer.error)
+    fail_if_error("evaluate the filter", response.error)
 }
 
-pub(crate) async fn transform(session: &Session, preview: Preview) -> Result<(), CliError> {
+pub(crate) async fn preview_transform(session: &Session, preview: PreviewArgs) -> Result<(), CliError> {
     let request = PreviewTransformRequest {
         tenant: preview.tenant.tenant,
         destination: preview.destination.unwrap_or_default(),
         transform: preview.transform.source(),
-        sample: preview.sample.message()?,
+        sample: preview.sample.into_proto()?,
     };
-    let answer = session
+    let response = session
         .client
         .preview_transform(request)
         .await
-        .trying(|| "preview the transform".to_owned())?;
-    let event = name(&answer.event);
-    let mut text = match &answer.result {
-        None if answer.error.is_empty() => NO_EVENT.to_owned(),
+        .with_action(|| "preview the transform".to_owned())?;
+    let event = event_label(&response.event);
+    let mut text = match &response.result {
+        None if response.error.is_empty() => NO_EVENT.to_owned(),
         None => format!("{event} would be a dead letter, because the transform failed\n"),
         Some(result) if result.cancel => format!("{event} would be cancelled\n"),
         Some(result) => format!(
             "{event} would be sent as\n{}\n",
-            sent(result, answer.request.as_ref())
+            format_request(result, response.request.as_ref())
         ),
     };
-    text.extend(answer.recent.as_ref().map(|events| recent(events, "be sent")));
-    session.show(&Output {
+    text.extend(
+        response
+            .recent
+            .as_ref()
+            .map(|events| format_recent_events(events, "be sent")),
+    );
+    session.show(&CommandOutput {
         text,
-        json: of(&answer),
+        json: of(&response),
         names: Vec::new(),
     })?;
-    check("run the transform", answer.error)
+    fail_if_error("run the transform", response.error)
 }
 
-fn name(event: &str) -> &str {
+fn event_label(event: &str) -> &str {
     if event.is_empty() { "the event" } else { event }
 }
 
-fn sent(result: &TransformResult, request: Option<&RequestHead>) -> String {
+fn format_request(result: &TransformResult, request: Option<&RequestHead>) -> String {
     let (method, url, headers) = match request {
         Some(request) => (&request.method, &request.url, &request.headers),
         None => (&result.method, &result.url, &result.headers),
@@ -241,16 +253,16 @@ fn sent(result: &TransformResult, request: Option<&RequestHead>) -> String {
         .filter(|(_, value)| !value.is_empty())
         .chain(headers);
     let head: Vec<String> = head
-        .map(|(name, value)| format::one_line(&format!("  {name}: {value}")) + "\n")
+        .map(|(name, value)| format::escape_to_one_line(&format!("  {name}: {value}")) + "\n")
         .collect();
     format!(
         "{}\n{}\n",
         head.concat(),
-        stdout::quoted(&String::from_utf8_lossy(&result.payload))
+        stdout::quote_on_terminal(&String::from_utf8_lossy(&result.payload))
     )
 }
 
-fn recent(recent: &RecentEvents, verb: &str) -> String {
+fn format_recent_events(recent: &RecentEvents, verb: &str) -> String {
     let mut text = String::new();
     if recent.events > recent.unreadable {
         text.push_str(&format!(
@@ -263,7 +275,7 @@ fn recent(recent: &RecentEvents, verb: &str) -> String {
             "{} of the events would be dead letters; for example, {} fails with:\n  {}\n",
             recent.failed,
             recent.failed_event,
-            format::one_line(&recent.error)
+            format::escape_to_one_line(&recent.error)
         ));
     }
     if recent.unreadable > 0 {
@@ -275,9 +287,9 @@ fn recent(recent: &RecentEvents, verb: &str) -> String {
     text
 }
 
-fn check(tried: &str, error: String) -> Result<(), CliError> {
+fn fail_if_error(action: &str, error: String) -> Result<(), CliError> {
     match error.is_empty() {
         true => Ok(()),
-        false => Err(CliError::failed(tried, error)),
+        false => Err(CliError::new(action, error)),
     }
 }

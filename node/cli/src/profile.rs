@@ -32,14 +32,17 @@ pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
     let Some(name) = named.filter(|name| !name.is_empty()) else {
         return Ok(());
     };
-    let wrong = |why: String| CliError::usage_in_lines(format!("use profile {name}"), &why);
-    let path = file().ok_or_else(|| {
-        wrong("cannot locate the profiles file, because neither XDG_CONFIG_HOME nor HOME is set".to_owned())
+    let usage_error = |reason: String| CliError::multiline_usage(format!("use profile {name}"), &reason);
+    let path = profiles_path().ok_or_else(|| {
+        usage_error(
+            "cannot locate the profiles file, because neither XDG_CONFIG_HOME nor HOME is set".to_owned(),
+        )
     })?;
     let text = std::fs::read_to_string(&path)
-        .map_err(|error| wrong(format!("cannot read {}: {error}", path.display())))?;
-    let variables = variables(&text, &name).map_err(|why| wrong(format!("{}: {why}", path.display())))?;
-    let program = std::env::current_exe().map_err(|error| wrong(error.to_string()))?;
+        .map_err(|error| usage_error(format!("cannot read {}: {error}", path.display())))?;
+    let variables = profile_variables(&text, &name)
+        .map_err(|reason| usage_error(format!("{}: {reason}", path.display())))?;
+    let program = std::env::current_exe().map_err(|error| usage_error(error.to_string()))?;
     let mut command = Command::new(program);
     command.args(args.into_iter().skip(1)).env_remove(VARIABLE);
     // The API key can come from either of two variables. If the user has set either variable, ignore both `api_key` and
@@ -53,10 +56,10 @@ pub fn apply(mut args: Vec<OsString>) -> Result<(), CliError> {
             command.env(variable, value);
         }
     }
-    Err(wrong(command.exec().to_string()))
+    Err(usage_error(command.exec().to_string()))
 }
 
-fn file() -> Option<PathBuf> {
+fn profiles_path() -> Option<PathBuf> {
     let set = |name| std::env::var_os(name).filter(|value| !value.is_empty());
     let folder = set("XDG_CONFIG_HOME").map(PathBuf::from);
     let folder = folder.or_else(|| Some(PathBuf::from(set("HOME")?).join(".config")))?;
@@ -69,15 +72,15 @@ fn take_flag(args: &mut Vec<OsString>) -> Option<String> {
         let arg = arg.to_string_lossy();
         arg == flag || arg.starts_with("--profile=")
     })?;
-    let given = args.remove(at).to_string_lossy().into_owned();
-    match given.split_once('=') {
+    let argument = args.remove(at).to_string_lossy().into_owned();
+    match argument.split_once('=') {
         Some((_, name)) => Some(name.to_owned()),
         None if at < args.len() => Some(args.remove(at).to_string_lossy().into_owned()),
         None => None,
     }
 }
 
-fn variables(text: &str, name: &str) -> Result<Vec<(&'static str, String)>, String> {
+fn profile_variables(text: &str, name: &str) -> Result<Vec<(&'static str, String)>, String> {
     let profiles: Profiles = toml::from_str(text).map_err(|error| error.to_string())?;
     let profile = profiles.get(name).ok_or_else(|| {
         let names: Vec<&str> = profiles.keys().map(String::as_str).collect();
@@ -99,30 +102,30 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_profile_sets_variables_and_nothing_else() {
+    fn profile_sets_only_known_variables() {
         let text = "[prod]\nserver = \"https://a:1\"\napi_key = \"prk_x\"\n[test]\ncolour = \"red\"\n";
 
         assert_eq!(
-            variables(text, "prod").unwrap(),
+            profile_variables(text, "prod").unwrap(),
             [
                 ("PUSHRAIL_API_KEY", "prk_x".to_owned()),
                 ("PUSHRAIL_SERVER", "https://a:1".to_owned())
             ]
         );
         assert!(
-            variables(text, "test")
+            profile_variables(text, "test")
                 .unwrap_err()
                 .contains("test.colour: unknown")
         );
         assert!(
-            variables(text, "x")
+            profile_variables(text, "x")
                 .unwrap_err()
                 .contains("available profiles: prod, test")
         );
     }
 
     #[test]
-    fn the_flag_is_found_anywhere_and_taken_out() {
+    fn profile_flag_is_extracted_anywhere() {
         for line in ["p --profile prod tenants list", "p tenants list --profile=prod"] {
             let mut args: Vec<OsString> = line.split(' ').map(OsString::from).collect();
 

@@ -10,12 +10,12 @@ use pushrail_api::event_lines::{self, Defaults, Fault, fits};
 use pushrail_api::v1::{NewEvent, PublishRequest};
 use pushrail_api::{content, random_id};
 
-use crate::connection_args::{ConnectionArgs, bare, text};
+use crate::connection_args::{ConnectionArgs, parse_text, parse_trimmed};
 use crate::error::CliError;
-use crate::free_text::FreeText;
-use crate::publish::details::Details;
-use crate::session::{Output, Session, Trying as _};
-use crate::table::pairs;
+use crate::free_text::FreeTextParser;
+use crate::publish::details::EventDetailFlags;
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::format_pairs;
 use crate::{input, json as to_json};
 
 mod batch;
@@ -23,7 +23,7 @@ mod details;
 mod tally;
 
 /// The help text that describes the format of a batch file.
-const FORM: &str = "a batch file must contain one JSON object per line, such as \
+const BATCH_FORMAT_HELP: &str = "a batch file must contain one JSON object per line, such as \
                     {\"type\":\"order.paid\",\"data\":{\"total\":12}}, or one JSON array of such objects";
 
 /// Publish events
@@ -33,9 +33,9 @@ Examples:
   pushrail publish --tenant acme --type order.paid --data '{\"total\": 12}'
   pushrail publish --tenant acme --type order.paid --data-file order.json --idempotency-key 4711
   pushrail publish --tenant acme --batch-file events.ndjson")]
-pub struct Publish {
+pub struct PublishArgs {
     #[command(flatten)]
-    pub(crate) what: What,
+    pub(crate) what: PublishOptions,
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
 }
@@ -43,35 +43,35 @@ pub struct Publish {
 /// The arguments that describe the events to publish.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("payload").required(true).args(["data", "data_file", "batch_file"])))]
-pub(crate) struct What {
+pub(crate) struct PublishOptions {
     /// The tenant
     #[arg(
         long,
         value_name = "TENANT",
         env = "PUSHRAIL_TENANT",
-        value_parser = bare,
+        value_parser = parse_trimmed,
         required_unless_present = "batch_file"
     )]
     tenant: Option<String>,
     /// The event's type, such as order.paid
-    #[arg(long = "type", value_name = "TYPE", value_parser = text, required_unless_present = "batch_file")]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text, required_unless_present = "batch_file")]
     event_type: Option<String>,
     /// The payload
-    #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+    #[arg(long, allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
     data: Option<String>,
     /// Read the payload from this file, or - for stdin
     #[arg(long, value_name = "FILE")]
     data_file: Option<PathBuf>,
     /// Content type of the payload
-    #[arg(long, default_value = "application/json", value_parser = text)]
+    #[arg(long, default_value = "application/json", value_parser = parse_text)]
     content_type: String,
     /// Key that prevents a duplicate event if you retry. It is remembered for 24 hours by default. With --batch-file, a
     /// line that has no key of its own uses this key followed by the line's number, such as KEY.17. If you omit this
     /// flag, a key is generated, and it is printed if you may need it to retry
-    #[arg(long, value_name = "KEY", allow_hyphen_values = true, value_parser = FreeText(text))]
+    #[arg(long, value_name = "KEY", allow_hyphen_values = true, value_parser = FreeTextParser(parse_text))]
     idempotency_key: Option<String>,
     #[command(flatten)]
-    details: Details,
+    details: EventDetailFlags,
     /// Publish the events in this file, or - for stdin. The file contains one JSON object per line, or one JSON array.
     /// An event's fields are `type`, `tenant`, `content_type`, `idempotency_key`, `attributes` (an object),
     /// `ordering_key`, `time`, `deliver_at` and `expires_at`. Its payload is in one of `data` (any JSON), `text` (a
@@ -80,45 +80,45 @@ pub(crate) struct What {
     batch_file: Option<PathBuf>,
 }
 
-pub(crate) async fn run(session: &mut Session, what: What) -> Result<(), CliError> {
-    let drawn = || random_id("cli");
-    let key = what.idempotency_key.clone().unwrap_or_else(drawn);
-    if let Some(path) = &what.batch_file {
+pub(crate) async fn run(session: &mut Session, args: PublishOptions) -> Result<(), CliError> {
+    let generate_key = || random_id("cli");
+    let key = args.idempotency_key.clone().unwrap_or_else(generate_key);
+    if let Some(path) = &args.batch_file {
         let text = input::read_text(path)?;
         let defaults = Defaults {
-            tenant: what.tenant.as_deref(),
-            content_type: &what.content_type,
+            tenant: args.tenant.as_deref(),
+            content_type: &args.content_type,
             key: Some(&key),
         };
-        let batch = event_lines::read(&text, defaults).map_err(unreadable)?;
+        let batch = event_lines::read(&text, defaults).map_err(batch_read_error)?;
         return batch::publish(session, batch, &key).await;
     }
-    let payload = match (what.data, &what.data_file) {
+    let payload = match (args.data, &args.data_file) {
         (Some(data), _) => data.into_bytes(),
         (None, Some(path)) => input::read(path)?,
         (None, None) => Vec::new(),
     };
-    fits(payload.len()).map_err(|wrong| CliError::usage("publish", wrong))?;
+    fits(payload.len()).map_err(|message| CliError::usage("publish", message))?;
     let event = NewEvent {
-        tenant: what.tenant.unwrap_or_default(),
-        event_type: what.event_type.unwrap_or_default(),
-        content_type: what.content_type,
+        tenant: args.tenant.unwrap_or_default(),
+        event_type: args.event_type.unwrap_or_default(),
+        content_type: args.content_type,
         payload: payload.into(),
         idempotency_key: key.clone(),
         ..NewEvent::default()
     };
-    let event = what.details.of(event, &session.times)?;
+    let event = args.details.apply_to(event, &session.times)?;
     if let Some(fault) = content::fault(&event) {
-        session.warn(&not_json("the payload", &fault));
+        session.warn(&invalid_json_warning("the payload", &fault));
     }
-    let tried = format!("publish {} for {}", event.event_type, event.tenant);
+    let action = format!("publish {} for {}", event.event_type, event.tenant);
     let request = PublishRequest { event: Some(event) };
     session.set_pending_write("--idempotency-key", &key);
-    let answer = session.client.publish(request).await.trying(|| tried);
-    let answer = answer.map_err(|error| error.repeating("--idempotency-key", &key))?;
-    let receipt = answer.receipt.unwrap_or_default();
-    session.show(&Output {
-        text: pairs(&[
+    let response = session.client.publish(request).await.with_action(|| action);
+    let response = response.map_err(|error| error.with_retry_hint("--idempotency-key", &key))?;
+    let receipt = response.receipt.unwrap_or_default();
+    session.show(&CommandOutput {
+        text: format_pairs(&[
             ("event", receipt.event.clone()),
             ("deliveries", receipt.deliveries.to_string()),
             (
@@ -127,27 +127,27 @@ pub(crate) async fn run(session: &mut Session, what: What) -> Result<(), CliErro
             ),
             ("token", receipt.token.clone()),
         ]),
-        json: to_json::receipt(&receipt),
+        json: to_json::from_receipt(&receipt),
         names: vec![receipt.event],
     })
 }
 
-/// Returns the warning for payloads that are not valid JSON. `which` names the affected payloads or lines.
-fn not_json(which: &str, fault: &str) -> String {
+/// Returns the warning for payloads that are not valid JSON. `subject` names the affected payloads or lines.
+fn invalid_json_warning(subject: &str, fault: &str) -> String {
     format!(
-        "warning: {which}: not valid JSON ({fault}); publishing it unchanged. If it is not meant to be JSON, set \
+        "warning: {subject}: not valid JSON ({fault}); publishing it unchanged. If it is not meant to be JSON, set \
          --content-type, for example to text/plain"
     )
 }
 
-fn unreadable(fault: Fault) -> CliError {
-    let tried = match fault.place {
-        Some(place) => format!("read {place} of the batch"),
+fn batch_read_error(fault: Fault) -> CliError {
+    let action = match fault.place {
+        Some(position) => format!("read {position} of the batch"),
         None => "read the batch".to_owned(),
     };
-    let error = CliError::usage(tried, fault.wrong);
+    let error = CliError::usage(action, fault.wrong);
     if fault.is_form {
-        error.advising(FORM)
+        error.with_advice(BATCH_FORMAT_HELP)
     } else {
         error
     }
@@ -160,22 +160,22 @@ mod tests {
     use super::*;
 
     #[derive(Debug, Parser)]
-    struct Line {
+    struct TestCli {
         #[command(flatten)]
-        what: What,
+        what: PublishOptions,
     }
 
-    fn refused(line: &[&str]) -> String {
+    fn parse_error(line: &[&str]) -> String {
         let fixed = ["x", "--tenant", "acme", "--type", "order.paid"];
-        let line = Line::try_parse_from(fixed.iter().chain(line));
+        let line = TestCli::try_parse_from(fixed.iter().chain(line));
         line.unwrap_err().to_string()
     }
 
     #[test]
-    fn what_is_missing_or_empty_is_named() {
-        let nothing = refused(&[]);
-        assert!(nothing.contains("--data <DATA>|--data-file <FILE>"), "{nothing}");
-        let empty = refused(&["--data", "{}", "--idempotency-key", ""]);
+    fn error_names_missing_or_empty_flag() {
+        let missing = parse_error(&[]);
+        assert!(missing.contains("--data <DATA>|--data-file <FILE>"), "{missing}");
+        let empty = parse_error(&["--data", "{}", "--idempotency-key", ""]);
         assert!(
             empty.contains("--idempotency-key") && empty.contains("must not be empty"),
             "{empty}"

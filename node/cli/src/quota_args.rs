@@ -14,7 +14,7 @@ pub(crate) struct QuotaArgs {
     max_events_per_second: Option<u32>,
     /// Maximum average number of payload bytes published per second, such as 1MiB, or 0 for no limit. The default for a
     /// new tenant is 0
-    #[arg(long, value_name = "SIZE", value_parser = size)]
+    #[arg(long, value_name = "SIZE", value_parser = parse_byte_size)]
     max_bytes_per_second: Option<u64>,
     /// Reject new events while this many deliveries are waiting. 0 means no limit, and is the default for a new tenant
     #[arg(long, value_name = "NUMBER")]
@@ -23,27 +23,27 @@ pub(crate) struct QuotaArgs {
 
 impl QuotaArgs {
     /// Applies the flags to the current quota. Returns `None` if no flag is set.
-    pub(crate) fn over(&self, present: Option<Quota>) -> Option<Quota> {
-        let nothing = self.max_events_per_second.is_none()
+    pub(crate) fn apply_to(&self, current: Option<Quota>) -> Option<Quota> {
+        let is_unset = self.max_events_per_second.is_none()
             && self.max_bytes_per_second.is_none()
             && self.max_deliveries_waiting.is_none();
-        let present = present.unwrap_or_default();
-        (!nothing).then(|| Quota {
-            events_per_second: self.max_events_per_second.unwrap_or(present.events_per_second),
-            bytes_per_second: self.max_bytes_per_second.unwrap_or(present.bytes_per_second),
-            deliveries_waiting: self.max_deliveries_waiting.unwrap_or(present.deliveries_waiting),
+        let current = current.unwrap_or_default();
+        (!is_unset).then(|| Quota {
+            events_per_second: self.max_events_per_second.unwrap_or(current.events_per_second),
+            bytes_per_second: self.max_bytes_per_second.unwrap_or(current.bytes_per_second),
+            deliveries_waiting: self.max_deliveries_waiting.unwrap_or(current.deliveries_waiting),
         })
     }
 }
 
-fn size(text: &str) -> Result<u64, String> {
+fn parse_byte_size(text: &str) -> Result<u64, String> {
     let bytes = parse_size(text).or_else(|| text.parse().ok());
     let bytes = bytes.and_then(|bytes| u64::try_from(bytes).ok());
     bytes.ok_or_else(|| "expected a size such as 512KiB or 1MiB".to_owned())
 }
 
 /// Formats a quota, such as "100 events per second, 5000 waiting deliveries", or "none" if it has no limits.
-pub(crate) fn in_words(quota: &Quota) -> String {
+pub(crate) fn format_quota(quota: &Quota) -> String {
     let bytes = usize::try_from(quota.bytes_per_second).unwrap_or(usize::MAX);
     let parts = [
         (quota.events_per_second > 0).then(|| format!("{} events per second", quota.events_per_second)),
@@ -62,23 +62,23 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_not_given_stays() {
-        let present = Quota {
+    fn omitted_flags_keep_current_limits() {
+        let current = Quota {
             events_per_second: 5,
             bytes_per_second: 0,
             deliveries_waiting: 7,
         };
-        let given = QuotaArgs {
+        let args = QuotaArgs {
             max_events_per_second: Some(0),
             max_bytes_per_second: Some(2048),
             ..QuotaArgs::default()
         };
 
-        let quota = given.over(Some(present)).unwrap();
+        let quota = args.apply_to(Some(current)).unwrap();
 
         assert_eq!((quota.events_per_second, quota.deliveries_waiting), (0, 7));
-        assert_eq!(in_words(&quota), "2.0 KiB per second, 7 waiting deliveries");
-        assert_eq!(in_words(&Quota::default()), "none");
-        assert_eq!(QuotaArgs::default().over(Some(present)), None);
+        assert_eq!(format_quota(&quota), "2.0 KiB per second, 7 waiting deliveries");
+        assert_eq!(format_quota(&Quota::default()), "none");
+        assert_eq!(QuotaArgs::default().apply_to(Some(current)), None);
     }
 }

@@ -3,12 +3,12 @@
 use clap::Args;
 
 use crate::error::CliError;
-use crate::node_release::require_third;
+use crate::node_release::require_format_v3;
 use crate::session::Session;
 
 /// Which of a destination's scripts a replay runs again.
 #[derive(Clone, Copy, Debug, Default, Args)]
-pub(crate) struct Rerun {
+pub(crate) struct RerunFlags {
     /// Run the destination's current transform instead of resending the same payload
     #[arg(long)]
     pub(crate) retransform: bool,
@@ -18,11 +18,11 @@ pub(crate) struct Rerun {
     pub(crate) refilter: bool,
 }
 
-impl Rerun {
+impl RerunFlags {
     /// Fails if the node would ignore `--refilter`, and so send events that the filters exclude.
-    pub(crate) async fn check(self, session: &Session, tenant: &str) -> Result<(), CliError> {
+    pub(crate) async fn check_supported(self, session: &Session, tenant: &str) -> Result<(), CliError> {
         match self.refilter {
-            true => require_third(session, tenant, "--refilter").await,
+            true => require_format_v3(session, tenant, "--refilter").await,
             false => Ok(()),
         }
     }

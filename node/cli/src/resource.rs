@@ -9,43 +9,43 @@ use pushrail_api::{ClientError, random_id};
 use pushrail_model::token::ConsistencyToken;
 use serde_json::{Map, Value, json};
 
-use crate::connection_args::{Pages, RequestId};
+use crate::connection_args::{PagingFlags, RequestIdFlag};
 use crate::error::CliError;
 use crate::json as to_json;
-use crate::search::Search;
-use crate::session::{Output, Session, Trying as _};
-use crate::table::{fitted, pairs};
-use crate::times::Times;
+use crate::search::SearchProgress;
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::{format_pairs, format_to_fit};
+use crate::times::TimeFormatter;
 
 /// An API object, such as a tenant or a route, that can be printed as a row of a list.
 pub(crate) trait Resource {
     /// The JSON key for one resource of this type, such as `tenant`.
-    const ONE: &'static str;
+    const SINGULAR: &'static str;
     /// The JSON key for a list of resources of this type, such as `tenants`.
-    const MANY: &'static str;
+    const PLURAL: &'static str;
     /// The column headings of a table of these resources.
-    const HEADS: &'static [&'static str];
+    const HEADERS: &'static [&'static str];
     /// The headings of the extra columns that `--wide` adds.
-    const WIDE: &'static [&'static str] = &[];
+    const WIDE_HEADERS: &'static [&'static str] = &[];
     /// The columns that may be omitted on a narrow terminal, in the order in which they are dropped.
-    const OPTIONAL: &'static [&'static str] = &[];
+    const OPTIONAL_COLUMNS: &'static [&'static str] = &[];
 
     /// Returns the resource's id, which `-o name` prints.
     fn id(&self) -> String;
     /// Returns the cells of the resource's table row.
-    fn row(&self, times: &Times) -> Vec<String>;
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String>;
     /// Returns the extra cells that `--wide` adds to the resource's row.
-    fn wide(&self) -> Vec<String> {
+    fn wide_cells(&self) -> Vec<String> {
         Vec::new()
     }
     /// Returns the resource as JSON.
-    fn json(&self) -> Value;
+    fn to_json(&self) -> Value;
 }
 
 /// A resource that also has a detailed view, which commands such as `get` print.
-pub(crate) trait Detailed: Resource {
+pub(crate) trait DetailedResource: Resource {
     /// Returns the resource's fields as names and values. Each pair is printed on its own line.
-    fn details(&self, times: &Times) -> Vec<(&'static str, String)>;
+    fn details(&self, times: &TimeFormatter) -> Vec<(&'static str, String)>;
 }
 
 /// Describes how recent the node's state was when the node served a read.
@@ -67,23 +67,23 @@ impl StateInfo {
     }
 
     /// Adds the state's consistency token, log index and age to a JSON object.
-    pub(crate) fn add(&self, object: &mut Map<String, Value>) {
+    pub(crate) fn add_to_json(&self, object: &mut Map<String, Value>) {
         object.insert("applied".to_owned(), json!(self.applied));
-        object.insert("applied_index".to_owned(), index(&self.applied));
-        object.insert("age".to_owned(), to_json::length(self.age));
+        object.insert("applied_index".to_owned(), token_log_index(&self.applied));
+        object.insert("age".to_owned(), to_json::from_duration(self.age));
     }
 
     /// Returns a JSON object that contains `value` under the key `name`, plus the state's token, log index and age.
-    pub(crate) fn beside(&self, name: &str, value: Value) -> Value {
+    pub(crate) fn wrap_json(&self, name: &str, value: Value) -> Value {
         let mut object = Map::new();
         object.insert(name.to_owned(), value);
-        self.add(&mut object);
+        self.add_to_json(&mut object);
         Value::Object(object)
     }
 }
 
 /// Returns the log index in a consistency token as JSON, or null if this version cannot parse the token.
-pub(crate) fn index(token: &str) -> Value {
+pub(crate) fn token_log_index(token: &str) -> Value {
     let token = token.parse::<ConsistencyToken>();
     token.map_or(Value::Null, |token| json!(token.index.0))
 }
@@ -94,7 +94,7 @@ pub(crate) trait ListResponse {
     type Row: Resource;
     /// Returns the page's rows, the token of the next page, and a `StateInfo` that says how up to date the responding
     /// node was.
-    fn open(self) -> (Vec<Self::Row>, String, StateInfo);
+    fn into_parts(self) -> (Vec<Self::Row>, String, StateInfo);
     /// If the page comes from a search that has not finished, returns the timestamp that the search has reached.
     fn searched_to(&self) -> Option<Timestamp> {
         None
@@ -104,24 +104,24 @@ pub(crate) trait ListResponse {
 /// A response with one resource.
 pub(crate) trait GetResponse {
     /// The resource.
-    type One: Detailed;
+    type Item: DetailedResource;
     /// Returns the resource, and a `StateInfo` that says how up to date the responding node was.
-    fn open(self) -> (Self::One, StateInfo);
+    fn into_parts(self) -> (Self::Item, StateInfo);
 }
 
 /// The response to an API call that changes a resource. It contains the updated resource.
 pub(crate) trait ChangeResponse {
     /// The changed resource.
-    type One: Detailed;
+    type Item: DetailedResource;
     /// Returns the changed resource, and a consistency token for reads that must include the change.
-    fn open(self) -> (Self::One, String);
+    fn into_parts(self) -> (Self::Item, String);
 }
 
-macro_rules! pages {
+macro_rules! impl_list_response {
     ($($answer:ident . $rows:ident: $row:ident $(, $searched_to:ident)?;)*) => {
         $(impl ListResponse for v1::$answer {
             type Row = v1::$row;
-            fn open(self) -> (Vec<v1::$row>, String, StateInfo) {
+            fn into_parts(self) -> (Vec<v1::$row>, String, StateInfo) {
                 (self.$rows, self.next_page_token, StateInfo { applied: self.applied, age: self.age })
             }
             $(fn searched_to(&self) -> Option<Timestamp> {
@@ -131,11 +131,11 @@ macro_rules! pages {
     };
 }
 
-macro_rules! found {
+macro_rules! impl_get_response {
     ($($answer:ident . $one:ident: $thing:ident;)*) => {
         $(impl GetResponse for v1::$answer {
-            type One = v1::$thing;
-            fn open(self) -> (v1::$thing, StateInfo) {
+            type Item = v1::$thing;
+            fn into_parts(self) -> (v1::$thing, StateInfo) {
                 let reflected = StateInfo { applied: self.applied, age: self.age };
                 (self.$one.unwrap_or_default(), reflected)
             }
@@ -143,18 +143,18 @@ macro_rules! found {
     };
 }
 
-macro_rules! changed {
+macro_rules! impl_change_response {
     ($($answer:ident . $one:ident: $thing:ident;)*) => {
         $(impl ChangeResponse for v1::$answer {
-            type One = v1::$thing;
-            fn open(self) -> (v1::$thing, String) {
+            type Item = v1::$thing;
+            fn into_parts(self) -> (v1::$thing, String) {
                 (self.$one.unwrap_or_default(), self.token)
             }
         })*
     };
 }
 
-pages! {
+impl_list_response! {
     ListTenantsResponse.tenants: Tenant;
     ListDestinationsResponse.destinations: Destination;
     ListRoutesResponse.routes: Route;
@@ -169,7 +169,7 @@ pages! {
     ListDeniedResponse.denied: DeniedRequests;
 }
 
-found! {
+impl_get_response! {
     GetTenantResponse.tenant: Tenant;
     GetRouteResponse.route: Route;
     GetEventTypeResponse.event_type: EventType;
@@ -179,7 +179,7 @@ found! {
     GetIssuerResponse.issuer: IssuerSettings;
 }
 
-changed! {
+impl_change_response! {
     CreateTenantResponse.tenant: Tenant;
     CreateDestinationResponse.destination: Destination;
     PauseDestinationResponse.destination: Destination;
@@ -203,115 +203,120 @@ changed! {
 }
 
 impl Session {
-    /// Fetches a list page by page, and prints it. `ask` requests one page, given the page size and the page token.
-    pub(crate) async fn list<P, F>(
+    /// Fetches a list page by page, and prints it. `send` requests one page, given the page size and the page token.
+    pub(crate) async fn list_and_print<P, F>(
         &self,
-        pages: &Pages,
-        tried: impl Fn() -> String,
-        ask: impl Fn(u32, String) -> F,
+        pages: &PagingFlags,
+        action: impl Fn() -> String,
+        send: impl Fn(u32, String) -> F,
     ) -> Result<(), CliError>
     where
         P: ListResponse,
         F: Future<Output = Result<P, ClientError>>,
     {
-        let mut search = Search::begin(self);
+        let mut search = SearchProgress::start(self);
         let mut found = Vec::new();
-        let mut answer = ask(pages.next_size(0), String::new()).await.trying(&tried)?;
-        let (next, reflected) = loop {
-            search.has_come(answer.searched_to());
-            let (rows, next, reflected) = answer.open();
+        let mut response = send(pages.next_page_size(0), String::new())
+            .await
+            .with_action(&action)?;
+        let (next, state_info) = loop {
+            search.record_position(response.searched_to());
+            let (rows, next, state_info) = response.into_parts();
             found.extend(rows);
-            if next.is_empty() || found.len() >= pages.wanted() {
-                break (next, reflected);
+            if next.is_empty() || found.len() >= pages.max_rows() {
+                break (next, state_info);
             }
-            let page = search.within_time(ask(pages.next_size(found.len()), next.clone()));
-            answer = match page.await {
-                Some(page) => page.trying(&tried)?,
-                None => break (next, reflected),
+            let page = search.await_page(send(pages.next_page_size(found.len()), next.clone()));
+            response = match page.await {
+                Some(page) => page.with_action(&action)?,
+                None => break (next, state_info),
             };
         };
-        search.end();
-        self.show_rows(&found, &reflected)?;
-        if search.is_out_of_time() {
-            return Err(search.out_of_time(tried(), found.len()));
+        search.clear();
+        self.show_rows(&found, &state_info)?;
+        if search.is_timed_out() {
+            return Err(search.timeout_error(action(), found.len()));
         }
-        self.reflects(&reflected);
-        self.more(&next);
+        self.note_state_info(&state_info);
+        self.note_more_rows(&next);
         Ok(())
     }
 
-    fn show_rows<R: Resource>(&self, found: &[R], reflected: &StateInfo) -> Result<(), CliError> {
-        let further = if self.wide { R::WIDE } else { &[] };
-        let optional = if self.wide { &[] } else { R::OPTIONAL };
-        let row = |one: &R| {
-            let mut row = one.row(&self.times);
+    fn show_rows<R: Resource>(&self, found: &[R], state_info: &StateInfo) -> Result<(), CliError> {
+        let extra = if self.wide { R::WIDE_HEADERS } else { &[] };
+        let optional = if self.wide { &[] } else { R::OPTIONAL_COLUMNS };
+        let row = |item: &R| {
+            let mut row = item.table_row(&self.times);
             if self.wide {
-                row.extend(one.wide());
+                row.extend(item.wide_cells());
             }
             row
         };
-        self.show(&Output {
-            text: fitted(&[R::HEADS, further].concat(), optional, found.iter().map(row)),
-            json: reflected.beside(R::MANY, Value::Array(found.iter().map(Resource::json).collect())),
+        self.show(&CommandOutput {
+            text: format_to_fit(&[R::HEADERS, extra].concat(), optional, found.iter().map(row)),
+            json: state_info.wrap_json(
+                R::PLURAL,
+                Value::Array(found.iter().map(Resource::to_json).collect()),
+            ),
             names: found.iter().map(Resource::id).collect(),
         })
     }
 
     /// Prints one resource.
-    pub(crate) fn show_one<A: GetResponse>(&self, answer: A) -> Result<(), CliError> {
-        let (one, reflected) = answer.open();
-        self.show(&Output {
-            text: pairs(&one.details(&self.times)),
-            json: reflected.beside(A::One::ONE, one.json()),
-            names: vec![one.id()],
+    pub(crate) fn show_one<A: GetResponse>(&self, response: A) -> Result<(), CliError> {
+        let (item, state_info) = response.into_parts();
+        self.show(&CommandOutput {
+            text: format_pairs(&item.details(&self.times)),
+            json: state_info.wrap_json(A::Item::SINGULAR, item.to_json()),
+            names: vec![item.id()],
         })?;
-        self.reflects(&reflected);
+        self.note_state_info(&state_info);
         Ok(())
     }
 
     /// Makes an API call that changes a resource. The call carries a request ID, so the client can retry it safely.
     /// Errors include the ID, so that the user can retry safely too.
-    pub(crate) async fn change<A, F>(
+    pub(crate) async fn send_change<A, F>(
         &self,
-        tried: impl FnOnce() -> String,
-        given: &RequestId,
-        ask: impl FnOnce(String) -> F,
+        action: impl FnOnce() -> String,
+        id_flag: &RequestIdFlag,
+        send: impl FnOnce(String) -> F,
     ) -> Result<A, CliError>
     where
         F: Future<Output = Result<A, ClientError>>,
     {
-        let id = given.request_id.clone().unwrap_or_else(|| random_id("req"));
+        let id = id_flag.request_id.clone().unwrap_or_else(|| random_id("req"));
         self.set_pending_write("--request-id", &id);
-        let answer = ask(id.clone()).await.trying(tried);
-        answer.map_err(|error| error.repeating("--request-id", &id))
+        let response = send(id.clone()).await.with_action(action);
+        response.map_err(|error| error.with_retry_hint("--request-id", &id))
     }
 
     /// Prints the result of a change.
-    pub(crate) fn show_change<A: ChangeResponse>(&self, answer: A) -> Result<(), CliError> {
-        self.show_change_with(answer, &[])
+    pub(crate) fn show_change<A: ChangeResponse>(&self, response: A) -> Result<(), CliError> {
+        self.show_change_with(response, &[])
     }
 
     /// Like [`Self::show_change`], but also prints the fields in `more`. Each field is a tuple of its name, its value
     /// for text output, and its value for JSON output.
     pub(crate) fn show_change_with<A: ChangeResponse>(
         &self,
-        answer: A,
+        response: A,
         more: &[(&'static str, String, Value)],
     ) -> Result<(), CliError> {
-        let (one, token) = answer.open();
-        let mut details = one.details(&self.times);
+        let (item, token) = response.into_parts();
+        let mut details = item.details(&self.times);
         let mut object = Map::new();
-        object.insert(A::One::ONE.to_owned(), one.json());
+        object.insert(A::Item::SINGULAR.to_owned(), item.to_json());
         for (name, text, value) in more {
             details.push((name, text.clone()));
             object.insert((*name).to_owned(), value.clone());
         }
-        object.insert("token_index".to_owned(), index(&token));
+        object.insert("token_index".to_owned(), token_log_index(&token));
         object.insert("token".to_owned(), json!(token));
-        self.show(&Output {
-            text: pairs(&details),
+        self.show(&CommandOutput {
+            text: format_pairs(&details),
             json: Value::Object(object),
-            names: vec![one.id()],
+            names: vec![item.id()],
         })
     }
 }
@@ -323,19 +328,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn json_bears_the_plain_index_beside_the_token() {
+    fn json_has_log_index_and_token() {
         let token = ConsistencyToken {
             group: 0,
             term: 3,
             index: LogIndex(1234),
         };
 
-        let answer = StateInfo::new(&token.to_string(), None).beside("tenant", json!({}));
+        let response = StateInfo::new(&token.to_string(), None).wrap_json("tenant", json!({}));
 
         assert_eq!(
-            answer,
+            response,
             json!({ "tenant": {}, "applied": token.to_string(), "applied_index": 1234, "age": null })
         );
-        assert_eq!(index("of a later version"), Value::Null);
+        assert_eq!(token_log_index("of a later version"), Value::Null);
     }
 }

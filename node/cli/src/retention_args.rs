@@ -11,17 +11,17 @@ use crate::times;
 #[derive(Clone, Debug, Default, Args)]
 pub(crate) struct RetentionArgs {
     /// How long attempts are kept, from 1d to 365d. The default for a new tenant is 90d
-    #[arg(long, value_name = "DURATION", value_parser = times::span)]
+    #[arg(long, value_name = "DURATION", value_parser = times::parse_duration)]
     keep_attempts: Option<Duration>,
     /// How long events and their payloads are kept, from 1d to 365d. They are kept longer while a delivery needs them.
     /// The default for a new tenant is 30d
-    #[arg(long, value_name = "DURATION", value_parser = times::span)]
+    #[arg(long, value_name = "DURATION", value_parser = times::parse_duration)]
     keep_events: Option<Duration>,
     /// How long dead letters are kept, from 1d to 90d. The default for a new tenant is 14d
-    #[arg(long, value_name = "DURATION", value_parser = times::span)]
+    #[arg(long, value_name = "DURATION", value_parser = times::parse_duration)]
     keep_dead_letters: Option<Duration>,
     /// How long idempotency keys are kept, from 1h to 7d. The default for a new tenant is 24h
-    #[arg(long, value_name = "DURATION", value_parser = times::span)]
+    #[arg(long, value_name = "DURATION", value_parser = times::parse_duration)]
     keep_idempotency_keys: Option<Duration>,
 }
 
@@ -29,7 +29,7 @@ impl RetentionArgs {
     /// Converts the flags to the API's message. If a flag is omitted, a new tenant gets the default period, and an
     /// existing tenant keeps its current period.
     pub(crate) fn to_message(&self) -> Retention {
-        let length = |length: Option<Duration>| length.map(times::duration);
+        let length = |length: Option<Duration>| length.map(times::duration_to_proto);
         Retention {
             attempts: length(self.keep_attempts),
             events: length(self.keep_events),
@@ -40,16 +40,16 @@ impl RetentionArgs {
 }
 
 /// Formats retention periods, such as "attempts 90 d, events 30 d, dead letters 14 d, idempotency keys 1 d".
-pub(crate) fn in_words(retention: &Retention) -> String {
+pub(crate) fn format_retention(retention: &Retention) -> String {
     let parts = [
         ("attempts", retention.attempts),
         ("events", retention.events),
         ("dead letters", retention.dead_letters),
         ("idempotency keys", retention.idempotency_keys),
     ];
-    let known = parts.into_iter().filter_map(|(what, length)| {
-        let length = times::length_of(length)?;
-        Some(format!("{what} {}", times::length(length)))
+    let known = parts.into_iter().filter_map(|(label, length)| {
+        let length = times::duration_from_proto(length)?;
+        Some(format!("{label} {}", times::format_duration(length)))
     });
     known.collect::<Vec<_>>().join(", ")
 }
@@ -59,15 +59,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_given_is_asked_and_of_the_rest_nothing_is_said() {
+    fn message_has_only_specified_periods() {
         let retention = RetentionArgs {
             keep_events: Some(Duration::from_secs(3 * 86_400)),
             ..RetentionArgs::default()
         };
 
-        let wish = retention.to_message();
+        let message = retention.to_message();
 
-        assert_eq!(in_words(&wish), "events 3 d");
-        assert_eq!(wish.attempts, None);
+        assert_eq!(format_retention(&message), "events 3 d");
+        assert_eq!(message.attempts, None);
     }
 }

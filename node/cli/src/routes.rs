@@ -7,28 +7,30 @@ use pushrail_api::v1::{
 };
 use serde_json::Value;
 
-use crate::change_args::{Confirm, Version, linearizable, removed};
-use crate::connection_args::{ConnectionArgs, Fresh, Pages, RequestId, TenantFlag, text};
+use crate::change_args::{ConfirmFlag, VersionFlag, linearizable, print_removed};
+use crate::connection_args::{
+    ConnectionArgs, ConsistencyFlag, PagingFlags, RequestIdFlag, TenantFlag, parse_text,
+};
 use crate::error::CliError;
 use crate::format;
-use crate::node_release::require_third;
+use crate::node_release::require_format_v3;
 use crate::preview::{self, FilterFlags};
-use crate::resource::{Detailed, Resource};
-use crate::session::{Session, Trying as _};
-use crate::times::Times;
+use crate::resource::{DetailedResource, Resource};
+use crate::session::{ErrorContext as _, Session};
+use crate::times::TimeFormatter;
 
 /// Manage routes from event types to destinations
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct RoutesArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: RoutesCommand,
 }
 
 /// The subcommands of `pushrail routes`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum RoutesCommand {
     /// Create a route, which sends matching events to a destination from now on
     #[command(after_help = "\
 Examples:
@@ -37,113 +39,113 @@ Examples:
   pushrail routes create --tenant acme --pattern '**' --destination shop --filter 'data.total > 9'")]
     Create {
         /// The route's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         route: Option<String>,
         #[command(flatten)]
         tenant: TenantFlag,
         /// Pattern of event types, such as order.paid or 'order.*'. A * matches one segment, and ** matches any number
         /// of segments. Repeat the flag, or separate several patterns with commas
-        #[arg(long, required = true, value_parser = text)]
+        #[arg(long, required = true, value_parser = parse_text)]
         pattern: Vec<String>,
         /// Create the route switched off
         #[arg(long)]
         disabled: bool,
         /// The destination's ID
-        #[arg(long, value_parser = text)]
+        #[arg(long, value_parser = parse_text)]
         destination: String,
         #[command(flatten)]
         filter: FilterFlags,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Test a pattern and a filter against one event and the last 100 events, without saving anything
     #[command(after_help = "\
 Examples:
   pushrail routes test --tenant acme --pattern 'order.*' --type order.paid
   pushrail routes test orders --tenant acme --filter 'data.total > 100'")]
-    Test(preview::TestRoute),
+    Test(preview::TestRouteArgs),
     /// Show a route
     Get {
         /// The route's ID
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         route: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Update a route; the change applies to events that are published from now on
     #[command(group(clap::ArgGroup::new("what").required(true).multiple(true).args(["pattern", "destination", "filter", "filter_file", "no_filter"])))]
     Update {
         /// The route's ID
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         route: String,
         #[command(flatten)]
         tenant: TenantFlag,
         /// Pattern of event types, such as order.paid or 'order.*'. A * matches one segment, and ** matches any number
         /// of segments. Repeat the flag, or separate several patterns with commas. Replaces all current patterns
-        #[arg(long, value_parser = text)]
+        #[arg(long, value_parser = parse_text)]
         pattern: Vec<String>,
         /// The destination's ID
-        #[arg(long, value_parser = text)]
+        #[arg(long, value_parser = parse_text)]
         destination: Option<String>,
         #[command(flatten)]
         filter: FilterFlags,
         #[command(flatten)]
-        version: Version,
+        version: VersionFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Disable a route. It will never send the events that are published while it is disabled
-    Disable(Switch),
+    Disable(ToggleRouteArgs),
     /// Enable a disabled route. It applies to events that are published from now on
-    Enable(Switch),
+    Enable(ToggleRouteArgs),
     /// Delete a route. Deliveries that it has already created are still sent
     Delete {
         /// The route's ID
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         route: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        version: Version,
+        version: VersionFlag,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// List a tenant's routes
     List {
         #[command(flatten)]
         tenant: TenantFlag,
         /// Only routes to this destination
-        #[arg(long, value_parser = text)]
+        #[arg(long, value_parser = parse_text)]
         destination: Option<String>,
         #[command(flatten)]
-        pages: Pages,
+        pages: PagingFlags,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
 }
 
 /// The route to switch on or off.
 #[derive(Debug, Args)]
-pub(crate) struct Switch {
+pub(crate) struct ToggleRouteArgs {
     /// The route's ID
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     route: String,
     #[command(flatten)]
     tenant: TenantFlag,
     #[command(flatten)]
-    version: Version,
+    version: VersionFlag,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+pub(crate) async fn run(session: &mut Session, command: RoutesCommand) -> Result<(), CliError> {
     let client = &session.client;
-    match verb {
-        Verb::Create {
+    match command {
+        RoutesCommand::Create {
             route,
             tenant,
             pattern,
@@ -153,11 +155,11 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             request,
         } => {
             if disabled {
-                require_third(session, &tenant.tenant, "--disabled").await?;
+                require_format_v3(session, &tenant.tenant, "--disabled").await?;
             }
             let pattern = pattern.join(",");
-            let tried = || format!("create route {pattern} → {destination}");
-            let make = |request_id| {
+            let action = || format!("create route {pattern} → {destination}");
+            let send = |request_id| {
                 client.create_route(CreateRouteRequest {
                     tenant: tenant.tenant,
                     route: route.unwrap_or_default(),
@@ -169,23 +171,23 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                 })
             };
-            let answer = session.change(tried, &request, make).await?;
-            warn(session, answer.route.iter().flat_map(|route| &route.warnings));
-            session.show_change(answer)
+            let response = session.send_change(action, &request, send).await?;
+            print_warnings(session, response.route.iter().flat_map(|route| &route.warnings));
+            session.show_change(response)
         }
-        Verb::Test(test) => preview::route(session, test).await,
-        Verb::Get { route, tenant, fresh } => {
+        RoutesCommand::Test(test) => preview::test_route(session, test).await,
+        RoutesCommand::Get { route, tenant, fresh } => {
             let request = GetRouteRequest {
                 tenant: tenant.tenant,
                 route: route.clone(),
                 consistency: Some(fresh.consistency),
             };
-            let answer = client.get_route(request).await;
-            let answer = answer.trying(|| format!("show route {route}"))?;
-            warn(session, answer.route.iter().flat_map(|route| &route.warnings));
-            session.show_one(answer)
+            let response = client.get_route(request).await;
+            let response = response.with_action(|| format!("show route {route}"))?;
+            print_warnings(session, response.route.iter().flat_map(|route| &route.warnings));
+            session.show_one(response)
         }
-        Verb::Update {
+        RoutesCommand::Update {
             route,
             tenant,
             pattern,
@@ -195,7 +197,7 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             request,
         } => {
             // Send both fields. If only `pattern` were sent and it equaled the route's first pattern, the node would
-            // keep the existing list. If only `patterns` were sent, a node of an earlier release would ignore it.
+            // keep the existing list. If only `format_patterns` were sent, a node of an earlier release would ignore it.
             let changes = UpdateRouteRequest {
                 tenant: tenant.tenant,
                 route,
@@ -207,17 +209,17 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             };
             update(session, changes, &version, &request).await
         }
-        Verb::Disable(which) => switch(session, which, true).await,
-        Verb::Enable(which) => switch(session, which, false).await,
-        Verb::Delete {
+        RoutesCommand::Disable(args) => set_disabled(session, args, true).await,
+        RoutesCommand::Enable(args) => set_disabled(session, args, false).await,
+        RoutesCommand::Delete {
             route,
             tenant,
             version,
             confirm,
             request,
         } => {
-            let tried = format!("delete route {route}");
-            confirm.check(&tried)?;
+            let action = format!("delete route {route}");
+            confirm.require(&action)?;
             let delete = |request_id| {
                 client.delete_route(DeleteRouteRequest {
                     tenant: tenant.tenant,
@@ -226,19 +228,19 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     request_id,
                 })
             };
-            let answer = session.change(|| tried, &request, delete).await?;
-            removed(session, "route", &route, &answer.token)
+            let response = session.send_change(|| action, &request, delete).await?;
+            print_removed(session, "route", &route, &response.token)
         }
-        Verb::List {
+        RoutesCommand::List {
             tenant,
             destination,
             pages,
             fresh,
         } => {
             if destination.is_some() {
-                require_third(session, &tenant.tenant, "--destination").await?;
+                require_format_v3(session, &tenant.tenant, "--destination").await?;
             }
-            let tried = || format!("list routes of {}", tenant.tenant);
+            let action = || format!("list routes of {}", tenant.tenant);
             let page = |page_size, page_token| {
                 client.list_routes(ListRoutesRequest {
                     tenant: tenant.tenant.clone(),
@@ -248,30 +250,30 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     consistency: Some(fresh.consistency.clone()),
                 })
             };
-            session.list(&pages, tried, page).await
+            session.list_and_print(&pages, action, page).await
         }
     }
 }
 
-async fn switch(session: &Session, which: Switch, disabled: bool) -> Result<(), CliError> {
+async fn set_disabled(session: &Session, args: ToggleRouteArgs, disabled: bool) -> Result<(), CliError> {
     let changes = UpdateRouteRequest {
-        tenant: which.tenant.tenant,
-        route: which.route,
+        tenant: args.tenant.tenant,
+        route: args.route,
         disabled: Some(disabled),
         ..UpdateRouteRequest::default()
     };
-    update(session, changes, &which.version, &which.request).await
+    update(session, changes, &args.version, &args.request).await
 }
 
 /// Applies `changes` to the given version of the route, or else to its current version.
 async fn update(
     session: &Session,
     changes: UpdateRouteRequest,
-    version: &Version,
-    request: &RequestId,
+    version: &VersionFlag,
+    request: &RequestIdFlag,
 ) -> Result<(), CliError> {
     let (client, route) = (&session.client, changes.route.clone());
-    let tried = || format!("update route {route}");
+    let action = || format!("update route {route}");
     let version = match version.version {
         Some(version) => version,
         None => {
@@ -280,7 +282,7 @@ async fn update(
                 route: route.clone(),
                 consistency: linearizable(),
             });
-            seen.await.trying(tried)?.route.unwrap_or_default().version
+            seen.await.with_action(action)?.route.unwrap_or_default().version
         }
     };
     let send = |request_id| {
@@ -290,20 +292,20 @@ async fn update(
             ..changes
         })
     };
-    let answer = session.change(tried, request, send).await?;
-    warn(session, answer.route.iter().flat_map(|route| &route.warnings));
-    session.show_change(answer)
+    let response = session.send_change(action, request, send).await?;
+    print_warnings(session, response.route.iter().flat_map(|route| &route.warnings));
+    session.show_change(response)
 }
 
 /// Prints the warnings about a route's patterns to stderr.
-pub(crate) fn warn<'a>(session: &Session, warnings: impl IntoIterator<Item = &'a String>) {
+pub(crate) fn print_warnings<'a>(session: &Session, warnings: impl IntoIterator<Item = &'a String>) {
     for warning in warnings {
         session.warn(&format!("warning: {warning}"));
     }
 }
 
 /// Returns a route's patterns as one line. A node of an earlier release returns only `pattern`.
-pub(crate) fn patterns(route: &Route) -> String {
+pub(crate) fn format_patterns(route: &Route) -> String {
     match route.patterns.is_empty() {
         true => route.pattern.clone(),
         false => route.patterns.join(", "),
@@ -311,17 +313,17 @@ pub(crate) fn patterns(route: &Route) -> String {
 }
 
 impl Resource for Route {
-    const ONE: &'static str = "route";
-    const MANY: &'static str = "routes";
-    const HEADS: &'static [&'static str] = &["route", "pattern", "destination", "created", "filter"];
+    const SINGULAR: &'static str = "route";
+    const PLURAL: &'static str = "routes";
+    const HEADERS: &'static [&'static str] = &["route", "pattern", "destination", "created", "filter"];
 
     fn id(&self) -> String {
         self.route.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         let mut pattern = match self.patterns.len() {
-            0..=3 => patterns(self),
+            0..=3 => format_patterns(self),
             count => format!("{} and {} more", self.pattern, count - 1),
         };
         if self.disabled {
@@ -333,24 +335,24 @@ impl Resource for Route {
             self.route.clone(),
             pattern,
             self.destination.clone(),
-            times.moment(self.created),
-            format::beginning(&self.filter),
+            times.format_time(self.created),
+            format::script_preview(&self.filter),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
 
-impl Detailed for Route {
-    fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
+impl DetailedResource for Route {
+    fn details(&self, times: &TimeFormatter) -> Vec<(&'static str, String)> {
         vec![
             ("route", self.route.clone()),
             ("tenant", self.tenant.clone()),
-            ("pattern", patterns(self)),
+            ("pattern", format_patterns(self)),
             ("destination", self.destination.clone()),
-            ("created", times.with_distance(self.created)),
+            ("created", times.format_with_relative(self.created)),
             ("version", self.version.to_string()),
         ]
         .into_iter()

@@ -9,16 +9,16 @@ use pushrail_api::{Client, ClientError, ClientOptions, Patience, Trust};
 use pushrail_model::token::ConsistencyToken;
 use serde_json::Value;
 
-use crate::connection_args::{ConnectionArgs, Format};
+use crate::connection_args::{ConnectionArgs, OutputFormat};
 use crate::error::CliError;
 use crate::format;
-use crate::pending::Pending;
+use crate::pending::PendingRequest;
 use crate::resource::StateInfo;
 use crate::stdout;
-use crate::times::{self, Times};
+use crate::times::{self, TimeFormatter};
 
 /// A command's output in each format.
-pub struct Output {
+pub struct CommandOutput {
     /// The human-readable text.
     pub text: String,
     /// The JSON output.
@@ -32,15 +32,15 @@ pub struct Session {
     /// The client.
     pub client: Client,
     /// The output format.
-    pub(crate) format: Format,
+    pub(crate) format: OutputFormat,
     /// The time zone and the current time, for printing and parsing times.
-    pub(crate) times: Times,
+    pub(crate) times: TimeFormatter,
     /// Whether `--wide` was given, so that tables show all their columns.
     pub(crate) wide: bool,
     /// The value of `--timeout`. For a list, it limits the total time of all pages.
     pub(crate) timeout: Option<Duration>,
     // The request that may still take effect. If the command ends early, its error message describes this request.
-    pending: RefCell<Option<Pending>>,
+    pending: RefCell<Option<PendingRequest>>,
 }
 
 impl Session {
@@ -53,11 +53,11 @@ impl Session {
         }
         let key = connection.api_key()?;
         let trust = match &connection.ca_file {
-            Some(path) => trust(path)?,
+            Some(path) => load_trust_roots(path)?,
             None => Trust::public(),
         };
         let client = Client::with_trust(&connection.server, options, &trust)
-            .map_err(|error| CliError::of("connect to the cluster", &error))?
+            .map_err(|error| CliError::from_client_error("connect to the cluster", &error))?
             .named(&connection.actor());
         let client = match key {
             Some(key) => client.with_api_key(&key).ok_or_else(|| {
@@ -71,7 +71,7 @@ impl Session {
         Ok(Self {
             client,
             format: connection.output,
-            times: Times::new(connection.utc),
+            times: TimeFormatter::new(connection.utc),
             wide: connection.wide,
             timeout: connection.timeout,
             pending: RefCell::default(),
@@ -80,7 +80,7 @@ impl Session {
 
     /// Records which request may still take effect if the command ends early. `None` means that there is no such
     /// request.
-    pub(crate) fn set_pending(&self, pending: Option<Pending>) {
+    pub(crate) fn set_pending(&self, pending: Option<PendingRequest>) {
         self.pending.replace(pending);
     }
 
@@ -88,14 +88,14 @@ impl Session {
     /// to `value`.
     pub(crate) fn set_pending_write(&self, flag: &'static str, value: &str) {
         let value = value.to_owned();
-        self.set_pending(Some(Pending::Write { flag, value }));
+        self.set_pending(Some(PendingRequest::Write { flag, value }));
     }
 
     /// With `-o name`, which prints only IDs, returns advice on how to see the full result of the pending write.
     /// Returns `None` for the other output formats, or if no write is pending.
-    pub(crate) fn unseen(&self) -> Option<String> {
+    pub(crate) fn full_result_hint(&self) -> Option<String> {
         match &*self.pending.borrow() {
-            Some(Pending::Write { flag, value }) if self.format == Format::Name => {
+            Some(PendingRequest::Write { flag, value }) if self.format == OutputFormat::Name => {
                 Some(format!("the same command with {flag} {value} -o json"))
             }
             Some(_) | None => None,
@@ -105,26 +105,26 @@ impl Session {
     /// Adds a note about the pending request, if there is one, to the error of a command that ends early.
     pub(crate) fn with_pending(&self, error: CliError) -> CliError {
         match &*self.pending.borrow() {
-            Some(pending) => pending.tell(error),
+            Some(pending) => pending.annotate_error(error),
             None => error,
         }
     }
 
     /// Prints a command's result to stdout, in the selected output format.
-    pub fn show(&self, shown: &Output) -> Result<(), CliError> {
+    pub fn show(&self, output: &CommandOutput) -> Result<(), CliError> {
         match self.format {
             // Escape control characters, because the text may contain untrusted data from customers.
-            Format::Table => self.write(format::harmless(&shown.text).as_bytes()),
-            Format::Json => {
-                let text = serde_json::to_string_pretty(&shown.json)
-                    .map_err(|error| CliError::failed("print JSON", error.to_string()))?;
+            OutputFormat::Table => self.write(format::escape_controls(&output.text).as_bytes()),
+            OutputFormat::Json => {
+                let text = serde_json::to_string_pretty(&output.json)
+                    .map_err(|error| CliError::new("print JSON", error.to_string()))?;
                 self.write(format!("{text}\n").as_bytes())
             }
-            Format::Name => {
-                let lines: String = shown
+            OutputFormat::Name => {
+                let lines: String = output
                     .names
                     .iter()
-                    .map(|name| format::one_line(name) + "\n")
+                    .map(|name| format::escape_to_one_line(name) + "\n")
                     .collect();
                 self.write(lines.as_bytes())
             }
@@ -137,8 +137,8 @@ impl Session {
     }
 
     /// Prints a note to stderr if the output format is `table`, and does nothing otherwise.
-    pub fn note(&self, text: &str) {
-        if self.format == Format::Table {
+    pub fn print_note(&self, text: &str) {
+        if self.format == OutputFormat::Table {
             self.warn(text);
         }
     }
@@ -146,11 +146,15 @@ impl Session {
     /// Prints a warning to stderr, on one line.
     pub fn warn(&self, text: &str) {
         // Ignore write errors, because a closed stderr must not fail the command.
-        drop(writeln!(io::stderr().lock(), "{}", format::one_line(text)));
+        drop(writeln!(
+            io::stderr().lock(),
+            "{}",
+            format::escape_to_one_line(text)
+        ));
     }
 
     /// Reports that a list has more rows.
-    pub(crate) fn more(&self, page_token: &str) {
+    pub(crate) fn note_more_rows(&self, page_token: &str) {
         if !page_token.is_empty() {
             // Warn in every output format, because a script would otherwise not notice that rows are missing.
             self.warn("there are more results; use --limit NUMBER or --all to see them");
@@ -158,15 +162,15 @@ impl Session {
     }
 
     /// Prints a note with the log index and the age of the state from which the node served a read.
-    pub(crate) fn reflects(&self, reflected: &StateInfo) {
-        self.note(&reflects(reflected));
+    pub(crate) fn note_state_info(&self, state_info: &StateInfo) {
+        self.print_note(&format_state_info(state_info));
     }
 }
 
-fn trust(path: &str) -> Result<Trust, CliError> {
-    let tried = || format!("load the CA certificates from {path}");
-    let pem = std::fs::read(path).map_err(|error| CliError::usage(tried(), error.to_string()))?;
-    Trust::only(&pem).map_err(|error| CliError::of(tried(), &error))
+fn load_trust_roots(path: &str) -> Result<Trust, CliError> {
+    let action = || format!("load the CA certificates from {path}");
+    let pem = std::fs::read(path).map_err(|error| CliError::usage(action(), error.to_string()))?;
+    Trust::only(&pem).map_err(|error| CliError::from_client_error(action(), &error))
 }
 
 /// Writes bytes to stdout without a `Session`, so that commands that contact no node can use it too.
@@ -175,24 +179,27 @@ pub fn write(bytes: &[u8]) -> Result<(), CliError> {
 }
 
 /// Adds context to errors.
-pub trait Trying<T> {
-    /// Converts the error to a `CliError`. `tried` describes the operation that failed, such as "list tenants".
-    fn trying(self, tried: impl FnOnce() -> String) -> Result<T, CliError>;
+pub trait ErrorContext<T> {
+    /// Converts the error to a `CliError`. `action` describes the operation that failed, such as "list tenants".
+    fn with_action(self, action: impl FnOnce() -> String) -> Result<T, CliError>;
 }
 
-impl<T> Trying<T> for Result<T, ClientError> {
-    fn trying(self, tried: impl FnOnce() -> String) -> Result<T, CliError> {
-        self.map_err(|error| CliError::of(tried(), &error))
+impl<T> ErrorContext<T> for Result<T, ClientError> {
+    fn with_action(self, action: impl FnOnce() -> String) -> Result<T, CliError> {
+        self.map_err(|error| CliError::from_client_error(action(), &error))
     }
 }
 
-fn reflects(reflected: &StateInfo) -> String {
-    let applied = &reflected.applied;
+fn format_state_info(state_info: &StateInfo) -> String {
+    let applied = &state_info.applied;
     let index = applied
         .parse::<ConsistencyToken>()
         .map_or_else(|_| applied.clone(), |token| format!("index {}", token.index));
-    match times::length_of(reflected.age) {
-        Some(age) => format!("as of {index}, at most {} old ({applied})", times::length(age)),
+    match times::duration_from_proto(state_info.age) {
+        Some(age) => format!(
+            "as of {index}, at most {} old ({applied})",
+            times::format_duration(age)
+        ),
         None => format!("as of {index}, of unknown age ({applied})"),
     }
 }
@@ -204,7 +211,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_says_which_state_it_reflects() {
+    fn state_note_shows_index_and_age() {
         let token = ConsistencyToken {
             group: 0,
             term: 3,
@@ -215,7 +222,7 @@ mod tests {
             nanos: 200_000_000,
         };
 
-        let text = reflects(&StateInfo::new(&token.to_string(), Some(age)));
+        let text = format_state_info(&StateInfo::new(&token.to_string(), Some(age)));
 
         assert_eq!(text, format!("as of index 1234, at most 0.2 s old ({token})"));
     }

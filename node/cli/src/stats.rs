@@ -6,12 +6,12 @@ use clap::Args;
 use pushrail_api::json::of;
 use pushrail_api::v1::{GetStatsRequest, StatsGroup, StatsRow};
 
-use crate::connection_args::{ConnectionArgs, Fresh, bare, text};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, parse_text, parse_trimmed};
 use crate::error::CliError;
-use crate::filter_args::{group, moment};
+use crate::filter_args::{group, parse_time_flag};
 use crate::resource::StateInfo;
-use crate::session::{Output, Session, Trying as _};
-use crate::table::fitted;
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::format_to_fit;
 use crate::times;
 
 /// Show delivery statistics
@@ -20,30 +20,30 @@ use crate::times;
 Examples:
   pushrail stats --tenant acme --by destination
   pushrail stats --since 24h --every 1h")]
-pub struct Stats {
+pub struct StatsArgs {
     #[command(flatten)]
-    pub(crate) what: What,
+    pub(crate) what: StatsOptions,
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
 }
 
 /// The flags that select and group the statistics.
 #[derive(Debug, Args)]
-pub(crate) struct What {
+pub(crate) struct StatsOptions {
     /// Only this tenant
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
     tenant: Option<String>,
     /// Only this destination of the tenant
-    #[arg(long, value_parser = text, requires = "tenant")]
+    #[arg(long, value_parser = parse_text, requires = "tenant")]
     destination: Option<String>,
     /// Only destinations of this type, such as webhook
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     kind: Option<String>,
     /// Show one row per tenant, destination or destination type (kind)
     #[arg(long, value_parser = group())]
     by: Option<StatsGroup>,
     /// Show one row per interval of this length, in whole minutes, such as 1m or 1h
-    #[arg(long, value_name = "DURATION", value_parser = times::span_above_nothing)]
+    #[arg(long, value_name = "DURATION", value_parser = times::parse_nonzero_duration)]
     every: Option<Duration>,
     /// Start of the time range, such as 2h (ago) or '2026-11-24 10:00'. It can be at most 30 days ago [default: 1h]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
@@ -52,70 +52,70 @@ pub(crate) struct What {
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     until: Option<String>,
     #[command(flatten)]
-    fresh: Fresh,
+    fresh: ConsistencyFlag,
 }
 
-pub(crate) async fn run(session: &Session, what: What) -> Result<(), CliError> {
+pub(crate) async fn run(session: &Session, args: StatsOptions) -> Result<(), CliError> {
     let read = |text: &Option<String>, flag| {
         let text = text.as_deref();
-        text.map(|text| moment(session, flag, text)).transpose()
+        text.map(|text| parse_time_flag(session, flag, text)).transpose()
     };
     let request = GetStatsRequest {
-        tenant: what.tenant.unwrap_or_default(),
-        destination: what.destination.unwrap_or_default(),
-        kind: what.kind.unwrap_or_default(),
-        since: read(&what.since, "--since")?,
-        until: read(&what.until, "--until")?,
-        by: i32::from(what.by.unwrap_or_default()),
-        every: what.every.map(times::duration),
-        consistency: Some(what.fresh.consistency),
+        tenant: args.tenant.unwrap_or_default(),
+        destination: args.destination.unwrap_or_default(),
+        kind: args.kind.unwrap_or_default(),
+        since: read(&args.since, "--since")?,
+        until: read(&args.until, "--until")?,
+        by: i32::from(args.by.unwrap_or_default()),
+        every: args.every.map(times::duration_to_proto),
+        consistency: Some(args.fresh.consistency),
     };
-    let answer = session.client.get_stats(request).await;
-    let answer = answer.trying(|| "get delivery statistics".to_owned())?;
-    let total = answer.total.clone().unwrap_or_default();
-    let since = session.times.with_distance(total.begins);
+    let response = session.client.get_stats(request).await;
+    let response = response.with_action(|| "get delivery statistics".to_owned())?;
+    let total = response.total.clone().unwrap_or_default();
+    let since = session.times.format_with_relative(total.begins);
     let mut shown = format!(
         "{}\nsince {since}, until {}\n",
-        sentence(&total),
-        session.times.moment(answer.until)
+        format_summary(&total),
+        session.times.format_time(response.until)
     );
-    if !answer.rows.is_empty() {
+    if !response.rows.is_empty() {
         let optional: &[&str] = if session.wide {
             &[]
         } else {
             &["slowest", "average"]
         };
-        let (heads, rows) = columns(session, &answer.rows);
-        shown = format!("{shown}\n{}", fitted(&heads, optional, rows));
+        let (heads, rows) = build_table(session, &response.rows);
+        shown = format!("{shown}\n{}", format_to_fit(&heads, optional, rows));
     }
-    session.show(&Output {
+    session.show(&CommandOutput {
         text: shown,
-        json: of(&answer),
+        json: of(&response),
         names: Vec::new(),
     })?;
-    session.reflects(&StateInfo::new(&answer.applied, answer.age));
+    session.note_state_info(&StateInfo::new(&response.applied, response.age));
     Ok(())
 }
 
 /// Formats the summary line, such as `14,827 delivered, 99.97 %`.
-fn sentence(row: &StatsRow) -> String {
-    let mut parts = vec![format!("{} delivered", grouped(row.delivered))];
-    parts.extend(share(row));
+fn format_summary(row: &StatsRow) -> String {
+    let mut parts = vec![format!("{} delivered", group_digits(row.delivered))];
+    parts.extend(format_success_rate(row));
     if row.dead > 0 {
-        parts.push(format!("{} dead", grouped(row.dead)));
+        parts.push(format!("{} dead", group_digits(row.dead)));
     }
     if row.failed_attempts > 0 {
-        parts.push(format!("{} failed attempts", grouped(row.failed_attempts)));
+        parts.push(format!("{} failed attempts", group_digits(row.failed_attempts)));
     }
-    if let Some(mean) = times::length_of(row.mean) {
-        parts.push(format!("{} on average", times::length(mean)));
+    if let Some(mean) = times::duration_from_proto(row.mean) {
+        parts.push(format!("{} on average", times::format_duration(mean)));
     }
     parts.join(", ")
 }
 
 /// Formats the success rate, `delivered / (delivered + dead)`, as a percentage. It is rounded down, so 100 % means that
 /// there are no dead letters.
-fn share(row: &StatsRow) -> Option<String> {
+fn format_success_rate(row: &StatsRow) -> Option<String> {
     let ended = row.delivered + row.dead;
     let share = row.delivered.saturating_mul(10_000).checked_div(ended)?;
     Some(match share {
@@ -125,11 +125,11 @@ fn share(row: &StatsRow) -> Option<String> {
 }
 
 /// Formats `14827` as `14,827`.
-fn grouped(number: u64) -> String {
+fn group_digits(number: u64) -> String {
     let digits = number.to_string();
     let mut text = String::with_capacity(digits.len() + digits.len() / 3);
-    for (place, digit) in digits.chars().enumerate() {
-        if place > 0 && (digits.len() - place).is_multiple_of(3) {
+    for (index, digit) in digits.chars().enumerate() {
+        if index > 0 && (digits.len() - index).is_multiple_of(3) {
             text.push(',');
         }
         text.push(digit);
@@ -138,21 +138,22 @@ fn grouped(number: u64) -> String {
 }
 
 /// Returns the headings and the rows of the statistics table, without the columns that would be empty.
-fn columns(session: &Session, rows: &[StatsRow]) -> (Vec<&'static str>, Vec<Vec<String>>) {
+fn build_table(session: &Session, rows: &[StatsRow]) -> (Vec<&'static str>, Vec<Vec<String>>) {
     type Column<'a> = (&'static str, Box<dyn Fn(&StatsRow) -> String + 'a>);
-    let length = |length| times::length_of(length).map_or_else(|| "-".to_owned(), times::length);
+    let length =
+        |length| times::duration_from_proto(length).map_or_else(|| "-".to_owned(), times::format_duration);
     let all: [Column<'_>; 10] = [
-        ("from", Box::new(|row| session.times.moment(row.begins))),
+        ("from", Box::new(|row| session.times.format_time(row.begins))),
         ("tenant", Box::new(|row| row.tenant.clone())),
         ("destination", Box::new(|row| row.destination.clone())),
         ("kind", Box::new(|row| row.kind.clone())),
-        ("delivered", Box::new(|row| grouped(row.delivered))),
+        ("delivered", Box::new(|row| group_digits(row.delivered))),
         (
             "arrived",
-            Box::new(|row| share(row).unwrap_or_else(|| "-".to_owned())),
+            Box::new(|row| format_success_rate(row).unwrap_or_else(|| "-".to_owned())),
         ),
-        ("dead", Box::new(|row| grouped(row.dead))),
-        ("failed", Box::new(|row| grouped(row.failed_attempts))),
+        ("dead", Box::new(|row| group_digits(row.dead))),
+        ("failed", Box::new(|row| group_digits(row.failed_attempts))),
         ("average", Box::new(move |row| length(row.mean))),
         ("slowest", Box::new(move |row| length(row.slowest))),
     ];
@@ -176,20 +177,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_count_reads_as_a_sentence() {
+    fn formats_summary_line() {
         let row = StatsRow {
             delivered: 14_827,
             dead: 4,
             failed_attempts: 1_012,
-            mean: Some(times::duration(Duration::from_millis(34))),
+            mean: Some(times::duration_to_proto(Duration::from_millis(34))),
             ..StatsRow::default()
         };
         assert_eq!(
-            sentence(&row),
+            format_summary(&row),
             "14,827 delivered, 99.97 %, 4 dead, 1,012 failed attempts, 34 ms on average"
         );
-        assert_eq!(sentence(&StatsRow::default()), "0 delivered");
-        assert_eq!(grouped(123), "123");
-        assert_eq!(grouped(1_234_567), "1,234,567");
+        assert_eq!(format_summary(&StatsRow::default()), "0 delivered");
+        assert_eq!(group_digits(123), "123");
+        assert_eq!(group_digits(1_234_567), "1,234,567");
     }
 }

@@ -10,23 +10,23 @@ use crate::format;
 
 /// Whether stdout still has a reader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Reader {
-    Reads,
+pub(crate) enum PipeState {
+    Open,
     /// The reader has closed the pipe, as `head` does.
-    Gone,
+    Closed,
 }
 
-/// Writes bytes to stdout and flushes it. Returns `Reader::Gone` if the pipe has been closed.
-pub(crate) fn write(bytes: &[u8]) -> Result<Reader, CliError> {
+/// Writes bytes to stdout and flushes it. Returns `PipeState::Closed` if the pipe has been closed.
+pub(crate) fn write(bytes: &[u8]) -> Result<PipeState, CliError> {
     let mut out = io::stdout().lock();
     let written = match out.is_terminal() {
-        true => out.write_all(escaped(bytes).as_bytes()),
+        true => out.write_all(escape_controls(bytes).as_bytes()),
         false => out.write_all(bytes),
     };
     match written.and_then(|()| out.flush()) {
-        Ok(()) => Ok(Reader::Reads),
-        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(Reader::Gone),
-        Err(error) => Err(CliError::failed("write to stdout", error.to_string())),
+        Ok(()) => Ok(PipeState::Open),
+        Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(PipeState::Closed),
+        Err(error) => Err(CliError::new("write to stdout", error.to_string())),
     }
 }
 
@@ -36,7 +36,7 @@ pub(crate) fn is_terminal() -> bool {
 }
 
 /// On a terminal, prefixes each line of a payload with `| `, so that a payload cannot imitate the command's own output.
-pub(crate) fn quoted(payload: &str) -> String {
+pub(crate) fn quote_on_terminal(payload: &str) -> String {
     match is_terminal() {
         true => format!("| {}", payload.replace('\n', "\n| ")),
         false => payload.to_owned(),
@@ -45,7 +45,7 @@ pub(crate) fn quoted(payload: &str) -> String {
 
 /// Replaces control characters with `\uXXXX`. This is JSON's escape syntax, so JSON output stays valid and parses to
 /// the same value.
-fn escaped(bytes: &[u8]) -> String {
+fn escape_controls(bytes: &[u8]) -> String {
     let mut safe = String::with_capacity(bytes.len());
     for character in String::from_utf8_lossy(bytes).replace("\r\n", "\n").chars() {
         if format::is_control(character) && !matches!(character, '\n' | '\t') {

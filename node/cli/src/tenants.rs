@@ -12,30 +12,30 @@ use pushrail_api::v1::{
 };
 use serde_json::{Value, json};
 
-use crate::change_args::{Confirm, Version, linearizable};
-use crate::connection_args::{ConnectionArgs, Fresh, Pages, RequestId, text};
+use crate::change_args::{ConfirmFlag, VersionFlag, linearizable};
+use crate::connection_args::{ConnectionArgs, ConsistencyFlag, PagingFlags, RequestIdFlag, parse_text};
 use crate::error::CliError;
 use crate::expunge;
-use crate::free_text::FreeText;
-use crate::input::pair;
+use crate::free_text::FreeTextParser;
+use crate::input::parse_name_value;
 use crate::quota_args::{self, QuotaArgs};
-use crate::resource::{Detailed, Resource};
+use crate::resource::{DetailedResource, Resource};
 use crate::retention_args::{self, RetentionArgs};
-use crate::session::{Session, Trying as _};
-use crate::times::Times;
+use crate::session::{ErrorContext as _, Session};
+use crate::times::TimeFormatter;
 
 /// Manage tenants
 #[derive(Debug, Args)]
-pub struct Noun {
+pub struct TenantsArgs {
     #[command(flatten)]
     pub(crate) connection: ConnectionArgs,
     #[command(subcommand)]
-    pub(crate) verb: Verb,
+    pub(crate) verb: TenantsCommand,
 }
 
 /// The subcommands of `pushrail tenants`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum TenantsCommand {
     /// Create a tenant
     #[command(after_help = "\
 Examples:
@@ -44,7 +44,7 @@ Examples:
   pushrail tenants create globex --description 'Globex Ltd' --keep-events 7d")]
     Create {
         /// The tenant's ID: up to 128 letters, digits, '-', '_' and '.' [default: generated]
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         tenant: Option<String>,
         /// If the tenant exists, show it unchanged instead of failing
         #[arg(long, requires = "tenant")]
@@ -52,35 +52,35 @@ Examples:
         #[command(flatten)]
         names: NameArgs,
         /// A description of the tenant
-        #[arg(long, default_value = "", allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+        #[arg(long, default_value = "", allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
         description: String,
         #[command(flatten)]
         retention: RetentionArgs,
         #[command(flatten)]
         quota: QuotaArgs,
         /// Encrypt the payloads of new events with this public key (age1…) for the age encryption tool. Can be repeated
-        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = text)]
+        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = parse_text)]
         recipients: Vec<String>,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Show a tenant
     Get {
         /// The tenant's ID
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         tenant: String,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Update a tenant. If you shorten a retention period, older data is deleted within an hour
     Update {
         /// The tenant's ID
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         tenant: String,
         #[command(flatten)]
         names: NameArgs,
         /// A description of the tenant
-        #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+        #[arg(long, allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
         description: Option<String>,
         #[command(flatten)]
         retention: RetentionArgs,
@@ -88,7 +88,7 @@ Examples:
         quota: QuotaArgs,
         /// Encrypt the payloads of new events with this public key (age1…) for the age encryption tool. Can be
         /// repeated. The keys replace all previous ones
-        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = text)]
+        #[arg(long = "recipient", value_name = "RECIPIENT", value_parser = parse_text)]
         recipients: Vec<String>,
         /// Stop encrypting the payloads of new events
         #[arg(long, conflicts_with = "recipients")]
@@ -97,9 +97,9 @@ Examples:
         #[arg(long)]
         keep_defaults: bool,
         #[command(flatten)]
-        version: Version,
+        version: VersionFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Delete a tenant. It must have no destinations, routes or API keys, unless you pass --cascade to delete them too
     #[command(after_help = "\
@@ -110,12 +110,12 @@ Examples:
     /// Erase the payloads of all of a tenant's events, and discard their scheduled deliveries and dead letters
     Expunge {
         /// The tenant's ID. It can be the ID of a deleted tenant
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         tenant: String,
         #[command(flatten)]
-        confirm: Confirm,
+        confirm: ConfirmFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// List tenants
     #[command(after_help = "\
@@ -124,12 +124,12 @@ Examples:
   pushrail tenants list --label plan=pro --all -o name")]
     List {
         /// Only tenants with this label. Can be repeated
-        #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
+        #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_name_value)]
         labels: Vec<(String, String)>,
         #[command(flatten)]
-        pages: Pages,
+        pages: PagingFlags,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
 }
 
@@ -137,16 +137,16 @@ Examples:
 #[derive(Debug, Args)]
 pub(crate) struct NameArgs {
     /// The customer's human-readable name. An empty value removes it
-    #[arg(long, value_name = "NAME", allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+    #[arg(long, value_name = "NAME", allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
     display_name: Option<String>,
     /// A label, such as plan=pro. An empty value removes the label. Can be repeated
-    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
+    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_name_value)]
     labels: Vec<(String, String)>,
 }
 
 impl NameArgs {
     /// Applies the `--label` flags to `labels`. Returns `None` if there are no such flags.
-    fn labels_over(&self, mut labels: BTreeMap<String, String>) -> Option<Labels> {
+    fn merge_labels(&self, mut labels: BTreeMap<String, String>) -> Option<Labels> {
         labels.extend(self.labels.iter().cloned());
         labels.retain(|_, text| !text.is_empty());
         (!self.labels.is_empty()).then_some(Labels { labels })
@@ -165,10 +165,10 @@ impl NameArgs {
     }
 }
 
-pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliError> {
+pub(crate) async fn run(session: &mut Session, command: TenantsCommand) -> Result<(), CliError> {
     let client = &session.client;
-    match verb {
-        Verb::Create {
+    match command {
+        TenantsCommand::Create {
             tenant,
             if_not_exists,
             names,
@@ -179,44 +179,44 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             request,
         } => {
             let tenant = tenant.unwrap_or_default();
-            let tried = || format!("create tenant {tenant}").trim_end().to_owned();
-            let make = |request_id| {
+            let action = || format!("create tenant {tenant}").trim_end().to_owned();
+            let send = |request_id| {
                 client.create_tenant(CreateTenantRequest {
                     tenant: tenant.clone(),
                     description,
                     request_id,
                     retention: Some(retention.to_message()),
-                    quota: quota.over(None),
-                    labels: names.labels_over(BTreeMap::new()),
+                    quota: quota.apply_to(None),
+                    labels: names.merge_labels(BTreeMap::new()),
                     display_name: names.display_name.clone().unwrap_or_default(),
                     if_not_exists,
                     recipients,
                 })
             };
-            let answer = session.change(tried, &request, make).await?;
-            if !answer.existed {
-                names.warn_if_ignored(session, answer.tenant.as_ref());
+            let response = session.send_change(action, &request, send).await?;
+            if !response.existed {
+                names.warn_if_ignored(session, response.tenant.as_ref());
             }
             if !if_not_exists {
-                return session.show_change(answer);
+                return session.show_change(response);
             }
-            let existed = if answer.existed {
+            let existed = if response.existed {
                 "yes, so nothing was changed"
             } else {
                 "no"
             };
-            let existed = ("existed", existed.to_owned(), json!(answer.existed));
-            session.show_change_with(answer, &[existed])
+            let existed = ("existed", existed.to_owned(), json!(response.existed));
+            session.show_change_with(response, &[existed])
         }
-        Verb::Get { tenant, fresh } => {
+        TenantsCommand::Get { tenant, fresh } => {
             let request = GetTenantRequest {
                 tenant: tenant.clone(),
                 consistency: Some(fresh.consistency),
             };
-            let answer = client.get_tenant(request).await;
-            session.show_one(answer.trying(|| format!("show tenant {tenant}"))?)
+            let response = client.get_tenant(request).await;
+            session.show_one(response.with_action(|| format!("show tenant {tenant}"))?)
         }
-        Verb::Update {
+        TenantsCommand::Update {
             tenant,
             names,
             description,
@@ -228,12 +228,12 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
             version,
             request,
         } => {
-            let tried = || format!("update tenant {tenant}");
+            let action = || format!("update tenant {tenant}");
             let seen = client.get_tenant(GetTenantRequest {
                 tenant: tenant.clone(),
                 consistency: linearizable(),
             });
-            let seen = seen.await.trying(tried)?.tenant.unwrap_or_default();
+            let seen = seen.await.with_action(action)?.tenant.unwrap_or_default();
             let update = |request_id| {
                 client.update_tenant(UpdateTenantRequest {
                     tenant: tenant.clone(),
@@ -241,26 +241,26 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     description,
                     retention: Some(retention.to_message()),
                     retention_reset: keep_defaults,
-                    quota: quota.over(seen.quota),
-                    labels: names.labels_over(seen.labels.clone()),
+                    quota: quota.apply_to(seen.quota),
+                    labels: names.merge_labels(seen.labels.clone()),
                     display_name: names.display_name.clone(),
                     recipients,
                     recipients_reset: no_recipients,
                     request_id,
                 })
             };
-            let answer = session.change(tried, &request, update).await?;
-            names.warn_if_ignored(session, answer.tenant.as_ref());
-            session.show_change(answer)
+            let response = session.send_change(action, &request, update).await?;
+            names.warn_if_ignored(session, response.tenant.as_ref());
+            session.show_change(response)
         }
-        Verb::Delete(args) => delete::run(session, args).await,
-        Verb::Expunge {
+        TenantsCommand::Delete(args) => delete::run(session, args).await,
+        TenantsCommand::Expunge {
             tenant,
             confirm,
             request,
-        } => expunge::tenant(session, tenant, confirm, &request).await,
-        Verb::List { labels, pages, fresh } => {
-            let tried = || "list tenants".to_owned();
+        } => expunge::expunge_tenant(session, tenant, confirm, &request).await,
+        TenantsCommand::List { labels, pages, fresh } => {
+            let action = || "list tenants".to_owned();
             let labels: &BTreeMap<String, String> = &labels.into_iter().collect();
             let page = |page_size, page_token| {
                 let page = client.list_tenants(ListTenantsRequest {
@@ -279,15 +279,15 @@ pub(crate) async fn run(session: &mut Session, verb: Verb) -> Result<(), CliErro
                     })
                 }
             };
-            session.list(&pages, tried, page).await
+            session.list_and_print(&pages, action, page).await
         }
     }
 }
 
 impl Resource for Tenant {
-    const ONE: &'static str = "tenant";
-    const MANY: &'static str = "tenants";
-    const HEADS: &'static [&'static str] = &[
+    const SINGULAR: &'static str = "tenant";
+    const PLURAL: &'static str = "tenants";
+    const HEADERS: &'static [&'static str] = &[
         "tenant",
         "destinations",
         "routes",
@@ -295,18 +295,18 @@ impl Resource for Tenant {
         "name",
         "description",
     ];
-    const WIDE: &'static [&'static str] = &["labels"];
+    const WIDE_HEADERS: &'static [&'static str] = &["labels"];
 
     fn id(&self) -> String {
         self.tenant.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
             self.tenant.clone(),
             self.destinations.to_string(),
             self.routes.to_string(),
-            times.moment(self.created),
+            times.format_time(self.created),
             match self.deleting {
                 true => format!("(being deleted) {}", self.display_name),
                 false => self.display_name.clone(),
@@ -315,17 +315,17 @@ impl Resource for Tenant {
         ]
     }
 
-    fn wide(&self) -> Vec<String> {
-        vec![labels_in_a_line(self)]
+    fn wide_cells(&self) -> Vec<String> {
+        vec![format_labels(self)]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
 
-impl Detailed for Tenant {
-    fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
+impl DetailedResource for Tenant {
+    fn details(&self, times: &TimeFormatter) -> Vec<(&'static str, String)> {
         let mut details = vec![
             ("tenant", self.tenant.clone()),
             ("description", self.description.clone()),
@@ -333,16 +333,16 @@ impl Detailed for Tenant {
                 "keeps",
                 self.retention
                     .as_ref()
-                    .map(retention_args::in_words)
+                    .map(retention_args::format_retention)
                     .unwrap_or_default(),
             ),
             ("destinations", self.destinations.to_string()),
             ("routes", self.routes.to_string()),
-            ("created", times.with_distance(self.created)),
+            ("created", times.format_with_relative(self.created)),
             ("version", self.version.to_string()),
         ];
         if !self.labels.is_empty() {
-            details.insert(2, ("labels", labels_in_a_line(self)));
+            details.insert(2, ("labels", format_labels(self)));
         }
         if !self.display_name.is_empty() {
             details.insert(1, ("name", self.display_name.clone()));
@@ -351,7 +351,7 @@ impl Detailed for Tenant {
             details.push(("state", "being deleted".to_owned()));
         }
         if let Some(quota) = self.quota.filter(|quota| *quota != Quota::default()) {
-            details.push(("quota", quota_args::in_words(&quota)));
+            details.push(("quota", quota_args::format_quota(&quota)));
         }
         details.extend(
             self.recipients
@@ -362,7 +362,7 @@ impl Detailed for Tenant {
     }
 }
 
-fn labels_in_a_line(tenant: &Tenant) -> String {
+fn format_labels(tenant: &Tenant) -> String {
     let labels = tenant.labels.iter().map(|(name, text)| format!("{name}={text}"));
     labels.collect::<Vec<_>>().join(", ")
 }

@@ -7,19 +7,19 @@ use jiff::fmt::temporal::Pieces;
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-/// The formats that [`Times::read`] accepts, as listed in error messages.
-const MOMENT_FORMS: &str = "a time (2026-11-24 10:00, 2026-11-24T10:00:00Z, or 10:00 for today), a date \
+/// The formats that [`TimeFormatter::parse_time`] accepts, as listed in error messages.
+const TIME_FORMATS: &str = "a time (2026-11-24 10:00, 2026-11-24T10:00:00Z, or 10:00 for today), a date \
                             (2026-11-24, yesterday) or a duration (2h)";
 
 /// The time zone and the current time.
 #[derive(Clone, Debug)]
-pub(crate) struct Times {
+pub(crate) struct TimeFormatter {
     zone: TimeZone,
     now: Timestamp,
 }
 
-impl Times {
-    /// Creates a `Times` for the current time, in UTC if `utc` is set and otherwise in the local time zone.
+impl TimeFormatter {
+    /// Creates a `TimeFormatter` for the current time, in UTC if `utc` is set and otherwise in the local time zone.
     pub(crate) fn new(utc: bool) -> Self {
         Self {
             zone: if utc { TimeZone::UTC } else { TimeZone::system() },
@@ -30,19 +30,19 @@ impl Times {
     /// Returns a copy that uses `now`, the cluster's clock, as the current time. Relative times are then correct even
     /// if this machine's clock is wrong.
     #[must_use]
-    pub(crate) fn at(&self, now: Option<prost_types::Timestamp>) -> Self {
+    pub(crate) fn with_now(&self, now: Option<prost_types::Timestamp>) -> Self {
         Self {
             zone: self.zone.clone(),
-            now: now.and_then(of_proto).unwrap_or(self.now),
+            now: now.and_then(from_proto).unwrap_or(self.now),
         }
     }
 
     /// Prints a time, with the date unless it is today.
-    pub(crate) fn moment(&self, moment: Option<prost_types::Timestamp>) -> String {
-        let Some(moment) = moment.and_then(of_proto) else {
+    pub(crate) fn format_time(&self, timestamp: Option<prost_types::Timestamp>) -> String {
+        let Some(timestamp) = timestamp.and_then(from_proto) else {
             return "-".to_owned();
         };
-        let shown = moment.to_zoned_datetime(self.zone.clone());
+        let shown = timestamp.to_zoned_datetime(self.zone.clone());
         let today = self.now.to_zoned_datetime(self.zone.clone()).date();
         let form = if shown.date() == today {
             "%H:%M:%S %:z"
@@ -53,25 +53,25 @@ impl Times {
     }
 
     /// Formats a time without its UTC offset, for a narrow table.
-    pub(crate) fn brief(&self, moment: Option<prost_types::Timestamp>) -> String {
-        let full = self.moment(moment);
+    pub(crate) fn format_short(&self, timestamp: Option<prost_types::Timestamp>) -> String {
+        let full = self.format_time(timestamp);
         full.rsplit_once(' ')
             .map_or(full.clone(), |(brief, _)| brief.to_owned())
     }
 
     /// Prints a time in absolute and relative form: "14:03:11 +02:00, in 4 m 12 s".
-    pub(crate) fn with_distance(&self, moment: Option<prost_types::Timestamp>) -> String {
-        match self.distance(moment) {
-            Some(distance) => format!("{}, {distance}", self.moment(moment)),
-            None => self.moment(moment),
+    pub(crate) fn format_with_relative(&self, timestamp: Option<prost_types::Timestamp>) -> String {
+        match self.format_relative(timestamp) {
+            Some(distance) => format!("{}, {distance}", self.format_time(timestamp)),
+            None => self.format_time(timestamp),
         }
     }
 
     /// Prints a relative time: "in 4 m 12 s", "4 m 12 s ago", "now".
-    pub(crate) fn distance(&self, moment: Option<prost_types::Timestamp>) -> Option<String> {
-        let moment = moment.and_then(of_proto)?;
-        let distance = moment.duration_since(self.now);
-        let length = length(distance.unsigned_abs());
+    pub(crate) fn format_relative(&self, timestamp: Option<prost_types::Timestamp>) -> Option<String> {
+        let timestamp = timestamp.and_then(from_proto)?;
+        let distance = timestamp.duration_since(self.now);
+        let length = format_duration(distance.unsigned_abs());
         Some(if distance.unsigned_abs() < Duration::from_millis(50) {
             "now".to_owned()
         } else if distance.is_positive() {
@@ -82,26 +82,28 @@ impl Times {
     }
 
     /// Whether a time is in the past.
-    pub(crate) fn is_past(&self, moment: Option<prost_types::Timestamp>) -> bool {
-        moment.and_then(of_proto).is_some_and(|moment| moment <= self.now)
+    pub(crate) fn is_past(&self, timestamp: Option<prost_types::Timestamp>) -> bool {
+        timestamp
+            .and_then(from_proto)
+            .is_some_and(|timestamp| timestamp <= self.now)
     }
 
     /// Parses a time that the user typed or copied from a table. It can be a date, a time of day or both, with an
     /// optional UTC offset. It can also be a relative time. A time without an offset is read in the time zone in which
     /// times are printed.
-    pub(crate) fn read(&self, text: &str) -> Result<prost_types::Timestamp, String> {
+    pub(crate) fn parse_time(&self, text: &str) -> Result<prost_types::Timestamp, String> {
         let text = text.trim();
         // A time that was copied from the output may end with a relative time, such as ", 2 h ago". Ignore that part.
-        let moment = match text.split_once(", ") {
-            Some((moment, behind)) if distance(behind).is_some() => moment,
+        let timestamp = match text.split_once(", ") {
+            Some((timestamp, behind)) if parse_relative(behind).is_some() => timestamp,
             Some(_) | None => text,
         };
-        let from_now = || self.now.checked_add(distance(text)?).ok();
-        let read = self.read_date_and_time(moment).or_else(from_now);
-        read.map(to_proto).ok_or_else(|| MOMENT_FORMS.to_owned())
+        let from_now = || self.now.checked_add(parse_relative(text)?).ok();
+        let read = self.parse_date_and_time(timestamp).or_else(from_now);
+        read.map(to_proto).ok_or_else(|| TIME_FORMATS.to_owned())
     }
 
-    fn read_date_and_time(&self, text: &str) -> Option<Timestamp> {
+    fn parse_date_and_time(&self, text: &str) -> Option<Timestamp> {
         let today = self.now.to_zoned_datetime(self.zone.clone()).date();
         let (word, rest) = text.split_once(' ').unwrap_or((text, ""));
         let day = match word.to_ascii_lowercase().as_str() {
@@ -131,14 +133,14 @@ impl Times {
             false => pieces.date(),
         };
         let time = pieces.time().unwrap_or(Time::midnight());
-        let moment = date.to_datetime(time).to_zoned_datetime(zone).ok()?;
-        Some(moment.timestamp())
+        let timestamp = date.to_datetime(time).to_zoned_datetime(zone).ok()?;
+        Some(timestamp.timestamp())
     }
 }
 
 /// Parses a relative time: "2h", "2h ago" and "-2h" are in the past, "in 2h" in the future.
-fn distance(text: &str) -> Option<SignedDuration> {
-    let length = |text| SignedDuration::try_from(span(text).ok()?).ok();
+fn parse_relative(text: &str) -> Option<SignedDuration> {
+    let length = |text| SignedDuration::try_from(parse_duration(text).ok()?).ok();
     if text == "now" {
         return Some(SignedDuration::ZERO);
     }
@@ -150,14 +152,14 @@ fn distance(text: &str) -> Option<SignedDuration> {
 }
 
 /// Parses a duration: "1s", "250ms", "2h", "1h 30m". Rejects a number without a unit.
-pub(crate) fn span(text: &str) -> Result<Duration, String> {
+pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
     let length = pushrail_api::duration::parse(text);
     length.ok_or_else(|| "expected a duration with a unit, such as 250ms, 5s, 2h or 1d".to_owned())
 }
 
-/// Like [`span`], but rejects zero.
-pub(crate) fn span_above_nothing(text: &str) -> Result<Duration, String> {
-    let length = span(text)?;
+/// Like [`parse_duration`], but rejects zero.
+pub(crate) fn parse_nonzero_duration(text: &str) -> Result<Duration, String> {
+    let length = parse_duration(text)?;
     if length.is_zero() {
         return Err("expected a duration greater than 0, such as 5s".to_owned());
     }
@@ -165,7 +167,7 @@ pub(crate) fn span_above_nothing(text: &str) -> Result<Duration, String> {
 }
 
 /// Formats a duration, such as "4 m 12 s", "2 h 5 m", "3 d 4 h", "0.4 s" or "12 ms".
-pub(crate) fn length(length: Duration) -> String {
+pub(crate) fn format_duration(length: Duration) -> String {
     let millis = length.as_millis();
     if millis < 100 {
         return format!("{millis} ms");
@@ -194,37 +196,37 @@ pub(crate) fn length(length: Duration) -> String {
 }
 
 /// Converts a protobuf duration to a `Duration`. Returns `None` if it is missing or negative.
-pub(crate) fn length_of(length_: Option<prost_types::Duration>) -> Option<Duration> {
-    Duration::try_from(length_?).ok()
+pub(crate) fn duration_from_proto(proto_duration: Option<prost_types::Duration>) -> Option<Duration> {
+    Duration::try_from(proto_duration?).ok()
 }
 
 /// Formats a duration with a leading `+` or `-`. Less than a millisecond is shown as "0 ms", without a sign.
-pub(crate) fn signed(length_: prost_types::Duration) -> String {
-    match Duration::try_from(length_) {
-        Ok(ahead) if ahead < Duration::from_millis(1) => length(Duration::ZERO),
-        Ok(ahead) => format!("+{}", length(ahead)),
+pub(crate) fn format_signed_duration(proto_duration: prost_types::Duration) -> String {
+    match Duration::try_from(proto_duration) {
+        Ok(ahead) if ahead < Duration::from_millis(1) => format_duration(Duration::ZERO),
+        Ok(ahead) => format!("+{}", format_duration(ahead)),
         // The conversion fails for a negative duration, and the error contains the absolute value.
         Err(prost_types::DurationError::NegativeDuration(behind)) if behind < Duration::from_millis(1) => {
-            length(Duration::ZERO)
+            format_duration(Duration::ZERO)
         }
-        Err(prost_types::DurationError::NegativeDuration(behind)) => format!("-{}", length(behind)),
+        Err(prost_types::DurationError::NegativeDuration(behind)) => format!("-{}", format_duration(behind)),
         Err(_) => "?".to_owned(),
     }
 }
 
 /// Converts a duration for the API.
-pub(crate) fn duration(length: Duration) -> prost_types::Duration {
+pub(crate) fn duration_to_proto(length: Duration) -> prost_types::Duration {
     prost_types::Duration::try_from(length).unwrap_or_default()
 }
 
-fn of_proto(moment: prost_types::Timestamp) -> Option<Timestamp> {
-    Timestamp::new(moment.seconds, moment.nanos).ok()
+fn from_proto(timestamp: prost_types::Timestamp) -> Option<Timestamp> {
+    Timestamp::new(timestamp.seconds, timestamp.nanos).ok()
 }
 
-fn to_proto(moment: Timestamp) -> prost_types::Timestamp {
+fn to_proto(timestamp: Timestamp) -> prost_types::Timestamp {
     prost_types::Timestamp {
-        seconds: moment.as_second(),
-        nanos: moment.subsec_nanosecond(),
+        seconds: timestamp.as_second(),
+        nanos: timestamp.subsec_nanosecond(),
     }
 }
 
@@ -232,35 +234,35 @@ fn to_proto(moment: Timestamp) -> prost_types::Timestamp {
 pub(crate) mod tests {
     use super::*;
 
-    /// Returns a `Times` whose clock is fixed at 14:03:11 on 2026-11-24, in the time zone UTC+2.
-    pub(crate) fn fixed() -> Times {
-        Times {
+    /// Returns a `TimeFormatter` whose clock is fixed at 14:03:11 on 2026-11-24, in the time zone UTC+2.
+    pub(crate) fn fixed_formatter() -> TimeFormatter {
+        TimeFormatter {
             zone: TimeZone::fixed(jiff::tz::offset(2)),
             now: "2026-11-24T12:03:11Z".parse().unwrap(),
         }
     }
 
-    pub(crate) fn proto(text: &str) -> Option<prost_types::Timestamp> {
+    pub(crate) fn proto_timestamp(text: &str) -> Option<prost_types::Timestamp> {
         Some(to_proto(text.parse().unwrap()))
     }
 
     #[test]
-    fn a_moment_is_local_with_its_offset_and_distance() {
-        let times = fixed();
+    fn formats_local_and_relative_time() {
+        let times = fixed_formatter();
 
         assert_eq!(
-            times.with_distance(proto("2026-11-24T12:07:23Z")),
+            times.format_with_relative(proto_timestamp("2026-11-24T12:07:23Z")),
             "14:07:23 +02:00, in 4 m 12 s"
         );
         assert_eq!(
-            times.with_distance(proto("2026-11-23T12:03:11Z")),
+            times.format_with_relative(proto_timestamp("2026-11-23T12:03:11Z")),
             "2026-11-23 14:03:11 +02:00, 1 d ago"
         );
-        assert_eq!(times.moment(None), "-");
+        assert_eq!(times.format_time(None), "-");
     }
 
     #[test]
-    fn lengths_show_their_two_largest_units() {
+    fn durations_show_two_largest_units() {
         let table = [
             (0, "0 ms"),
             (12, "12 ms"),
@@ -273,23 +275,23 @@ pub(crate) mod tests {
             (273_600_000, "3 d 4 h"),
         ];
         for (millis, expected) in table {
-            assert_eq!(length(Duration::from_millis(millis)), expected);
+            assert_eq!(format_duration(Duration::from_millis(millis)), expected);
         }
     }
 
     #[test]
-    fn a_length_needs_its_unit() {
-        assert_eq!(span("250ms"), Ok(Duration::from_millis(250)));
-        assert_eq!(span("1h 30m"), Ok(Duration::from_secs(5400)));
-        assert_eq!(span("2d"), Ok(Duration::from_secs(172_800)));
-        for wrong in ["", "5", "-5s", "five", "08:26:23", "PT08:26"] {
-            assert!(span(wrong).is_err(), "{wrong}");
+    fn duration_requires_unit() {
+        assert_eq!(parse_duration("250ms"), Ok(Duration::from_millis(250)));
+        assert_eq!(parse_duration("1h 30m"), Ok(Duration::from_secs(5400)));
+        assert_eq!(parse_duration("2d"), Ok(Duration::from_secs(172_800)));
+        for invalid in ["", "5", "-5s", "five", "08:26:23", "PT08:26"] {
+            assert!(parse_duration(invalid).is_err(), "{invalid}");
         }
     }
 
     #[test]
-    fn a_moment_is_read_as_people_type_it() {
-        let times = fixed();
+    fn parses_common_time_formats() {
+        let times = fixed_formatter();
 
         for (text, expected) in [
             ("2020-01-01T23:59", "2020-01-01T21:59:00Z"),
@@ -312,9 +314,13 @@ pub(crate) mod tests {
             (" 1d ", "2026-11-23T12:03:11Z"),
             ("in 4 m 12 s", "2026-11-24T12:07:23Z"),
         ] {
-            assert_eq!(times.read(text), Ok(proto(expected).unwrap()), "{text}");
+            assert_eq!(
+                times.parse_time(text),
+                Ok(proto_timestamp(expected).unwrap()),
+                "{text}"
+            );
         }
-        for wrong in [
+        for invalid in [
             "",
             "5",
             "10",
@@ -332,29 +338,32 @@ pub(crate) mod tests {
             "08:26:23:1",
             "last week",
         ] {
-            let error = times.read(wrong).unwrap_err();
-            assert!(error.contains("2026-11-24 10:00"), "{wrong}: {error}");
+            let error = times.parse_time(invalid).unwrap_err();
+            assert!(error.contains("2026-11-24 10:00"), "{invalid}: {error}");
         }
     }
 
     #[test]
-    fn what_is_printed_can_be_given_back() {
-        let local = fixed();
-        let utc = Times {
+    fn formatted_times_parse_back() {
+        let local = fixed_formatter();
+        let utc = TimeFormatter {
             zone: TimeZone::UTC,
-            ..fixed()
+            ..fixed_formatter()
         };
-        for moment in [
+        for timestamp in [
             "2026-11-24T12:07:23Z",
             "2026-11-24T01:00:00Z",
             "2026-11-23T23:30:00Z",
             "2027-02-01T00:00:00Z",
         ] {
-            let moment = proto(moment);
+            let timestamp = proto_timestamp(timestamp);
             for times in [&local, &utc] {
-                for printed in [times.moment(moment), times.with_distance(moment)] {
-                    assert_eq!(local.read(&printed).ok(), moment, "{printed}");
-                    assert_eq!(utc.read(&printed).ok(), moment, "{printed}");
+                for printed in [
+                    times.format_time(timestamp),
+                    times.format_with_relative(timestamp),
+                ] {
+                    assert_eq!(local.parse_time(&printed).ok(), timestamp, "{printed}");
+                    assert_eq!(utc.parse_time(&printed).ok(), timestamp, "{printed}");
                 }
             }
         }

@@ -68,7 +68,7 @@ Examples:
   pushrail doctor --data-dir /var/backups/pushrail")]
     Doctor(Doctor),
     #[command(flatten)]
-    Client(pushrail_cli::Verb),
+    Client(pushrail_cli::ClientCommand),
     /// Publish the events that your application inserts into an outbox table
     Relay(relay::Noun),
     /// Check or print a node's configuration
@@ -92,7 +92,7 @@ struct Cluster {
 #[derive(Debug, Subcommand)]
 enum ClusterVerb {
     #[command(flatten)]
-    Client(cluster::Verb),
+    Client(cluster::ClusterCommand),
     /// Back up the running cluster to a local directory or to S3, and verify the backup
     #[command(after_help = "\
 Examples:
@@ -144,14 +144,14 @@ pub fn main() -> ExitCode {
         Verb::Sandbox(flags) => sandbox::main(&flags),
         Verb::Cluster(noun) => {
             let connection = match noun.verb {
-                ClusterVerb::Restore(_) => noun.connection.offline(),
+                ClusterVerb::Restore(_) => noun.connection.into_offline(),
                 ClusterVerb::Client(_) | ClusterVerb::Backup(_) => noun.connection,
             };
             run_client(connection, |session| Box::pin(run_cluster(session, noun.verb)))
         }
         Verb::Doctor(doctor) => {
             let connection = match doctor.data_dir {
-                Some(_) => doctor.connection.offline(),
+                Some(_) => doctor.connection.into_offline(),
                 None => doctor.connection,
             };
             run_client(connection, |session| {
@@ -193,9 +193,9 @@ async fn run_cluster(session: &mut Session, verb: ClusterVerb) -> Result<(), Cli
 async fn run_doctor(session: &mut Session, data_dir: Option<PathBuf>) -> Result<(), CliError> {
     let report = match data_dir {
         Some(dir) => doctor_directory::examine(&dir),
-        None => doctor::examine(&session.client).await?,
+        None => doctor::diagnose(&session.client).await?,
     };
-    doctor::conclude(session, &report)
+    doctor::print_and_check(session, &report)
 }
 
 #[cfg(test)]

@@ -76,11 +76,11 @@ pub(crate) async fn run(session: &mut Session, source: Source) -> Result<(), Cli
     let database = Database::parse(database_url(&options)?.trim(), |name| std::env::var(name).ok())
         .map_err(|why| CliError::usage("use the database URL", why))?;
     let mut terminate = signal(SignalKind::terminate())
-        .map_err(|error| CliError::failed("handle SIGTERM", error.to_string()))?;
+        .map_err(|error| CliError::new("handle SIGTERM", error.to_string()))?;
     let probes = Probes::default();
     if let Some(address) = options.http_listen {
         let served = probes.serve(address).await;
-        served.map_err(|error| CliError::failed(format!("listen on {address}"), error.to_string()))?;
+        served.map_err(|error| CliError::new(format!("listen on {address}"), error.to_string()))?;
     }
     telemetry::start(&LogConfig {
         format: LogFormat::Auto,
@@ -110,10 +110,10 @@ pub(crate) async fn run(session: &mut Session, source: Source) -> Result<(), Cli
 fn database_url(options: &Options) -> Result<String, CliError> {
     match &options.database_url_file {
         Some(path) => std::fs::read_to_string(path)
-            .map_err(|error| CliError::failed(format!("read {}", path.display()), error.to_string())),
+            .map_err(|error| CliError::new(format!("read {}", path.display()), error.to_string())),
         None => std::env::var("DATABASE_URL").map_err(|_| {
             CliError::usage("start the relay", "no database URL was given")
-                .advising("set DATABASE_URL, or pass --database-url-file")
+                .with_advice("set DATABASE_URL, or pass --database-url-file")
         }),
     }
 }

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use futures::future::{join_all, select_all};
-use pushrail_cli::ports::NoPort;
+use pushrail_cli::ports::NoFreePortError;
 use pushrail_cli::ports::loopback;
 use pushrail_core::config::problem::ConfigError;
 use pushrail_core::config::units;
@@ -81,7 +81,7 @@ pub enum SandboxError {
     },
     /// Too few ports are free.
     #[error(transparent)]
-    NoPort(#[from] NoPort),
+    NoPort(#[from] NoFreePortError),
     /// Threads or signal handlers could not be set up.
     #[error("cannot set up threads and signal handlers")]
     Begin(#[source] io::Error),

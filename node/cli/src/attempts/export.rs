@@ -4,10 +4,10 @@ use clap::Args;
 use pushrail_api::private::SEALED;
 use pushrail_api::v1::{Attempt, ListAttemptsRequest};
 
-use crate::attempts::{Which, reason};
-use crate::connection_args::text;
+use crate::attempts::{AttemptFilters, describe_failure};
+use crate::connection_args::parse_text;
 use crate::error::CliError;
-use crate::export::{self, Exported, Page};
+use crate::export::{self, ExportPage, ExportRow};
 use crate::format;
 use crate::json;
 use crate::session::Session;
@@ -15,45 +15,52 @@ use crate::session::Session;
 /// The arguments of `attempts export`. The time range selects attempts by when they were recorded, not when they
 /// started, so exporting a past range again finds no new attempts.
 #[derive(Debug, Args)]
-pub(crate) struct Export {
+pub(crate) struct ExportAttemptsArgs {
     #[command(flatten)]
-    which: Which,
+    which: AttemptFilters,
     /// Only attempts for events of this type
-    #[arg(long = "type", value_name = "TYPE", value_parser = text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
     event_type: Option<String>,
     #[command(flatten)]
-    export: export::Export,
+    export: export::ExportFlags,
 }
 
-pub(super) async fn run(session: &Session, export: Export) -> Result<(), CliError> {
+pub(super) async fn run(session: &Session, export: ExportAttemptsArgs) -> Result<(), CliError> {
     let request = ListAttemptsRequest {
         event_type: export.event_type.unwrap_or_default(),
         by_record: true,
-        ..export.which.request()
+        ..export.which.into_request()
     };
-    let which = format!("attempts of {}", pushrail_api::json::of(&request));
-    let fetch = async |client: &pushrail_api::Client, asked: export::Asked| {
-        let answer = client
+    let description = format!("attempts of {}", pushrail_api::json::of(&request));
+    let fetch = async |client: &pushrail_api::Client, page_request: export::PageRequest| {
+        let response = client
             .list_attempts(ListAttemptsRequest {
-                since: asked.since,
-                until: asked.until,
-                page_size: asked.page_size,
-                page_token: asked.page_token,
-                consistency: asked.consistency,
+                since: page_request.since,
+                until: page_request.until,
+                page_size: page_request.page_size,
+                page_token: page_request.page_token,
+                consistency: page_request.consistency,
                 ..request.clone()
             })
             .await?;
-        Ok(Page {
-            rows: answer.attempts,
-            next_page_token: answer.next_page_token,
-            applied: answer.applied,
+        Ok(ExportPage {
+            rows: response.attempts,
+            next_page_token: response.next_page_token,
+            applied: response.applied,
         })
     };
-    export::run(session, &export.export, &which, ["attempt", "attempts"], fetch).await
+    export::run(
+        session,
+        &export.export,
+        &description,
+        ["attempt", "attempts"],
+        fetch,
+    )
+    .await
 }
 
-impl Exported for Attempt {
-    const HEADS: &'static [&'static str] = &[
+impl ExportRow for Attempt {
+    const HEADERS: &'static [&'static str] = &[
         "recorded",
         "started",
         "took_seconds",
@@ -73,12 +80,13 @@ impl Exported for Attempt {
         "attempt",
     ];
 
-    fn line(&self) -> String {
-        json::attempt(self).to_string()
+    fn to_json_line(&self) -> String {
+        json::from_attempt(self).to_string()
     }
 
-    fn cells(&self) -> Vec<String> {
-        let time = |moment: Option<prost_types::Timestamp>| moment.map(|moment| moment.to_string());
+    fn csv_cells(&self) -> Vec<String> {
+        let time =
+            |timestamp: Option<prost_types::Timestamp>| timestamp.map(|timestamp| timestamp.to_string());
         let took = self.took.map(|took| took.to_string()).unwrap_or_default();
         let (outcome, class, cause) = match &self.failure {
             None => ("delivered", String::new(), String::new()),
@@ -100,7 +108,7 @@ impl Exported for Attempt {
             class,
             cause,
             self.status.map(|status| status.to_string()).unwrap_or_default(),
-            reason(self),
+            describe_failure(self),
             self.detail.clone(),
             match self.excerpt_sealed {
                 true => SEALED.to_owned(),

@@ -5,110 +5,112 @@
 use clap::Args;
 use pushrail_api::v1::{Attempt, Consistency, ListAttemptsRequest, consistency};
 
-use crate::attempts::Which;
+use crate::attempts::AttemptFilters;
 use crate::change_args::linearizable;
-use crate::connection_args::{Format, text};
+use crate::connection_args::{OutputFormat, parse_text};
 use crate::error::CliError;
-use crate::filter_args::moment;
-use crate::follow::{self, Nodes};
+use crate::filter_args::parse_time_flag;
+use crate::follow::{self, RetryingCaller};
 use crate::session::Session;
-use crate::stdout::Reader;
-use crate::times::{self, Times};
+use crate::stdout::PipeState;
+use crate::times::{self, TimeFormatter};
 use crate::{format, json};
 
 /// The default width of a terminal, in columns.
 const WIDTH: usize = 80;
 /// The maximum number of attempts per request.
-const PAGE: u32 = 500;
+const PAGE_SIZE: u32 = 500;
 
 /// The arguments of `attempts tail`.
 #[derive(Debug, Args)]
-pub(crate) struct Tail {
+pub(crate) struct TailArgs {
     #[command(flatten)]
-    which: Which,
+    which: AttemptFilters,
     /// Only attempts for events of this type
-    #[arg(long = "type", value_name = "TYPE", value_parser = text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
     event_type: Option<String>,
     /// Start with the attempts recorded at or after this time, such as 10m (ago) or 08:26 [default: now]
     #[arg(long, value_name = "TIME", allow_hyphen_values = true)]
     since: Option<String>,
 }
 
-pub(super) async fn run(session: &Session, tail: Tail) -> Result<(), CliError> {
+pub(super) async fn run(session: &Session, tail: TailArgs) -> Result<(), CliError> {
     let since = tail.since.as_deref();
     let request = ListAttemptsRequest {
         event_type: tail.event_type.unwrap_or_default(),
-        since: since.map(|text| moment(session, "--since", text)).transpose()?,
+        since: since
+            .map(|text| parse_time_flag(session, "--since", text))
+            .transpose()?,
         by_record: true,
         // Make the first request return immediately, to get a page token early. If this node fails later, the command
         // uses that token to continue from the same position on another node.
-        wait: Some(times::duration(std::time::Duration::from_millis(1))),
-        page_size: PAGE,
+        wait: Some(times::duration_to_proto(std::time::Duration::from_millis(1))),
+        page_size: PAGE_SIZE,
         consistency: linearizable(),
-        ..tail.which.request()
+        ..tail.which.into_request()
     };
-    follow::until_asked_to_end(show(session, request)).await
+    follow::run_until_signal(follow_attempts(session, request)).await
 }
 
 /// Prints attempts until stdout is closed.
-async fn show(session: &Session, mut request: ListAttemptsRequest) -> Result<(), CliError> {
-    let mut nodes = Nodes::new(session, "follow attempts");
+async fn follow_attempts(session: &Session, mut request: ListAttemptsRequest) -> Result<(), CliError> {
+    let mut nodes = RetryingCaller::new(session, "follow attempts");
     loop {
-        let asked = &request;
-        let answer = nodes
-            .answer(async |client| client.list_attempts(asked.clone()).await)
+        let current_request = &request;
+        let response = nodes
+            .call(async |client| client.list_attempts(current_request.clone()).await)
             .await?;
-        for attempt in &answer.attempts {
+        for attempt in &response.attempts {
             let line = match session.format {
-                Format::Table => line(&session.times, attempt),
-                Format::Json => json::attempt(attempt).to_string(),
-                Format::Name => attempt.attempt.clone(),
+                OutputFormat::Table => format_line(&session.times, attempt),
+                OutputFormat::Json => json::from_attempt(attempt).to_string(),
+                OutputFormat::Name => attempt.attempt.clone(),
             };
-            if follow::print(&line)? == Reader::Gone {
+            if follow::print_line(&line)? == PipeState::Closed {
                 return Ok(());
             }
         }
         if request.page_token.is_empty() {
             session.warn("following attempts; press Ctrl-C to stop");
         }
-        request.page_token = answer.next_page_token;
-        request.wait = Some(times::duration(follow::WAIT));
+        request.page_token = response.next_page_token;
+        request.wait = Some(times::duration_to_proto(follow::LONG_POLL_WAIT));
         // The next request may go to a node whose state is older. Require a state that is at least as recent as the
         // state that produced this response.
         request.consistency = Some(Consistency {
-            level: Some(consistency::Level::AtLeast(answer.applied)),
+            level: Some(consistency::Level::AtLeast(response.applied)),
         });
     }
 }
 
 /// Formats an attempt as one line: time, outcome, status, duration, destination and event.
-fn line(times: &Times, attempt: &Attempt) -> String {
+fn format_line(times: &TimeFormatter, attempt: &Attempt) -> String {
     let outcome = match &attempt.failure {
         None => "delivered".to_owned(),
-        Some(failure) => format::plain(&format::cause(failure.cause)),
+        Some(failure) => format::humanize(&format::cause(failure.cause)),
     };
     let status = attempt.status.map_or("-".to_owned(), |status| status.to_string());
-    let took = times::length_of(attempt.took)
-        .map(times::length)
+    let took = times::duration_from_proto(attempt.took)
+        .map(times::format_duration)
         .unwrap_or_default();
-    let begin = format!(
+    let prefix = format!(
         "{}  {outcome:9}  {status:>3}  {took:>7}",
-        times.brief(attempt.recorded)
+        times.format_short(attempt.recorded)
     );
-    let room = WIDTH.saturating_sub(begin.len() + attempt.event.len() + 4);
-    let destination = match attempt.destination.get(..room) {
+    let available = WIDTH.saturating_sub(prefix.len() + attempt.event.len() + 4);
+    let destination = match attempt.destination.get(..available) {
         Some(whole) if whole.len() == attempt.destination.len() => whole.to_owned(),
         // Ids are ASCII, so each byte is one character.
         Some(_) => format!(
             "{}…",
             attempt
                 .destination
-                .get(..room.saturating_sub(1))
+                .get(..available.saturating_sub(1))
                 .unwrap_or_default()
         ),
         None => attempt.destination.clone(),
     };
-    format::one_line(&format!("{begin}  {destination:room$}  {}", attempt.event))
+    format::escape_to_one_line(&format!("{prefix}  {destination:available$}  {}", attempt.event))
 }
 
 #[cfg(test)]
@@ -116,15 +118,15 @@ mod tests {
     use pushrail_api::v1::{Cause, Failure};
 
     use super::*;
-    use crate::times::tests::{fixed, proto};
+    use crate::times::tests::{fixed_formatter, proto_timestamp};
 
     #[test]
-    fn a_line_fits_a_terminal_whatever_the_destination_is_called() {
+    fn long_destination_fits_terminal_width() {
         let attempt = |destination: &str, failure| Attempt {
             event: "evt_00gg01k3aaprvg1y0000000".to_owned(),
             destination: destination.to_owned(),
-            recorded: proto("2026-11-24T12:03:11Z"),
-            took: Some(times::duration(std::time::Duration::from_millis(12))),
+            recorded: proto_timestamp("2026-11-24T12:03:11Z"),
+            took: Some(times::duration_to_proto(std::time::Duration::from_millis(12))),
             status: Some(200),
             failure,
             ..Attempt::default()
@@ -135,11 +137,14 @@ mod tests {
         };
 
         assert_eq!(
-            line(&fixed(), &attempt("hook", None)),
+            format_line(&fixed_formatter(), &attempt("hook", None)),
             "14:03:11  delivered  200    12 ms  hook              evt_00gg01k3aaprvg1y0000000"
         );
         assert_eq!(
-            line(&fixed(), &attempt("a-long-name-of-a-destination", Some(failed))),
+            format_line(
+                &fixed_formatter(),
+                &attempt("a-long-name-of-a-destination", Some(failed))
+            ),
             "14:03:11  too large  200    12 ms  a-long-name-of-…  evt_00gg01k3aaprvg1y0000000"
         );
     }

@@ -7,11 +7,11 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use pushrail_api::{Client, v1};
 use rand::distr::{Alphanumeric, SampleString as _};
 
-use crate::bench::Options;
-use crate::bench::receiver::Receiver;
-use crate::bench::tenants::Tenants;
+use crate::bench::BenchOptions;
+use crate::bench::receiver::BenchReceiver;
+use crate::bench::tenants::BenchTenants;
 use crate::error::CliError;
-use crate::session::Trying as _;
+use crate::session::ErrorContext as _;
 
 /// The minimum payload size, which leaves room for the JSON fields that every generated event has.
 pub(super) const PAYLOAD_BYTES_MIN: usize = 128;
@@ -20,22 +20,22 @@ pub(super) const PAYLOAD_BYTES_MIN: usize = 128;
 const TEXT_BYTES: usize = 4 * 1024 * 1024;
 
 /// Generates the load for one measurement. Calls are distributed round-robin over all nodes that the client knows.
-pub(super) struct Load<'a> {
+pub(super) struct LoadGenerator<'a> {
     clients: Vec<Client>,
-    tenants: &'a Tenants,
-    receiver: &'a Receiver,
-    options: &'a Options,
+    tenants: &'a BenchTenants,
+    receiver: &'a BenchReceiver,
+    options: &'a BenchOptions,
     text: Vec<u8>,
-    made: Cell<usize>,
+    generated: Cell<usize>,
     latencies: RefCell<Vec<Duration>>,
 }
 
-impl<'a> Load<'a> {
+impl<'a> LoadGenerator<'a> {
     pub(super) fn new(
         client: &Client,
-        tenants: &'a Tenants,
-        receiver: &'a Receiver,
-        options: &'a Options,
+        tenants: &'a BenchTenants,
+        receiver: &'a BenchReceiver,
+        options: &'a BenchOptions,
     ) -> Self {
         // This text compresses to about half its size, like a typical JSON document.
         let mut text = String::new();
@@ -49,14 +49,14 @@ impl<'a> Load<'a> {
             receiver,
             options,
             text: text.into_bytes(),
-            made: Cell::new(0),
+            generated: Cell::new(0),
             latencies: RefCell::default(),
         }
     }
 
     /// The number of events generated so far.
-    pub(super) fn events(&self) -> usize {
-        self.made.get()
+    pub(super) fn event_count(&self) -> usize {
+        self.generated.get()
     }
 
     /// Returns the measured times from each publish call to its acknowledgement, and clears them.
@@ -65,62 +65,63 @@ impl<'a> Load<'a> {
     }
 
     /// Makes one call for each batch size in `sizes`, with up to `callers` calls in flight.
-    pub(super) async fn saturate(
+    pub(super) async fn publish_at_max_rate(
         &self,
         callers: u32,
         sizes: impl Iterator<Item = u32>,
     ) -> Result<(), CliError> {
-        let calls = stream::iter(sizes.enumerate()).map(|(turn, size)| self.call(turn, size));
+        let calls =
+            stream::iter(sizes.enumerate()).map(|(call_index, size)| self.publish_batch(call_index, size));
         calls.buffer_unordered(callers as usize).try_collect().await
     }
 
     /// Publishes at a fixed rate. A slow response does not delay the next call, because that would understate the
     /// latency.
-    pub(super) async fn steady(&self) -> Result<(), CliError> {
-        let (began, step) = (
+    pub(super) async fn publish_at_fixed_rate(&self) -> Result<(), CliError> {
+        let (started_at, step) = (
             tokio::time::Instant::now(),
             Duration::from_secs(1) / self.options.rate,
         );
         let offsets = (0..)
-            .map(|turn| step * turn)
+            .map(|call_index| step * call_index)
             .take_while(|offset| *offset < self.options.time);
-        let ticks = stream::iter(offsets).then(|offset| tokio::time::sleep_until(began + offset));
+        let ticks = stream::iter(offsets).then(|offset| tokio::time::sleep_until(started_at + offset));
         ticks
             .enumerate()
             .map(Ok)
-            .try_for_each_concurrent(None, |(turn, ())| self.call(turn, 1))
+            .try_for_each_concurrent(None, |(call_index, ())| self.publish_batch(call_index, 1))
             .await
     }
 
-    async fn call(&self, turn: usize, size: u32) -> Result<(), CliError> {
-        let client = &self.clients[turn % self.clients.len()];
-        let began = Instant::now();
-        let tried = || "publish".to_owned();
+    async fn publish_batch(&self, call_index: usize, size: u32) -> Result<(), CliError> {
+        let client = &self.clients[call_index % self.clients.len()];
+        let started_at = Instant::now();
+        let action = || "publish".to_owned();
         if size == 1 {
             client
                 .publish(v1::PublishRequest {
-                    event: Some(self.event()),
+                    event: Some(self.next_event()),
                 })
                 .await
-                .trying(tried)?;
+                .with_action(action)?;
         } else {
-            let events = (0..size).map(|_| self.event()).collect();
+            let events = (0..size).map(|_| self.next_event()).collect();
             let response = client
                 .publish_batch(v1::PublishBatchRequest { events })
                 .await
-                .trying(tried)?;
+                .with_action(action)?;
             for result in response.results {
                 if let Some(v1::publish_result::Result::Error(status)) = result.result {
-                    return Err(CliError::failed(tried(), status.message));
+                    return Err(CliError::new(action(), status.message));
                 }
             }
         }
-        self.latencies.borrow_mut().push(began.elapsed());
+        self.latencies.borrow_mut().push(started_at.elapsed());
         Ok(())
     }
 
-    fn event(&self) -> v1::NewEvent {
-        let number = self.made.replace(self.made.get() + 1);
+    fn next_event(&self) -> v1::NewEvent {
+        let number = self.generated.replace(self.generated.get() + 1);
         let webhooks = &self.tenants.webhooks;
         // With many tenants, each webhook first gets one event, and later events go to random webhooks. With one
         // tenant, events go to the webhooks in turn.
@@ -128,7 +129,7 @@ impl<'a> Load<'a> {
             true => &webhooks[rand::random_range(0..webhooks.len())],
             false => &webhooks[number % webhooks.len()],
         };
-        let mut payload = self.receiver.expect(webhook.behavior).into_bytes();
+        let mut payload = self.receiver.expect_event(webhook.behavior).into_bytes();
         payload.extend(br#","total":120,"country":"CH","text":""#);
         let length = self.options.size - payload.len() - 2;
         let start = rand::random_range(0..TEXT_BYTES - length);

@@ -12,8 +12,8 @@ use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde::Serialize;
 
-use crate::bench::receiver::Receiver;
-use crate::bench::{Options, failed};
+use crate::bench::receiver::BenchReceiver;
+use crate::bench::{BenchOptions, to_cli_error};
 use crate::error::CliError;
 use crate::ports::loopback;
 
@@ -22,7 +22,7 @@ const CONNECTIONS: usize = 64;
 
 /// The baseline performance of the machine that runs the benchmark.
 #[derive(Serialize)]
-pub(super) struct Machine {
+pub(super) struct MachineBaseline {
     pub(super) cores: usize,
     /// How many times per second a payload can be appended to a file and synced with `fdatasync`.
     pub(super) fdatasync_per_second: f64,
@@ -31,38 +31,38 @@ pub(super) struct Machine {
     pub(super) http_requests_per_second: f64,
 }
 
-pub(super) async fn measure(options: &Options) -> Result<Machine, CliError> {
+pub(super) async fn measure_baseline(options: &BenchOptions) -> Result<MachineBaseline, CliError> {
     let (payload, time) = (Bytes::from(vec![b'x'; options.size]), options.time.min(TIME_MAX));
-    let syncs = tempfile::tempfile_in(&options.dir).and_then(|file| sync_rate(file, &payload, time));
-    let fdatasync_per_second = syncs.map_err(failed(format!(
+    let syncs = tempfile::tempfile_in(&options.dir).and_then(|file| measure_sync_rate(file, &payload, time));
+    let fdatasync_per_second = syncs.map_err(to_cli_error(format!(
         "write to the directory {} (--dir)",
         options.dir.display()
     )))?;
-    let receiver = Receiver::start(loopback(0), false, 1).await?;
-    let began = Instant::now();
-    let senders = (0..CONNECTIONS).map(|_| post(receiver.address, &payload, began + time));
+    let receiver = BenchReceiver::start(loopback(0), false, 1).await?;
+    let started_at = Instant::now();
+    let senders = (0..CONNECTIONS).map(|_| post_until(receiver.address, &payload, started_at + time));
     let requests = futures::future::try_join_all(senders)
         .await
-        .map_err(failed("send requests over loopback"))?;
-    Ok(Machine {
+        .map_err(to_cli_error("send requests over loopback"))?;
+    Ok(MachineBaseline {
         cores: std::thread::available_parallelism().map_or(1, usize::from),
         fdatasync_per_second,
-        http_requests_per_second: requests.iter().sum::<f64>() / began.elapsed().as_secs_f64(),
+        http_requests_per_second: requests.iter().sum::<f64>() / started_at.elapsed().as_secs_f64(),
     })
 }
 
-fn sync_rate(mut file: std::fs::File, payload: &[u8], time: Duration) -> io::Result<f64> {
-    let (began, mut syncs) = (Instant::now(), 0.0);
-    while began.elapsed() < time {
+fn measure_sync_rate(mut file: std::fs::File, payload: &[u8], time: Duration) -> io::Result<f64> {
+    let (started_at, mut syncs) = (Instant::now(), 0.0);
+    while started_at.elapsed() < time {
         file.write_all(payload)?;
         file.sync_data()?;
         syncs += 1.0;
     }
-    Ok(syncs / began.elapsed().as_secs_f64())
+    Ok(syncs / started_at.elapsed().as_secs_f64())
 }
 
 /// Posts `payload` repeatedly on one connection until the time `until`, and returns the number of requests.
-async fn post(address: SocketAddr, payload: &Bytes, until: Instant) -> Result<f64, Box<dyn Error>> {
+async fn post_until(address: SocketAddr, payload: &Bytes, until: Instant) -> Result<f64, Box<dyn Error>> {
     let stream = tokio::net::TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
     let (mut sender, connection) = http1::handshake(TokioIo::new(stream)).await?;

@@ -6,12 +6,12 @@ use std::time::{Duration, Instant};
 use clap::ValueEnum;
 use pushrail_api::Client;
 
-use crate::bench::Options;
-use crate::bench::load::Load;
-use crate::bench::nodes::Nodes;
-use crate::bench::receiver::Receiver;
-use crate::bench::report::{Measured, Percentiles};
-use crate::bench::tenants::Tenants;
+use crate::bench::BenchOptions;
+use crate::bench::load::LoadGenerator;
+use crate::bench::nodes::LocalCluster;
+use crate::bench::receiver::BenchReceiver;
+use crate::bench::report::{ModeResult, Percentiles};
+use crate::bench::tenants::BenchTenants;
 use crate::error::CliError;
 
 const CALLERS: u32 = 64;
@@ -19,7 +19,7 @@ const BATCH_CALLERS: u32 = 8;
 
 /// A kind of load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(super) enum Mode {
+pub(super) enum BenchMode {
     /// Publish single events while destinations are paused
     Publish,
     /// Publish in batches while destinations are paused
@@ -34,7 +34,7 @@ pub(super) enum Mode {
     Latency,
 }
 
-impl Mode {
+impl BenchMode {
     /// Returns the mode's name on the command line.
     pub(super) fn name(self) -> String {
         self.to_possible_value()
@@ -45,47 +45,51 @@ impl Mode {
 }
 
 /// The context of one measurement.
-pub(super) struct Run<'a> {
+pub(super) struct BenchRun<'a> {
     pub(super) client: &'a Client,
     /// The nodes, if the benchmark started them.
-    pub(super) nodes: Option<&'a Nodes>,
-    pub(super) tenants: &'a Tenants,
-    pub(super) receiver: &'a Receiver,
-    pub(super) options: &'a Options,
+    pub(super) nodes: Option<&'a LocalCluster>,
+    pub(super) tenants: &'a BenchTenants,
+    pub(super) receiver: &'a BenchReceiver,
+    pub(super) options: &'a BenchOptions,
 }
 
-impl Run<'_> {
-    pub(super) async fn measure(&self, mode: Mode) -> Result<Measured, CliError> {
-        let load = Load::new(self.client, self.tenants, self.receiver, self.options);
+impl BenchRun<'_> {
+    pub(super) async fn measure(&self, mode: BenchMode) -> Result<ModeResult, CliError> {
+        let load = LoadGenerator::new(self.client, self.tenants, self.receiver, self.options);
         self.prepare(mode, &load).await?;
         load.take_latencies();
         self.receiver.take_handshakes();
-        let (published, arrived) = (load.events(), self.receiver.arrived());
-        let (began, cpu_before) = (Instant::now(), self.nodes.and_then(Nodes::cpu_time));
+        let (published, arrived) = (load.event_count(), self.receiver.arrived_count());
+        let (started_at, cpu_before) = (Instant::now(), self.nodes.and_then(LocalCluster::cpu_time));
 
-        self.work(mode, &load).await?;
+        self.run_timed_phase(mode, &load).await?;
 
-        let seconds = began.elapsed().as_secs_f64();
+        let seconds = started_at.elapsed().as_secs_f64();
         let cpu = self
             .nodes
             .and_then(|nodes| Some(nodes.cpu_time()?.since(cpu_before?)));
-        let (published, delivered) = (load.events() - published, self.receiver.arrived() - arrived);
+        let (published, delivered) = (
+            load.event_count() - published,
+            self.receiver.arrived_count() - arrived,
+        );
         let rate = |count: usize| (count > 0).then(|| count as f64 / seconds);
         let per_event = |time: Duration| time.as_secs_f64() * 1e3 / published.max(delivered).max(1) as f64;
-        let measured = Measured {
+        let measured = ModeResult {
             mode: mode.name(),
             seconds,
             published,
             delivered,
             published_per_second: rate(published),
             delivered_per_second: rate(delivered),
-            acknowledged_ms: Percentiles::of(load.take_latencies()),
+            acknowledged_ms: Percentiles::from_samples(load.take_latencies()),
             // Report the latency to the receiver only in the `latency` mode. Under full load, that latency would only
             // reflect the length of the backlog.
-            received_ms: Percentiles::of(self.receiver.latencies(arrived)).filter(|_| mode == Mode::Latency),
+            received_ms: Percentiles::from_samples(self.receiver.latencies(arrived))
+                .filter(|_| mode == BenchMode::Latency),
             cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes + cpu.benchmark)),
             node_cpu_ms_per_event: cpu.map(|cpu| per_event(cpu.nodes)),
-            node_memory_bytes: self.nodes.and_then(Nodes::peak_memory_bytes),
+            node_memory_bytes: self.nodes.and_then(LocalCluster::peak_memory_bytes),
             tls_handshakes: self.receiver.take_handshakes(),
         };
         if self.nodes.is_none() {
@@ -96,37 +100,42 @@ impl Run<'_> {
         Ok(measured)
     }
 
-    async fn prepare(&self, mode: Mode, load: &Load<'_>) -> Result<(), CliError> {
+    async fn prepare(&self, mode: BenchMode, load: &LoadGenerator<'_>) -> Result<(), CliError> {
         // Warm up by sending one event to each destination. This confirms that the destination's shard has an owner,
         // and opens the connections.
-        load.saturate(CALLERS, iter::repeat_n(1, self.tenants.webhooks.len()))
+        load.publish_at_max_rate(CALLERS, iter::repeat_n(1, self.tenants.webhooks.len()))
             .await?;
         self.receiver.await_all().await?;
-        if matches!(mode, Mode::Publish | Mode::PublishBatches | Mode::Drain) {
+        if matches!(
+            mode,
+            BenchMode::Publish | BenchMode::PublishBatches | BenchMode::Drain
+        ) {
             self.tenants.pause(self.client).await?;
         }
-        if mode == Mode::Drain {
-            let Options { backlog, batch, .. } = *self.options;
+        if mode == BenchMode::Drain {
+            let BenchOptions { backlog, batch, .. } = *self.options;
             let sizes = (0..backlog)
                 .step_by(batch as usize)
-                .map(|made| batch.min(backlog - made));
-            load.saturate(BATCH_CALLERS, sizes).await?;
+                .map(|generated| batch.min(backlog - generated));
+            load.publish_at_max_rate(BATCH_CALLERS, sizes).await?;
         }
         Ok(())
     }
 
-    async fn work(&self, mode: Mode, load: &Load<'_>) -> Result<(), CliError> {
+    async fn run_timed_phase(&self, mode: BenchMode, load: &LoadGenerator<'_>) -> Result<(), CliError> {
         let until = Instant::now() + self.options.time;
         let saturate = |callers, size| {
             let sizes = iter::repeat(size).take_while(move |_| Instant::now() < until);
-            load.saturate(self.options.callers.unwrap_or(callers), sizes)
+            load.publish_at_max_rate(self.options.callers.unwrap_or(callers), sizes)
         };
         match mode {
-            Mode::Publish | Mode::Deliver => saturate(CALLERS, 1).await,
-            Mode::PublishBatches | Mode::DeliverBatches => saturate(BATCH_CALLERS, self.options.batch).await,
-            Mode::Drain => self.drain().await,
-            Mode::Latency => {
-                load.steady().await?;
+            BenchMode::Publish | BenchMode::Deliver => saturate(CALLERS, 1).await,
+            BenchMode::PublishBatches | BenchMode::DeliverBatches => {
+                saturate(BATCH_CALLERS, self.options.batch).await
+            }
+            BenchMode::Drain => self.drain().await,
+            BenchMode::Latency => {
+                load.publish_at_fixed_rate().await?;
                 self.receiver.await_all().await
             }
         }

@@ -8,10 +8,10 @@ use std::time::Duration;
 use pushrail_api::{Client, ClientOptions, Patience, v1};
 use tempfile::TempDir;
 
-use crate::bench::{Options, failed};
+use crate::bench::{BenchOptions, to_cli_error};
 use crate::error::CliError;
 use crate::ports::{self, loopback};
-use crate::session::Trying as _;
+use crate::session::ErrorContext as _;
 
 const START_LIMIT: Duration = Duration::from_secs(30);
 const POLL: Duration = Duration::from_millis(50);
@@ -19,7 +19,7 @@ const POLL: Duration = Duration::from_millis(50);
 const TICK: Duration = Duration::from_millis(10);
 
 /// A running cluster. Dropping it kills the nodes and deletes their data.
-pub(super) struct Nodes {
+pub(super) struct LocalCluster {
     pub(super) client: Client,
     processes: Vec<Child>,
     dir: TempDir,
@@ -43,18 +43,18 @@ impl CpuTime {
     }
 }
 
-impl Nodes {
+impl LocalCluster {
     /// Starts the nodes, forms their cluster, and waits until the shards are evenly distributed. `trusted` is an
     /// optional certificate in PEM format, which the nodes trust when they connect to webhooks.
     pub(super) async fn start(
         count: u32,
-        options: &Options,
+        options: &BenchOptions,
         trusted: Option<&str>,
     ) -> Result<Self, CliError> {
         let dir = tempfile::Builder::new()
             .prefix("pushrail-bench-")
             .tempdir_in(&options.dir);
-        let ports = ports::free(3 * count as usize).map_err(failed("start nodes"))?;
+        let ports = ports::find_free(3 * count as usize).map_err(to_cli_error("start nodes"))?;
         let member = |(ports, node): (&[u16], u64)| v1::MemberAddresses {
             node,
             client: loopback(ports[0]).to_string(),
@@ -63,9 +63,9 @@ impl Nodes {
         };
         let members: Vec<_> = ports.chunks(3).zip(1..).map(member).collect();
         let mut nodes = Self {
-            client: patient_client(&members)?,
+            client: long_timeout_client(&members)?,
             processes: Vec::new(),
-            dir: dir.map_err(failed(format!(
+            dir: dir.map_err(to_cli_error(format!(
                 "write to the directory {}",
                 options.dir.display()
             )))?,
@@ -74,7 +74,7 @@ impl Nodes {
             .program
             .clone()
             .map_or_else(std::env::current_exe, Ok)
-            .map_err(failed("find the path of the pushrail executable"))?;
+            .map_err(to_cli_error("find the path of the pushrail executable"))?;
         let mut settings = vec![
             "delivery.allowed_networks=127.0.0.0/8".to_owned(),
             "log.level=error".to_owned(),
@@ -82,52 +82,52 @@ impl Nodes {
         if let Some(certificate) = trusted {
             let path = std::path::absolute(nodes.dir.path().join("receiver.pem"));
             let written = path.and_then(|path| fs::write(&path, certificate).map(|()| path));
-            let path = written.map_err(failed("write the receiver's certificate"))?;
+            let path = written.map_err(to_cli_error("write the receiver's certificate"))?;
             settings.push(format!("egress.ca_file={}", path.display()));
         }
         for member in &members {
-            let process = spawn(&program, nodes.dir.path(), member, &settings);
+            let process = spawn_node(&program, nodes.dir.path(), member, &settings);
             nodes
                 .processes
-                .push(process.map_err(failed(format!("run {}", program.display())))?);
+                .push(process.map_err(to_cli_error(format!("run {}", program.display())))?);
         }
-        tokio::time::timeout(START_LIMIT, nodes.form(members))
+        tokio::time::timeout(START_LIMIT, nodes.form_cluster(members))
             .await
-            .map_err(failed("form the cluster"))??;
+            .map_err(to_cli_error("form the cluster"))??;
         Ok(nodes)
     }
 
-    async fn form(&mut self, members: Vec<v1::MemberAddresses>) -> Result<(), CliError> {
+    async fn form_cluster(&mut self, members: Vec<v1::MemberAddresses>) -> Result<(), CliError> {
         for (process, member) in self.processes.iter_mut().zip(&members) {
             while tokio::net::TcpStream::connect(&member.client).await.is_err() {
                 if let Ok(Some(status)) = process.try_wait() {
                     let log = fs::read_to_string(self.dir.path().join("log")).unwrap_or_default();
-                    let error = CliError::failed(format!("start node {}", member.node), status.to_string());
-                    return Err(error.noting(log.lines().map(str::to_owned)));
+                    let error = CliError::new(format!("start node {}", member.node), status.to_string());
+                    return Err(error.with_notes(log.lines().map(str::to_owned)));
                 }
                 tokio::time::sleep(POLL).await;
             }
             // A node accepts connections before it has opened its data. Wait for a response, because forming the cluster
             // fails if a node is slow to respond.
-            patient_client(std::slice::from_ref(member))?
+            long_timeout_client(std::slice::from_ref(member))?
                 .cluster_status(v1::ClusterStatusRequest {})
                 .await
-                .trying(|| format!("start node {}", member.node))?;
+                .with_action(|| format!("start node {}", member.node))?;
         }
-        let tried = || "form the cluster".to_owned();
+        let action = || "form the cluster".to_owned();
         self.client
             .init_cluster(v1::InitClusterRequest { members })
             .await
-            .trying(tried)?;
+            .with_action(action)?;
         loop {
             let status = self
                 .client
                 .cluster_status(v1::ClusterStatusRequest {})
                 .await
-                .trying(tried)?;
+                .with_action(action)?;
             let owned = status.members.iter().map(|member| member.shards_owned);
-            let (least, most) = (owned.clone().min().unwrap_or(0), owned.max().unwrap_or(0));
-            if status.shards_unowned == 0 && least > most * 9 / 10 {
+            let (min, max) = (owned.clone().min().unwrap_or(0), owned.max().unwrap_or(0));
+            if status.shards_unowned == 0 && min > max * 9 / 10 {
                 return Ok(());
             }
             tokio::time::sleep(POLL).await;
@@ -141,7 +141,7 @@ impl Nodes {
         for (pid, parent, used) in fs::read_dir("/proc")
             .ok()?
             .flatten()
-            .filter_map(|entry| process(&entry.path()))
+            .filter_map(|entry| read_process_stat(&entry.path()))
         {
             if nodes.contains(&pid) || nodes.contains(&parent) {
                 time.nodes += used;
@@ -170,18 +170,18 @@ impl Nodes {
 }
 
 /// Returns a client for these nodes whose calls may take as long as a node may take to start.
-fn patient_client(members: &[v1::MemberAddresses]) -> Result<Client, CliError> {
+fn long_timeout_client(members: &[v1::MemberAddresses]) -> Result<Client, CliError> {
     let options = ClientOptions {
         deadline: START_LIMIT,
         patience: Patience::Whole,
         ..ClientOptions::default()
     };
     Client::with_options(members.iter().map(|member| &member.client), options)
-        .trying(|| "start nodes".to_owned())
+        .with_action(|| "start nodes".to_owned())
 }
 
 /// Reads a process's id, parent and CPU time from its directory in `/proc`.
-fn process(dir: &Path) -> Option<(u32, u32, Duration)> {
+fn read_process_stat(dir: &Path) -> Option<(u32, u32, Duration)> {
     let pid = dir.file_name()?.to_str()?.parse().ok()?;
     let stat = fs::read_to_string(dir.join("stat")).ok()?;
     // Skip past the process name (field 2) before splitting, because the name may contain spaces. The `field` closure
@@ -191,7 +191,7 @@ fn process(dir: &Path) -> Option<(u32, u32, Duration)> {
     Some((pid, field(4)?, TICK * (field(14)? + field(15)?)))
 }
 
-fn spawn(
+fn spawn_node(
     program: &Path,
     dir: &Path,
     member: &v1::MemberAddresses,
@@ -220,7 +220,7 @@ fn spawn(
         .spawn()
 }
 
-impl Drop for Nodes {
+impl Drop for LocalCluster {
     fn drop(&mut self) {
         for process in &mut self.processes {
             // Ignore errors, which mean that the process has already exited.

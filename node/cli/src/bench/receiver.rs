@@ -22,11 +22,11 @@ use tokio_rustls::rustls::crypto::ring::{Ticketer, default_provider};
 use tokio_rustls::rustls::{HandshakeKind, ServerConfig};
 use tokio_util::task::AbortOnDropHandle;
 
-use crate::bench::failed;
+use crate::bench::to_cli_error;
 use crate::error::CliError;
 
 /// The prefix of every payload.
-const HEAD: &str = r#"{"number":"#;
+const PAYLOAD_PREFIX: &str = r#"{"number":"#;
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 /// If no event arrives for this long, the receiver stops waiting and reports the remaining events as missing.
 const SILENCE_MAX: Duration = Duration::from_secs(30);
@@ -49,7 +49,7 @@ const WEBHOOKS_PER_PORT: usize = 2000;
 
 /// How a webhook responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Behavior {
+pub(super) enum WebhookBehavior {
     /// Responds with 200 immediately.
     Instant,
     /// Responds with 200 after 100 ms.
@@ -60,12 +60,12 @@ pub(super) enum Behavior {
     Hanging,
 }
 
-impl Behavior {
+impl WebhookBehavior {
     const ALL: [Self; 4] = [Self::Instant, Self::Slow, Self::Failing, Self::Hanging];
 
     /// Returns the behavior of a tenant's webhook with `--many-tenants`. Of 100 webhooks, 94 are slow, 5 fail and 1
     /// hangs.
-    pub(super) fn of_tenant(number: u32) -> Self {
+    pub(super) fn for_tenant(number: u32) -> Self {
         match (number % 100, number % 20) {
             (3, _) => Self::Hanging,
             (_, 7) => Self::Failing,
@@ -84,17 +84,17 @@ impl Behavior {
 }
 
 /// A running receiver; it stops when it is dropped.
-pub(super) struct Receiver {
+pub(super) struct BenchReceiver {
     pub(super) address: SocketAddr,
     /// The receiver's self-signed certificate in PEM format, if the receiver uses TLS.
     pub(super) certificate: Option<String>,
-    arrivals: Arc<Mutex<Arrivals>>,
+    arrivals: Arc<Mutex<ArrivalStats>>,
     /// Each address on which the receiver listens, with the task that serves it. The first one is `address`.
     listeners: Vec<(SocketAddr, AbortOnDropHandle<()>)>,
 }
 
 #[derive(Default)]
-struct Arrivals {
+struct ArrivalStats {
     /// The time at which each event was published, indexed by the event's number. An entry is `None` once the event has
     /// arrived, or if the event goes to a failing or hanging webhook.
     published: Vec<Option<Instant>>,
@@ -102,47 +102,49 @@ struct Arrivals {
     expected: usize,
     /// The time from each event's publish call to its arrival, in order of arrival.
     latencies: Vec<Duration>,
-    handshakes: Handshakes,
+    handshakes: HandshakeCounts,
 }
 
 /// The number of TLS handshakes of each kind.
 #[derive(Clone, Copy, Default, Serialize)]
-pub(super) struct Handshakes {
+pub(super) struct HandshakeCounts {
     full: usize,
     resumed: usize,
 }
 
-impl Receiver {
+impl BenchReceiver {
     /// Starts a receiver for this number of webhooks. If `address` has port 0, the receiver may use several ports.
     pub(super) async fn start(
         address: SocketAddr,
         uses_tls: bool,
         webhooks: usize,
     ) -> Result<Self, CliError> {
-        let tried = format!("listen on {address}");
+        let action = format!("listen on {address}");
         // Every tenant has its own connections, so the receiver needs many file descriptors.
         let files = getrlimit(Resource::Nofile);
         let current = files.maximum;
         setrlimit(Resource::Nofile, Rlimit { current, ..files })
-            .map_err(failed("raise the limit on the number of open files"))?;
-        let tls = uses_tls.then(|| tls(address)).transpose();
-        let (acceptor, certificate) = tls.map_err(failed("create the receiver's certificate"))?.unzip();
+            .map_err(to_cli_error("raise the limit on the number of open files"))?;
+        let tls = uses_tls.then(|| self_signed_acceptor(address)).transpose();
+        let (acceptor, certificate) = tls
+            .map_err(to_cli_error("create the receiver's certificate"))?
+            .unzip();
         let arrivals = Arc::default();
         let limit = current.and_then(|limit| usize::try_from(limit).ok());
         let limit = limit.unwrap_or(Semaphore::MAX_PERMITS);
-        let kept = Arc::new(Semaphore::new(limit - FILES_RESERVED.min(limit / 2)));
+        let keep_alive_permits = Arc::new(Semaphore::new(limit - FILES_RESERVED.min(limit / 2)));
         let ports = match address.port() {
             0 => webhooks.div_ceil(WEBHOOKS_PER_PORT).max(1),
             _ => 1,
         };
         let mut listeners = Vec::new();
         for _ in 0..ports {
-            let listener = listen(address).map_err(failed(&tried))?;
-            let bound = listener.local_addr().map_err(failed(&tried))?;
-            let serving = accept(
+            let listener = listen(address).map_err(to_cli_error(&action))?;
+            let bound = listener.local_addr().map_err(to_cli_error(&action))?;
+            let serving = accept_loop(
                 listener,
                 acceptor.clone(),
-                Arc::clone(&kept),
+                Arc::clone(&keep_alive_permits),
                 Arc::clone(&arrivals),
             );
             let serving = tokio::spawn(serving);
@@ -157,7 +159,7 @@ impl Receiver {
     }
 
     /// Returns the URL of the webhook with this number and behavior.
-    pub(super) fn url(&self, number: usize, behavior: Behavior) -> String {
+    pub(super) fn url(&self, number: usize, behavior: WebhookBehavior) -> String {
         let scheme = if self.certificate.is_some() {
             "https"
         } else {
@@ -169,16 +171,16 @@ impl Receiver {
 
     /// Records that an event is being published to a webhook with this behavior. Returns the start of the event's
     /// payload, which contains the number that identifies the event on arrival.
-    pub(super) fn expect(&self, behavior: Behavior) -> String {
-        let is_accepted = matches!(behavior, Behavior::Instant | Behavior::Slow);
+    pub(super) fn expect_event(&self, behavior: WebhookBehavior) -> String {
+        let is_accepted = matches!(behavior, WebhookBehavior::Instant | WebhookBehavior::Slow);
         let mut arrivals = lock(&self.arrivals);
         arrivals.expected += usize::from(is_accepted);
         arrivals.published.push(is_accepted.then(Instant::now));
-        format!("{HEAD}{}", arrivals.published.len() - 1)
+        format!("{PAYLOAD_PREFIX}{}", arrivals.published.len() - 1)
     }
 
     /// The number of events that have arrived.
-    pub(super) fn arrived(&self) -> usize {
+    pub(super) fn arrived_count(&self) -> usize {
         lock(&self.arrivals).latencies.len()
     }
 
@@ -188,7 +190,7 @@ impl Receiver {
     }
 
     /// Returns the number of TLS handshakes since the previous call, or `None` if the receiver does not use TLS.
-    pub(super) fn take_handshakes(&self) -> Option<Handshakes> {
+    pub(super) fn take_handshakes(&self) -> Option<HandshakeCounts> {
         let handshakes = std::mem::take(&mut lock(&self.arrivals).handshakes);
         self.certificate.is_some().then_some(handshakes)
     }
@@ -196,18 +198,18 @@ impl Receiver {
     /// Waits until all published events have arrived.
     pub(super) async fn await_all(&self) -> Result<(), CliError> {
         let all = lock(&self.arrivals).expected;
-        let (mut arrived, mut since) = (self.arrived(), Instant::now());
+        let (mut arrived, mut since) = (self.arrived_count(), Instant::now());
         while arrived < all {
             tokio::time::sleep(Duration::from_millis(5)).await;
-            if self.arrived() > arrived {
-                (arrived, since) = (self.arrived(), Instant::now());
+            if self.arrived_count() > arrived {
+                (arrived, since) = (self.arrived_count(), Instant::now());
             } else if since.elapsed() > SILENCE_MAX {
-                let wrong = format!(
+                let message = format!(
                     "{arrived} of {all} events arrived at {}, and no more arrived for {SILENCE_MAX:?}",
                     self.address
                 );
-                return Err(CliError::failed("receive the events", wrong)
-                    .advising("--listen must be an address that all nodes can reach and that delivery.allowed_networks permits"));
+                return Err(CliError::new("receive the events", message)
+                    .with_advice("--listen must be an address that all nodes can reach and that delivery.allowed_networks permits"));
             }
         }
         Ok(())
@@ -226,7 +228,7 @@ fn listen(address: SocketAddr) -> std::io::Result<TcpListener> {
 }
 
 /// Returns a TLS acceptor and its self-signed certificate in PEM format.
-fn tls(address: SocketAddr) -> Result<(TlsAcceptor, String), Box<dyn std::error::Error>> {
+fn self_signed_acceptor(address: SocketAddr) -> Result<(TlsAcceptor, String), Box<dyn std::error::Error>> {
     let pair = rcgen::generate_simple_self_signed([address.ip().to_string()])?;
     let mut config = ServerConfig::builder_with_provider(Arc::new(default_provider()))
         .with_safe_default_protocol_versions()?
@@ -240,13 +242,13 @@ fn tls(address: SocketAddr) -> Result<(TlsAcceptor, String), Box<dyn std::error:
     Ok((Arc::new(config).into(), pair.cert.pem()))
 }
 
-/// Serves a listener's connections. A connection that gets no permit from `kept` is closed after one request, so that
+/// Serves a listener's connections. A connection that gets no permit from `keep_alive_permits` is closed after one request, so that
 /// the receiver does not run out of file descriptors.
-async fn accept(
+async fn accept_loop(
     listener: TcpListener,
     tls: Option<TlsAcceptor>,
-    kept: Arc<Semaphore>,
-    arrivals: Arc<Mutex<Arrivals>>,
+    keep_alive_permits: Arc<Semaphore>,
+    arrivals: Arc<Mutex<ArrivalStats>>,
 ) {
     let mut connections = tokio::task::JoinSet::new();
     loop {
@@ -256,25 +258,25 @@ async fn accept(
         };
         while connections.try_join_next().is_some() {}
         let (tls, arrivals) = (tls.clone(), Arc::clone(&arrivals));
-        let permit = Arc::clone(&kept).try_acquire_owned().ok();
+        let permit = Arc::clone(&keep_alive_permits).try_acquire_owned().ok();
         connections.spawn(async move {
             let Some(tls) = tls else {
-                return serve(stream, permit, arrivals).await;
+                return serve_connection(stream, permit, arrivals).await;
             };
             let stream = Box::new(Box::pin(tls.accept(stream)).await.ok()?);
             match stream.get_ref().1.handshake_kind() {
                 Some(HandshakeKind::Resumed) => lock(&arrivals).handshakes.resumed += 1,
                 _ => lock(&arrivals).handshakes.full += 1,
             }
-            serve(stream, permit, arrivals).await
+            serve_connection(stream, permit, arrivals).await
         });
     }
 }
 
-async fn serve(
+async fn serve_connection(
     stream: impl AsyncRead + AsyncWrite + Unpin,
     permit: Option<OwnedSemaphorePermit>,
-    arrivals: Arc<Mutex<Arrivals>>,
+    arrivals: Arc<Mutex<ArrivalStats>>,
 ) -> Option<()> {
     let service = service_fn(move |request| respond(request, Arc::clone(&arrivals)));
     let connection = http1::Builder::new()
@@ -285,13 +287,13 @@ async fn serve(
 
 async fn respond(
     request: Request<Incoming>,
-    arrivals: Arc<Mutex<Arrivals>>,
+    arrivals: Arc<Mutex<ArrivalStats>>,
 ) -> Result<Response<Empty<Bytes>>, Infallible> {
-    let behavior = Behavior::ALL
+    let behavior = WebhookBehavior::ALL
         .into_iter()
         .find(|behavior| behavior.path() == request.uri().path());
     let body = Limited::new(request.into_body(), BODY_BYTES_MAX).collect().await;
-    if let Some(number) = body.ok().and_then(|body| number_of(&body.to_bytes())) {
+    if let Some(number) = body.ok().and_then(|body| parse_event_number(&body.to_bytes())) {
         let mut arrivals = lock(&arrivals);
         if let Some(published) = arrivals.published.get_mut(number).and_then(Option::take) {
             arrivals.latencies.push(published.elapsed());
@@ -299,22 +301,22 @@ async fn respond(
     }
     let mut response = Response::default();
     match behavior {
-        None | Some(Behavior::Instant) => {}
-        Some(Behavior::Slow) => tokio::time::sleep(SLOW).await,
-        Some(Behavior::Failing) => *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE,
-        Some(Behavior::Hanging) => std::future::pending().await,
+        None | Some(WebhookBehavior::Instant) => {}
+        Some(WebhookBehavior::Slow) => tokio::time::sleep(SLOW).await,
+        Some(WebhookBehavior::Failing) => *response.status_mut() = StatusCode::SERVICE_UNAVAILABLE,
+        Some(WebhookBehavior::Hanging) => std::future::pending().await,
     }
     Ok(response)
 }
 
-fn number_of(payload: &[u8]) -> Option<usize> {
+fn parse_event_number(payload: &[u8]) -> Option<usize> {
     let digits = payload
-        .strip_prefix(HEAD.as_bytes())?
+        .strip_prefix(PAYLOAD_PREFIX.as_bytes())?
         .split(|byte| *byte == b',')
         .next()?;
     str::from_utf8(digits).ok()?.parse().ok()
 }
 
-fn lock(arrivals: &Mutex<Arrivals>) -> MutexGuard<'_, Arrivals> {
+fn lock(arrivals: &Mutex<ArrivalStats>) -> MutexGuard<'_, ArrivalStats> {
     arrivals.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::bench::machine::Machine;
-use crate::bench::receiver::Handshakes;
-use crate::session::Output;
-use crate::table::table;
+use crate::bench::machine::MachineBaseline;
+use crate::bench::receiver::HandshakeCounts;
+use crate::session::CommandOutput;
+use crate::table::format_table;
 
-const HEADS: &[&str] = &[
+const HEADERS: &[&str] = &[
     "mode",
     "published/s",
     "delivered/s",
@@ -25,17 +25,17 @@ MEMORY    highest peak of any node (with --nodes)";
 
 /// The results of one run.
 #[derive(Serialize)]
-pub(super) struct Report {
+pub(super) struct BenchReport {
     /// The number of nodes that the benchmark started, or `None` for an existing cluster.
     pub(super) nodes: Option<u32>,
     pub(super) payload_bytes: usize,
-    pub(super) machine: Machine,
-    pub(super) modes: Vec<Measured>,
+    pub(super) machine: MachineBaseline,
+    pub(super) modes: Vec<ModeResult>,
 }
 
 /// The result of one mode.
 #[derive(Serialize)]
-pub(super) struct Measured {
+pub(super) struct ModeResult {
     pub(super) mode: String,
     pub(super) seconds: f64,
     pub(super) published: usize,
@@ -47,7 +47,7 @@ pub(super) struct Measured {
     pub(super) cpu_ms_per_event: Option<f64>,
     pub(super) node_cpu_ms_per_event: Option<f64>,
     pub(super) node_memory_bytes: Option<u64>,
-    pub(super) tls_handshakes: Option<Handshakes>,
+    pub(super) tls_handshakes: Option<HandshakeCounts>,
 }
 
 /// Latencies in milliseconds.
@@ -61,7 +61,7 @@ pub(super) struct Percentiles {
 
 impl Percentiles {
     /// Computes the percentiles by the nearest-rank method. Returns `None` if `times` is empty.
-    pub(super) fn of(mut times: Vec<Duration>) -> Option<Self> {
+    pub(super) fn from_samples(mut times: Vec<Duration>) -> Option<Self> {
         times.sort_unstable();
         let at = |percent: usize| {
             Some(times[(times.len() * percent).div_ceil(100).checked_sub(1)?].as_secs_f64() * 1e3)
@@ -75,18 +75,18 @@ impl Percentiles {
     }
 }
 
-impl Report {
-    pub(super) fn output(&self) -> Output {
-        let Machine {
+impl BenchReport {
+    pub(super) fn to_output(&self) -> CommandOutput {
+        let MachineBaseline {
             cores,
             fdatasync_per_second,
             http_requests_per_second,
         } = self.machine;
-        Output {
+        CommandOutput {
             text: format!(
                 "{}\n{LEGEND}\nThis machine: {cores} cores, {fdatasync_per_second:.0} fdatasync/s, \
                  {http_requests_per_second:.0} bare HTTP requests/s over loopback\n",
-                table(HEADS, self.modes.iter().map(row))
+                format_table(HEADERS, self.modes.iter().map(table_row))
             ),
             json: serde_json::json!(self),
             names: self.modes.iter().map(|measured| measured.mode.clone()).collect(),
@@ -94,7 +94,7 @@ impl Report {
     }
 }
 
-fn row(measured: &Measured) -> Vec<String> {
+fn table_row(measured: &ModeResult) -> Vec<String> {
     let number = |value: Option<f64>, digits: usize| value.map(|value| format!("{value:.digits$}"));
     let latency = measured.received_ms.or(measured.acknowledged_ms);
     let cells = [
@@ -116,10 +116,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn percentiles_are_the_nearest_ranks() {
-        let of = |count| Percentiles::of((1..=count).rev().map(Duration::from_secs).collect());
-        let seconds =
-            |count| of(count).map(|found| [found.p50, found.p90, found.p99, found.max].map(|ms| ms / 1e3));
+    fn percentiles_use_nearest_rank() {
+        let compute = |count| Percentiles::from_samples((1..=count).rev().map(Duration::from_secs).collect());
+        let seconds = |count| {
+            compute(count).map(|found| [found.p50, found.p90, found.p99, found.max].map(|ms| ms / 1e3))
+        };
 
         assert_eq!(seconds(200), Some([100.0, 180.0, 198.0, 200.0]));
         assert_eq!(seconds(1), Some([1.0; 4]));

@@ -5,58 +5,58 @@ use std::time::Duration;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use pushrail_api::{Client, v1};
 
-use crate::bench::Options;
-use crate::bench::receiver::{Behavior, Receiver};
+use crate::bench::BenchOptions;
+use crate::bench::receiver::{BenchReceiver, WebhookBehavior};
 use crate::error::CliError;
-use crate::session::Trying as _;
+use crate::session::ErrorContext as _;
 use crate::times;
 
 /// The shortest retention period that a tenant can have.
 const RETENTION: Duration = Duration::from_secs(24 * 60 * 60);
 const FILTER: &str = "data.total > 100 && ['CH', 'DE'].includes(data.country)";
 /// The number of concurrent calls that create, change or delete the webhooks.
-const CALLS: usize = 64;
+const CONCURRENCY: usize = 64;
 
 /// A webhook of the benchmark. It receives an event of its tenant if the event's type equals the webhook's name.
-pub(super) struct Webhook {
+pub(super) struct BenchWebhook {
     number: usize,
     pub(super) tenant: String,
     pub(super) name: String,
-    pub(super) behavior: Behavior,
+    pub(super) behavior: WebhookBehavior,
 }
 
 /// The tenants of one measurement.
-pub(super) struct Tenants {
+pub(super) struct BenchTenants {
     /// The tenant's id if there is one tenant, or the common prefix of the ids if there are many.
     pub(super) name: String,
     ids: Vec<String>,
-    pub(super) webhooks: Vec<Webhook>,
+    pub(super) webhooks: Vec<BenchWebhook>,
     filter: &'static str,
 }
 
-impl Tenants {
+impl BenchTenants {
     /// Chooses the names of the tenants and webhooks. If the benchmark starts its own nodes, the names are fixed, so
     /// that every run uses the same shards.
-    pub(super) fn new(options: &Options) -> Self {
+    pub(super) fn new(options: &BenchOptions) -> Self {
         let name = match options.nodes {
             Some(_) => "bench".to_owned(),
             None => format!("bench-{:016x}", rand::random::<u64>()),
         };
-        let of_many = |number: u32| Webhook {
+        let in_own_tenant = |number: u32| BenchWebhook {
             number: number as usize,
             tenant: format!("{name}-{number}"),
             name: "webhook".to_owned(),
-            behavior: Behavior::of_tenant(number),
+            behavior: WebhookBehavior::for_tenant(number),
         };
-        let of_one = |number: u32| Webhook {
+        let in_shared_tenant = |number: u32| BenchWebhook {
             number: number as usize,
             tenant: name.clone(),
             name: format!("hook-{number}"),
-            behavior: Behavior::Instant,
+            behavior: WebhookBehavior::Instant,
         };
-        let webhooks: Vec<Webhook> = match options.many_tenants {
-            true => (0..options.tenants).map(of_many).collect(),
-            false => (0..options.destinations).map(of_one).collect(),
+        let webhooks: Vec<BenchWebhook> = match options.many_tenants {
+            true => (0..options.tenants).map(in_own_tenant).collect(),
+            false => (0..options.destinations).map(in_shared_tenant).collect(),
         };
         let mut ids: Vec<String> = webhooks.iter().map(|webhook| webhook.tenant.clone()).collect();
         ids.dedup();
@@ -69,8 +69,8 @@ impl Tenants {
     }
 
     /// Creates the tenants, their webhooks and their routes.
-    pub(super) async fn create(&self, client: &Client, receiver: &Receiver) -> Result<(), CliError> {
-        let day = Some(times::duration(RETENTION));
+    pub(super) async fn create(&self, client: &Client, receiver: &BenchReceiver) -> Result<(), CliError> {
+        let day = Some(times::duration_to_proto(RETENTION));
         for_each(&self.ids, |id| async move {
             let request = v1::CreateTenantRequest {
                 tenant: id.clone(),
@@ -84,7 +84,7 @@ impl Tenants {
                 ..Default::default()
             };
             let created = client.create_tenant(request).await;
-            created.trying(|| format!("create tenant {id}"))
+            created.with_action(|| format!("create tenant {id}"))
         })
         .await?;
         for_each(&self.webhooks, |webhook| async move {
@@ -98,7 +98,7 @@ impl Tenants {
             };
             let created = client.create_destination(request).await;
             let address = receiver.address;
-            created.trying(|| format!("create a webhook to the receiver at {address} (--listen)"))?;
+            created.with_action(|| format!("create a webhook to the receiver at {address} (--listen)"))?;
             let request = v1::CreateRouteRequest {
                 tenant: webhook.tenant.clone(),
                 pattern: webhook.name.clone(),
@@ -107,7 +107,7 @@ impl Tenants {
                 ..Default::default()
             };
             let created = client.create_route(request).await;
-            created.trying(|| "create a route".to_owned())
+            created.with_action(|| "create a route".to_owned())
         })
         .await
     }
@@ -121,7 +121,7 @@ impl Tenants {
                 ..Default::default()
             };
             let paused = client.pause_destination(request).await;
-            paused.trying(|| "pause a destination".to_owned())
+            paused.with_action(|| "pause a destination".to_owned())
         })
         .await
     }
@@ -135,7 +135,7 @@ impl Tenants {
                 ..Default::default()
             };
             let resumed = client.resume_destination(request).await;
-            resumed.trying(|| "resume a destination".to_owned())
+            resumed.with_action(|| "resume a destination".to_owned())
         })
         .await
     }
@@ -159,7 +159,7 @@ impl Tenants {
                 ..Default::default()
             };
             let deleted = client.delete_tenant(request).await;
-            deleted.trying(|| format!("delete tenant {id}"))
+            deleted.with_action(|| format!("delete tenant {id}"))
         })
         .await
     }
@@ -170,6 +170,6 @@ async fn for_each<'a, T, R, F: Future<Output = Result<R, CliError>>>(
     items: &'a [T],
     call: impl Fn(&'a T) -> F,
 ) -> Result<(), CliError> {
-    let calls = stream::iter(items).map(call).buffer_unordered(CALLS);
+    let calls = stream::iter(items).map(call).buffer_unordered(CONCURRENCY);
     calls.map_ok(drop).try_collect().await
 }

@@ -4,57 +4,64 @@
 use clap::Args;
 use pushrail_api::v1::{Change, ListChangesRequest, Order};
 
-use crate::changes::fields;
-use crate::connection_args::bare;
+use crate::changes::format_changed_fields;
+use crate::connection_args::parse_trimmed;
 use crate::error::CliError;
-use crate::export::{self, Exported, Page};
+use crate::export::{self, ExportPage, ExportRow};
 use crate::format;
 use crate::session::Session;
 
 /// The arguments of `changes export`. There are no filters besides the tenant and the time range, because an export
 /// with gaps could not be verified.
 #[derive(Debug, Args)]
-pub(crate) struct Export {
+pub(crate) struct ExportChangesArgs {
     /// Only changes in this tenant [default: all tenants, and the cluster itself]
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
     tenant: Option<String>,
     #[command(flatten)]
-    export: export::Export,
+    export: export::ExportFlags,
 }
 
-pub(super) async fn run(session: &Session, export: Export) -> Result<(), CliError> {
+pub(super) async fn run(session: &Session, export: ExportChangesArgs) -> Result<(), CliError> {
     let request = ListChangesRequest {
         tenant: export.tenant.unwrap_or_default(),
         order: Order::OldestFirst.into(),
         records: true,
         ..ListChangesRequest::default()
     };
-    let which = match request.tenant.as_str() {
+    let description = match request.tenant.as_str() {
         "" => "changes of all".to_owned(),
         tenant => format!("changes of {tenant}"),
     };
-    let fetch = async |client: &pushrail_api::Client, asked: export::Asked| {
-        let answer = client
+    let fetch = async |client: &pushrail_api::Client, page_request: export::PageRequest| {
+        let response = client
             .list_changes(ListChangesRequest {
-                since: asked.since,
-                until: asked.until,
-                page_size: asked.page_size,
-                page_token: asked.page_token,
-                consistency: asked.consistency,
+                since: page_request.since,
+                until: page_request.until,
+                page_size: page_request.page_size,
+                page_token: page_request.page_token,
+                consistency: page_request.consistency,
                 ..request.clone()
             })
             .await?;
-        Ok(Page {
-            rows: answer.changes,
-            next_page_token: answer.next_page_token,
-            applied: answer.applied,
+        Ok(ExportPage {
+            rows: response.changes,
+            next_page_token: response.next_page_token,
+            applied: response.applied,
         })
     };
-    export::run(session, &export.export, &which, ["change", "changes"], fetch).await
+    export::run(
+        session,
+        &export.export,
+        &description,
+        ["change", "changes"],
+        fetch,
+    )
+    .await
 }
 
-impl Exported for Change {
-    const HEADS: &'static [&'static str] = &[
+impl ExportRow for Change {
+    const HEADERS: &'static [&'static str] = &[
         "at",
         "by",
         "from",
@@ -72,14 +79,14 @@ impl Exported for Change {
         "hash",
     ];
 
-    fn line(&self) -> String {
+    fn to_json_line(&self) -> String {
         match (self.record.strip_suffix('}'), self.hash.as_str()) {
             (Some(record), hash) if !hash.is_empty() => format!("{record},\"hash\":\"{hash}\"}}"),
             _ => self.record.clone(),
         }
     }
 
-    fn cells(&self) -> Vec<String> {
+    fn csv_cells(&self) -> Vec<String> {
         let actor = self.actor.clone().unwrap_or_default();
         let number = |number: u64| match number {
             0 => String::new(),
@@ -90,7 +97,7 @@ impl Exported for Change {
             actor.name,
             actor.address,
             self.tenant.clone(),
-            format::plain(&format::change(self.fact)),
+            format::humanize(&format::change(self.fact)),
             self.destination.clone(),
             self.route.clone(),
             number(self.node),
@@ -99,8 +106,8 @@ impl Exported for Change {
             number(self.version),
             // The export's set of columns is fixed, so the event type's name shares a column with the changed fields.
             match self.event_type.as_str() {
-                "" => fields(self),
-                name => format!("{name}, {}", fields(self)),
+                "" => format_changed_fields(self),
+                name => format!("{name}, {}", format_changed_fields(self)),
             },
             self.change.clone(),
             number(self.number),

@@ -13,31 +13,31 @@ use sha2::{Digest as _, Sha256};
 
 use crate::error::CliError;
 use crate::format;
-use crate::session::{Output, Session};
+use crate::session::{CommandOutput, Session};
 
 /// The file to verify.
 #[derive(Debug, Args)]
-pub(crate) struct Verify {
+pub(crate) struct VerifyArgs {
     /// NDJSON file written by `pushrail changes export`, or - for stdin
     file: PathBuf,
 }
 
-pub(super) fn run(session: &Session, verify: &Verify) -> Result<(), CliError> {
+pub(super) fn run(session: &Session, verify: &VerifyArgs) -> Result<(), CliError> {
     let path = &verify.file;
-    let tried = || format!("verify {}", path.display());
+    let action = || format!("verify {}", path.display());
     let lines: Box<dyn BufRead> = if path == Path::new("-") {
         Box::new(BufReader::new(io::stdin()))
     } else {
-        let file = File::open(path).map_err(|error| CliError::failed(tried(), error.to_string()))?;
+        let file = File::open(path).map_err(|error| CliError::new(action(), error.to_string()))?;
         Box::new(BufReader::new(file))
     };
-    let chains = check(lines).map_err(|wrong| CliError::failed(tried(), wrong))?;
-    session.show(&output(&chains))
+    let chains = verify_chains(lines).map_err(|message| CliError::new(action(), message))?;
+    session.show(&summary_output(&chains))
 }
 
 /// The part of a tenant's hash chain that has been verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Chain {
+struct VerifiedChain {
     /// The number of changes that were made before the cluster used data format 2. They have no hash.
     unchecked: u64,
     /// The sequence number of the tenant's first change in the file.
@@ -50,7 +50,7 @@ struct Chain {
 
 /// The fields of a line that determine its position in a chain.
 #[derive(Deserialize)]
-struct Line {
+struct ChainEntry {
     change: String,
     #[serde(default)]
     tenant: String,
@@ -63,7 +63,7 @@ struct Line {
 }
 
 /// Returns the chains of all tenants, or an error that describes the first invalid line.
-fn check(mut lines: impl BufRead) -> Result<BTreeMap<String, Chain>, String> {
+fn verify_chains(mut lines: impl BufRead) -> Result<BTreeMap<String, VerifiedChain>, String> {
     let mut chains = BTreeMap::new();
     let mut text = Vec::new();
     for number in 1_u64.. {
@@ -74,21 +74,23 @@ fn check(mut lines: impl BufRead) -> Result<BTreeMap<String, Chain>, String> {
         if text.is_empty() {
             break;
         }
-        let wrong = |why: String| format!("line {number}{why}");
+        let line_error = |reason: String| format!("line {number}{reason}");
         let Some(text) = text.strip_suffix(b"\n") else {
-            let why = " is incomplete: the export was interrupted; run the same export command to resume it";
-            return Err(wrong(why.to_owned()));
+            let reason =
+                " is incomplete: the export was interrupted; run the same export command to resume it";
+            return Err(line_error(reason.to_owned()));
         };
-        let line: Line = serde_json::from_slice(text)
-            .map_err(|error| wrong(format!(" is not a valid change record: {error}")))?;
-        let chain: &mut Chain = chains.entry(line.tenant.clone()).or_default();
-        follow(chain, &line, text).map_err(|why| wrong(format!(", {}, {why}", line.change)))?;
+        let line: ChainEntry = serde_json::from_slice(text)
+            .map_err(|error| line_error(format!(" is not a valid change record: {error}")))?;
+        let chain: &mut VerifiedChain = chains.entry(line.tenant.clone()).or_default();
+        verify_and_append(chain, &line, text)
+            .map_err(|reason| line_error(format!(", {}, {reason}", line.change)))?;
     }
     Ok(chains)
 }
 
 /// Checks that `line` is unaltered and is the next change of the tenant's hash chain, and appends it to `chain`.
-fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
+fn verify_and_append(chain: &mut VerifiedChain, line: &ChainEntry, text: &[u8]) -> Result<(), String> {
     if line.hash.is_empty() {
         if line.number > 0 || chain.last > 0 {
             return Err("is missing its hash".to_owned());
@@ -129,7 +131,7 @@ fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
         }
         last if line.number > next => {
             let missing = line.number - next;
-            let missing = format::count(
+            let missing = format::pluralize(
                 usize::try_from(missing).unwrap_or(usize::MAX),
                 "change is",
                 "changes are",
@@ -151,17 +153,17 @@ fn follow(chain: &mut Chain, line: &Line, text: &[u8]) -> Result<(), String> {
     Ok(())
 }
 
-fn output(chains: &BTreeMap<String, Chain>) -> Output {
-    let checked = |chain: &Chain| match chain.last {
+fn summary_output(chains: &BTreeMap<String, VerifiedChain>) -> CommandOutput {
+    let checked = |chain: &VerifiedChain| match chain.last {
         0 => 0,
         last => last - chain.first + 1,
     };
     let total: u64 = chains.values().map(checked).sum();
-    let count = format::count(usize::try_from(total).unwrap_or(usize::MAX), "change", "changes");
+    let count = format::pluralize(usize::try_from(total).unwrap_or(usize::MAX), "change", "changes");
     let mut text = format!("{count} verified: none was altered, removed or inserted\n");
     for (tenant, chain) in chains {
         let name = if tenant.is_empty() { "the cluster" } else { tenant };
-        let name = format::one_line(name);
+        let name = format::escape_to_one_line(name);
         if chain.unchecked > 0 {
             let unchecked = chain.unchecked;
             text.push_str(&format!(
@@ -170,7 +172,7 @@ fn output(chains: &BTreeMap<String, Chain>) -> Output {
             ));
         }
         if chain.last > 0 {
-            let Chain {
+            let VerifiedChain {
                 first, last, hash, ..
             } = chain;
             text.push_str(&format!(
@@ -187,7 +189,7 @@ fn output(chains: &BTreeMap<String, Chain>) -> Output {
             "unchecked": chain.unchecked,
         })
     });
-    Output {
+    CommandOutput {
         text,
         json: json!({ "verified": total, "tenants": tenants.collect::<Vec<_>>() }),
         names: chains
@@ -204,10 +206,10 @@ mod tests {
 
     /// Returns the lines of a valid export. It starts with a change of `acme` that has no hash, as in data format 1.
     /// Four hashed changes of `acme` follow, with a change of `globex` in the middle.
-    fn export() -> Vec<String> {
+    fn valid_export() -> Vec<String> {
         let mut lines = vec!["{\"change\":\"chg_0\",\"tenant\":\"acme\"}".to_owned()];
         let mut heads: BTreeMap<&str, (u64, String)> = BTreeMap::new();
-        for (place, tenant) in ["acme", "acme", "globex", "acme", "acme"].iter().enumerate() {
+        for (index, tenant) in ["acme", "acme", "globex", "acme", "acme"].iter().enumerate() {
             let head = heads.entry(tenant).or_default();
             let number = head.0 + 1;
             let previous = match head.1.as_str() {
@@ -216,7 +218,7 @@ mod tests {
             };
             let record = format!(
                 "{{\"change\":\"chg_{}\",\"number\":{number}{previous},\"tenant\":\"{tenant}\"",
-                place + 1
+                index + 1
             );
             let hash = Sha256::digest(format!("{record}}}").as_bytes());
             let hash: String = hash.iter().map(|byte| format!("{byte:02x}")).collect();
@@ -226,17 +228,17 @@ mod tests {
         lines
     }
 
-    fn verdict(lines: &[String]) -> Result<BTreeMap<String, Chain>, String> {
+    fn verify_lines(lines: &[String]) -> Result<BTreeMap<String, VerifiedChain>, String> {
         let text: String = lines.iter().map(|line| format!("{line}\n")).collect();
-        check(text.as_bytes())
+        verify_chains(text.as_bytes())
     }
 
     #[test]
-    fn a_whole_export_is_valid_and_so_is_any_contiguous_part() {
-        let lines = export();
+    fn accepts_full_or_contiguous_export() {
+        let lines = valid_export();
 
-        let whole = verdict(&lines).unwrap();
-        let later = verdict(&lines[2..]).unwrap();
+        let whole = verify_lines(&lines).unwrap();
+        let later = verify_lines(&lines[2..]).unwrap();
 
         let acme = &whole["acme"];
         assert_eq!((acme.unchecked, acme.first, acme.last), (1, 1, 4));
@@ -245,26 +247,26 @@ mod tests {
     }
 
     #[test]
-    fn the_first_change_that_is_wrong_is_named() {
-        let without = |place: usize| {
-            let mut lines = export();
-            lines.remove(place);
+    fn error_names_first_invalid_change() {
+        let without = |index: usize| {
+            let mut lines = valid_export();
+            lines.remove(index);
             lines
         };
-        let changed = |place: usize, from: &str, to: &str| {
-            let mut lines = export();
-            lines[place] = lines[place].replace(from, to);
+        let changed = |index: usize, from: &str, to: &str| {
+            let mut lines = valid_export();
+            lines[index] = lines[index].replace(from, to);
             lines
         };
-        let mut swapped = export();
+        let mut swapped = valid_export();
         swapped.swap(4, 5);
-        let mut twice = export();
+        let mut twice = valid_export();
         twice.insert(3, twice[2].clone());
-        let mut bare = export();
+        let mut bare = valid_export();
         let end = bare[2].find(",\"hash\"").unwrap();
         bare[2].replace_range(end.., "}");
         // Forge a change whose own hash is valid, but which does not contain the hash of the previous change.
-        let mut forged = export();
+        let mut forged = valid_export();
         let record = "{\"change\":\"chg_2\",\"number\":2,\"tenant\":\"acme\",\"object\":\"x\"";
         let hash: String = Sha256::digest(format!("{record}}}").as_bytes())
             .iter()
@@ -288,12 +290,12 @@ mod tests {
             ),
             (changed(1, "{", "["), "line 2 is not a valid change record"),
         ] {
-            let wrong = verdict(&lines).unwrap_err();
-            assert!(wrong.starts_with(expected), "{wrong}");
+            let error = verify_lines(&lines).unwrap_err();
+            assert!(error.starts_with(expected), "{error}");
         }
-        let half = export().concat();
+        let half = valid_export().concat();
         assert!(
-            check(half.as_bytes())
+            verify_chains(half.as_bytes())
                 .unwrap_err()
                 .starts_with("line 1 is incomplete")
         );

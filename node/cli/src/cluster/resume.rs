@@ -5,15 +5,15 @@ use pushrail_api::v1::{
     ClusterStatusRequest, PreviewResumeRequest, PreviewResumeResponse, ResumeClusterRequest,
 };
 
-use crate::connection_args::Format;
+use crate::connection_args::OutputFormat;
 use crate::error::CliError;
 use crate::format;
-use crate::session::{Output, Session, Trying as _};
-use crate::table::{pairs, table};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::{format_pairs, format_table};
 
 /// The options for resuming a restored cluster.
 #[derive(Debug, Args)]
-pub struct Resume {
+pub struct ResumeArgs {
     /// Show what would be sent, without resuming the cluster
     #[arg(long, conflicts_with = "yes")]
     dry_run: bool,
@@ -23,14 +23,14 @@ pub struct Resume {
     yes: bool,
 }
 
-pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError> {
-    let tried = || "resume the cluster".to_owned();
+pub(super) async fn run(session: &Session, args: ResumeArgs) -> Result<(), CliError> {
+    let action = || "resume the cluster".to_owned();
     let preview = session
         .client
         .preview_resume(PreviewResumeRequest {})
         .await
-        .trying(tried)?;
-    let mut output = Output {
+        .with_action(action)?;
+    let mut output = CommandOutput {
         text: String::new(),
         json: pushrail_api::json::of(&preview),
         names: Vec::new(),
@@ -42,8 +42,8 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
             .push_str("the cluster is already in service: there is nothing to resume\n");
         return session.show(&output);
     }
-    if session.format == Format::Table {
-        session.write(format::harmless(&details(session, &preview)).as_bytes())?;
+    if session.format == OutputFormat::Table {
+        session.write(format::escape_controls(&format_preview(session, &preview)).as_bytes())?;
     }
     if preview.dead_letters_expire {
         session.warn(
@@ -55,7 +55,7 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
         .client
         .cluster_status(ClusterStatusRequest {})
         .await
-        .trying(tried)?;
+        .with_action(action)?;
     if status.members.iter().filter(|member| !member.joining).count() < 3 {
         session
             .warn("warning: the cluster has fewer than three nodes; add nodes with `pushrail cluster add`");
@@ -65,7 +65,7 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
             .client
             .resume_cluster(ResumeClusterRequest {})
             .await
-            .trying(tried)?;
+            .with_action(action)?;
         output.text.push_str("\nthe cluster has resumed\n");
         output.json["resumed"] = true.into();
         output.json["awaits_resume"] = false.into();
@@ -75,21 +75,25 @@ pub(super) async fn run(session: &Session, args: Resume) -> Result<(), CliError>
         return Ok(());
     }
     let error = CliError::usage(
-        tried(),
+        action(),
         "resuming sends the restored deliveries to the real destinations, and cannot be undone",
     );
-    Err(error.helping("the same command with --yes, once the old cluster is permanently shut down"))
+    Err(error
+        .with_suggested_command("the same command with --yes, once the old cluster is permanently shut down"))
 }
 
-fn details(session: &Session, preview: &PreviewResumeResponse) -> String {
+fn format_preview(session: &Session, preview: &PreviewResumeResponse) -> String {
     let keys = if preview.api_keys.is_empty() {
         "none".to_owned()
     } else {
         preview.api_keys.join(", ")
     };
-    let totals = pairs(&[
+    let totals = format_pairs(&[
         ("restored from cluster", preview.source_cluster.clone()),
-        ("data as of", session.times.with_distance(preview.data_time)),
+        (
+            "data as of",
+            session.times.format_with_relative(preview.data_time),
+        ),
         ("deliveries to send", preview.deliveries.to_string()),
         ("deliveries paused", preview.deliveries_paused.to_string()),
         ("dead letters", preview.dead_letters.to_string()),
@@ -111,6 +115,6 @@ fn details(session: &Session, preview: &PreviewResumeResponse) -> String {
     });
     format!(
         "{totals}\n{}",
-        table(&["tenant", "destination", "kind", "state", "deliveries"], rows)
+        format_table(&["tenant", "destination", "kind", "state", "deliveries"], rows)
     )
 }

@@ -11,21 +11,21 @@ use pushrail_api::v1::{
 use pushrail_model::limits;
 use serde_json::json;
 
-use crate::connection_args::{RequestId, TenantFlag, number, text};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text, range_parser};
 use crate::dlq::jobs;
 use crate::error::CliError;
-use crate::filter_args::moment;
+use crate::filter_args::parse_time_flag;
 use crate::resource::StateInfo;
-use crate::session::{Output, Session, Trying as _};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::times;
 
 /// The events to backfill.
 #[derive(Debug, Args)]
-pub(crate) struct Backfill {
+pub(crate) struct BackfillArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// ID of the destination. Its current routes and filters select the events
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     destination: String,
     /// Send events accepted at or after this time, such as '2026-11-24 10:00', 08:26 (today), yesterday or 2h (ago).
     /// Times are local unless you pass --utc
@@ -42,20 +42,22 @@ pub(crate) struct Backfill {
         long,
         value_name = "EVENTS",
         default_value_t = limits::REPLAY_RATE_DEFAULT,
-        value_parser = number(1, limits::JOB_RATE_MAX)
+        value_parser = range_parser(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: u32,
     /// Wait until each delivery has been attempted, and exit with an error unless all of them succeeded
     #[arg(long)]
     wait: bool,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
-pub(super) async fn run(session: &Session, backfill: Backfill) -> Result<(), CliError> {
-    let since = Some(moment(session, "--since", &backfill.since)?);
+pub(super) async fn run(session: &Session, backfill: BackfillArgs) -> Result<(), CliError> {
+    let since = Some(parse_time_flag(session, "--since", &backfill.since)?);
     let until = backfill.until.as_deref();
-    let until = until.map(|until| moment(session, "--until", until)).transpose()?;
+    let until = until
+        .map(|until| parse_time_flag(session, "--until", until))
+        .transpose()?;
     let (tenant, destination) = (backfill.tenant.tenant, backfill.destination);
     if backfill.dry_run {
         let request = CountBackfillRequest {
@@ -65,10 +67,10 @@ pub(super) async fn run(session: &Session, backfill: Backfill) -> Result<(), Cli
             until,
             ..CountBackfillRequest::default()
         };
-        return count(session, request, backfill.rate_limit).await;
+        return count_events(session, request, backfill.rate_limit).await;
     }
-    let tried = || format!("backfill {destination}");
-    let ask = |request_id| {
+    let action = || format!("backfill {destination}");
+    let send = |request_id| {
         session.client.backfill_deliveries(BackfillDeliveriesRequest {
             tenant: tenant.clone(),
             destination: destination.clone(),
@@ -78,15 +80,19 @@ pub(super) async fn run(session: &Session, backfill: Backfill) -> Result<(), Cli
             request_id,
         })
     };
-    let answer = session.change(tried, &backfill.request, ask).await?;
+    let response = session.send_change(action, &backfill.request, send).await?;
     let started = StartDeadLetterJobResponse {
-        job: answer.job,
-        token: answer.token,
+        job: response.job,
+        token: response.token,
     };
-    jobs::started(session, started, backfill.wait).await
+    jobs::report_started_job(session, started, backfill.wait).await
 }
 
-async fn count(session: &Session, request: CountBackfillRequest, rate_limit: u32) -> Result<(), CliError> {
+async fn count_events(
+    session: &Session,
+    request: CountBackfillRequest,
+    rate_limit: u32,
+) -> Result<(), CliError> {
     let mut counted = CountBackfillResponse::default();
     loop {
         let page = session.client.count_backfill(CountBackfillRequest {
@@ -95,31 +101,31 @@ async fn count(session: &Session, request: CountBackfillRequest, rate_limit: u32
         });
         let page = page
             .await
-            .trying(|| format!("count the events for {}", request.destination))?;
+            .with_action(|| format!("count the events for {}", request.destination))?;
         counted = page.plus(&counted);
         if counted.next_page_token.is_empty() {
             break;
         }
     }
-    let reflected = StateInfo::new(&counted.applied, counted.age);
+    let state_info = StateInfo::new(&counted.applied, counted.age);
     let json = json!({
         "to_send": counted.to_send,
         "filter_failed": counted.filter_failed,
         "skipped": of(&counted.skipped.unwrap_or_default()),
     });
-    session.show(&Output {
-        text: render(&counted, rate_limit),
-        json: reflected.beside("count", json),
+    session.show(&CommandOutput {
+        text: render_counts(&counted, rate_limit),
+        json: state_info.wrap_json("count", json),
         names: vec![counted.to_send.to_string()],
     })?;
-    session.reflects(&reflected);
+    session.note_state_info(&state_info);
     Ok(())
 }
 
-fn render(counted: &CountBackfillResponse, rate_limit: u32) -> String {
+fn render_counts(counted: &CountBackfillResponse, rate_limit: u32) -> String {
     let mut text = String::new();
-    for (why, count) in counted.skipped.unwrap_or_default().reasons() {
-        text.push_str(&format!("skipped: {count} {why}\n"));
+    for (reason, count) in counted.skipped.unwrap_or_default().reasons() {
+        text.push_str(&format!("skipped: {count} {reason}\n"));
     }
     if counted.filter_failed > 0 {
         let failed = counted.filter_failed;
@@ -127,11 +133,13 @@ fn render(counted: &CountBackfillResponse, rate_limit: u32) -> String {
             "a route's filter fails on {failed} of the events, so their deliveries would become dead letters\n"
         ));
     }
-    let takes = times::length(Duration::from_secs(counted.to_send.div_ceil(rate_limit.into())));
+    let estimate = times::format_duration(Duration::from_secs(counted.to_send.div_ceil(rate_limit.into())));
     let last = match counted.to_send {
         0 if text.is_empty() => "nothing to send: no events are stored for this time range\n".to_owned(),
         0 => "nothing to send\n".to_owned(),
-        count => format!("to send: {count}; at {rate_limit} events per second this takes at least {takes}\n"),
+        count => {
+            format!("to send: {count}; at {rate_limit} events per second this takes at least {estimate}\n")
+        }
     };
     text + &last
 }

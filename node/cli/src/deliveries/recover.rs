@@ -7,45 +7,45 @@ use pushrail_api::v1::{
 use pushrail_model::limits;
 use serde_json::json;
 
-use crate::connection_args::{RequestId, TenantFlag, number, text};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text, range_parser};
 use crate::dlq::jobs;
 use crate::error::CliError;
-use crate::replay_args::Rerun;
-use crate::session::{Output, Session, Trying as _};
+use crate::replay_args::RerunFlags;
+use crate::session::{CommandOutput, ErrorContext as _, Session};
 
 /// The destination to recover.
 #[derive(Debug, Args)]
-pub(crate) struct Recover {
+pub(crate) struct RecoverArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// ID of the destination. If it was disabled, it is enabled again
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     destination: String,
     /// Resume the destination if it is paused
     #[arg(long)]
     resume: bool,
     #[command(flatten)]
-    rerun: Rerun,
+    rerun: RerunFlags,
     /// Count the waiting deliveries and the dead letters, without sending anything
     #[arg(long, conflicts_with_all = ["wait", "request_id"])]
     dry_run: bool,
     /// Maximum number of events per second [default: as fast as the destination allows]
-    #[arg(long, value_name = "EVENTS", value_parser = number(1, limits::JOB_RATE_MAX))]
+    #[arg(long, value_name = "EVENTS", value_parser = range_parser(1, limits::JOB_RATE_MAX))]
     rate_limit: Option<u32>,
     /// Wait until each delivery has been attempted, and exit with an error unless all of them succeeded
     #[arg(long)]
     wait: bool,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
-pub(super) async fn run(session: &Session, recover: Recover) -> Result<(), CliError> {
+pub(super) async fn run(session: &Session, recover: RecoverArgs) -> Result<(), CliError> {
     let (tenant, destination) = (&recover.tenant.tenant, &recover.destination);
     if recover.dry_run {
-        return count(session, tenant, destination).await;
+        return count_recoverable(session, tenant, destination).await;
     }
-    let tried = || format!("recover {destination}");
-    let ask = |request_id| {
+    let action = || format!("recover {destination}");
+    let send = |request_id| {
         session.client.recover_deliveries(RecoverDeliveriesRequest {
             tenant: tenant.clone(),
             destination: destination.clone(),
@@ -56,29 +56,29 @@ pub(super) async fn run(session: &Session, recover: Recover) -> Result<(), CliEr
             request_id,
         })
     };
-    let answer = session.change(tried, &recover.request, ask).await;
-    let answer = answer.map_err(|error| match error.wrong().contains("is paused") {
-        true => error.helping("the same command with --resume"),
+    let response = session.send_change(action, &recover.request, send).await;
+    let response = response.map_err(|error| match error.message().contains("is paused") {
+        true => error.with_suggested_command("the same command with --resume"),
         false => error,
     })?;
-    if answer.resumed {
-        session.note(&format!("{destination} was resumed"));
+    if response.resumed {
+        session.print_note(&format!("{destination} was resumed"));
     }
     let started = StartDeadLetterJobResponse {
-        job: answer.job,
-        token: answer.token,
+        job: response.job,
+        token: response.token,
     };
-    jobs::started(session, started, recover.wait).await
+    jobs::report_started_job(session, started, recover.wait).await
 }
 
-async fn count(session: &Session, tenant: &str, destination: &str) -> Result<(), CliError> {
+async fn count_recoverable(session: &Session, tenant: &str, destination: &str) -> Result<(), CliError> {
     let request = GetDestinationRequest {
         tenant: tenant.to_owned(),
         destination: destination.to_owned(),
         consistency: None,
     };
-    let answer = session.client.get_destination(request).await;
-    let found = answer.trying(|| format!("count the deliveries to {destination}"))?;
+    let response = session.client.get_destination(request).await;
+    let found = response.with_action(|| format!("count the deliveries to {destination}"))?;
     let found = found.destination.unwrap_or_default();
     let counts = found.counts.unwrap_or_default();
     let note = match found.state() {
@@ -86,7 +86,7 @@ async fn count(session: &Session, tenant: &str, destination: &str) -> Result<(),
         DestinationState::Disabled => "the destination is disabled, and recovering it enables it again\n",
         DestinationState::Active | DestinationState::Removed | DestinationState::Unspecified => "",
     };
-    session.show(&Output {
+    session.show(&CommandOutput {
         text: format!(
             "waiting       {}\ndead letters  {}\n{note}",
             counts.scheduled, counts.dead

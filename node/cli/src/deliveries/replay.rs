@@ -4,21 +4,21 @@ use clap::Args;
 use pushrail_api::v1::{CountReplayRequest, ReplayDeliveriesRequest, StartDeadLetterJobResponse};
 use pushrail_model::limits;
 
-use crate::connection_args::{RequestId, TenantFlag, number, text};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text, range_parser};
 use crate::count;
 use crate::dlq::jobs;
 use crate::error::CliError;
-use crate::filter_args::moment;
-use crate::replay_args::Rerun;
+use crate::filter_args::parse_time_flag;
+use crate::replay_args::RerunFlags;
 use crate::session::Session;
 
 /// The events to replay.
 #[derive(Debug, Args)]
-pub(crate) struct Replay {
+pub(crate) struct ReplayRangeArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Replay only to this destination [default: all that are not paused or disabled, one at a time]
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     destination: Option<String>,
     /// Replay events accepted at or after this time, such as '2026-11-24 10:00', 08:26 (today), yesterday or 2h (ago).
     /// Times are local unless you pass --utc
@@ -31,7 +31,7 @@ pub(crate) struct Replay {
     #[arg(long)]
     failed: bool,
     #[command(flatten)]
-    rerun: Rerun,
+    rerun: RerunFlags,
     /// Count the deliveries and show a chart of when their events were accepted, without sending anything
     #[arg(long, conflicts_with_all = ["wait", "request_id"])]
     dry_run: bool,
@@ -40,21 +40,26 @@ pub(crate) struct Replay {
         long,
         value_name = "EVENTS",
         default_value_t = limits::REPLAY_RATE_DEFAULT,
-        value_parser = number(1, limits::JOB_RATE_MAX)
+        value_parser = range_parser(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: u32,
     /// Wait until each delivery has been attempted, and exit with an error unless all of them succeeded
     #[arg(long)]
     wait: bool,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
-pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliError> {
-    let since = Some(moment(session, "--since", &replay.since)?);
+pub(super) async fn run(session: &Session, replay: ReplayRangeArgs) -> Result<(), CliError> {
+    let since = Some(parse_time_flag(session, "--since", &replay.since)?);
     let until = replay.until.as_deref();
-    let until = until.map(|until| moment(session, "--until", until)).transpose()?;
-    replay.rerun.check(session, &replay.tenant.tenant).await?;
+    let until = until
+        .map(|until| parse_time_flag(session, "--until", until))
+        .transpose()?;
+    replay
+        .rerun
+        .check_supported(session, &replay.tenant.tenant)
+        .await?;
     let tenant = replay.tenant.tenant;
     let destination = replay.destination.unwrap_or_default();
     if replay.dry_run {
@@ -68,10 +73,10 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
             refilter: replay.rerun.refilter,
             ..CountReplayRequest::default()
         };
-        return count::deliveries(session, request, replay.rate_limit).await;
+        return count::count_deliveries(session, request, replay.rate_limit).await;
     }
-    let tried = || format!("replay events of {tenant}");
-    let ask = |request_id| {
+    let action = || format!("replay events of {tenant}");
+    let send = |request_id| {
         session.client.replay_deliveries(ReplayDeliveriesRequest {
             tenant: tenant.clone(),
             destination: destination.clone(),
@@ -84,10 +89,10 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
             request_id,
         })
     };
-    let answer = session.change(tried, &replay.request, ask).await?;
+    let response = session.send_change(action, &replay.request, send).await?;
     let started = StartDeadLetterJobResponse {
-        job: answer.job,
-        token: answer.token,
+        job: response.job,
+        token: response.token,
     };
-    jobs::started(session, started, replay.wait).await
+    jobs::report_started_job(session, started, replay.wait).await
 }

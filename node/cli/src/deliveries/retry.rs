@@ -4,26 +4,26 @@ use clap::{ArgGroup, Args};
 use pushrail_api::v1::{RetryAllDeliveriesRequest, StartDeadLetterJobResponse};
 use pushrail_model::limits;
 
-use crate::connection_args::{RequestId, TenantFlag, number, text};
-use crate::dlq::{chosen, jobs};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text, range_parser};
+use crate::dlq::{by_id, jobs};
 use crate::error::CliError;
 use crate::session::Session;
 
 /// The deliveries to retry.
 #[derive(Debug, Args)]
 #[command(group(ArgGroup::new("which").required(true).args(["deliveries", "all"])))]
-pub(crate) struct Retry {
+pub(crate) struct RetryArgs {
     #[command(flatten)]
     tenant: TenantFlag,
     /// Delivery IDs (dlv_…), or - to read them from stdin, one per line. `deliveries list --all -o name` prints IDs in
     /// this form
-    #[arg(value_name = "DELIVERY", value_parser = text)]
+    #[arg(value_name = "DELIVERY", value_parser = parse_text)]
     deliveries: Vec<String>,
     /// Retry all of a destination's deliveries that are waiting for a retry, in a background job
     #[arg(long, requires = "destination")]
     all: bool,
     /// ID of the destination. Requires --all
-    #[arg(long, value_parser = text, requires = "all", conflicts_with = "deliveries")]
+    #[arg(long, value_parser = parse_text, requires = "all", conflicts_with = "deliveries")]
     destination: Option<String>,
     /// Maximum number of events per second [default: as fast as the destination allows]
     #[arg(
@@ -31,24 +31,24 @@ pub(crate) struct Retry {
         value_name = "EVENTS",
         requires = "all",
         conflicts_with = "deliveries",
-        value_parser = number(1, limits::JOB_RATE_MAX)
+        value_parser = range_parser(1, limits::JOB_RATE_MAX)
     )]
     rate_limit: Option<u32>,
     /// Wait until each delivery has been attempted, and exit with an error unless all of them succeeded
     #[arg(long, requires = "all", conflicts_with = "deliveries")]
     wait: bool,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
-pub(super) async fn run(session: &Session, retry: Retry) -> Result<(), CliError> {
+pub(super) async fn run(session: &Session, retry: RetryArgs) -> Result<(), CliError> {
     let tenant = retry.tenant.tenant;
     if !retry.all {
-        return chosen::retry(session, &tenant, retry.deliveries, &retry.request).await;
+        return by_id::retry(session, &tenant, retry.deliveries, &retry.request).await;
     }
     let destination = retry.destination.unwrap_or_default();
-    let tried = || format!("retry the deliveries to {destination}");
-    let ask = |request_id| {
+    let action = || format!("retry the deliveries to {destination}");
+    let send = |request_id| {
         session.client.retry_all_deliveries(RetryAllDeliveriesRequest {
             tenant: tenant.clone(),
             destination: destination.clone(),
@@ -56,10 +56,10 @@ pub(super) async fn run(session: &Session, retry: Retry) -> Result<(), CliError>
             request_id,
         })
     };
-    let answer = session.change(tried, &retry.request, ask).await?;
+    let response = session.send_change(action, &retry.request, send).await?;
     let started = StartDeadLetterJobResponse {
-        job: answer.job,
-        token: answer.token,
+        job: response.job,
+        token: response.token,
     };
-    jobs::started(session, started, retry.wait).await
+    jobs::report_started_job(session, started, retry.wait).await
 }

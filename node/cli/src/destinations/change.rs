@@ -9,45 +9,47 @@ use pushrail_api::v1::{
 };
 use serde_json::{Map, Value, json};
 
-use crate::change_args::{Version, linearizable};
-use crate::connection_args::{RequestId, TenantFlag, text};
-use crate::destinations::create::{credential, object, once, set};
+use crate::change_args::{VersionFlag, linearizable};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text};
+use crate::destinations::create::{
+    insert_setting, parse_json_object, print_with_credential, read_credential,
+};
 use crate::destinations::field_args::FieldArgs;
 use crate::error::CliError;
-use crate::session::{Session, Trying as _};
+use crate::session::{ErrorContext as _, Session};
 use crate::{input, times};
 
 /// The changes to a destination.
 #[derive(Debug, Args)]
-pub(crate) struct Update {
+pub(crate) struct UpdateArgs {
     /// ID of the destination
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
     /// New URL to deliver to. Short for --set url=URL
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     url: Option<String>,
     /// Change a setting, such as table=events. Use a dot for a nested field, such as batch.wait=5s. Can be repeated
-    #[arg(long, value_name = "NAME=VALUE", value_parser = input::pair)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = input::parse_name_value)]
     set: Vec<(String, String)>,
     /// File with a JSON object of the settings to change, or - for stdin. Each value replaces the whole setting, and
     /// null resets it to its default
     #[arg(long, value_name = "FILE")]
     settings_file: Option<PathBuf>,
     #[command(flatten)]
-    version: Version,
+    version: VersionFlag,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
     #[command(flatten)]
     fields: FieldArgs,
 }
 
 /// The new credential.
 #[derive(Debug, Args)]
-pub(crate) struct Rotate {
+pub(crate) struct RotateArgs {
     /// ID of the destination
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
@@ -60,50 +62,54 @@ pub(crate) struct Rotate {
     #[arg(long, value_name = "FILE", conflicts_with = "credential_file")]
     secret_file: Option<PathBuf>,
     /// How long webhooks are signed with both the new and the previous secret, at most 7d [default: 24h]
-    #[arg(long, value_name = "DURATION", value_parser = times::span)]
+    #[arg(long, value_name = "DURATION", value_parser = times::parse_duration)]
     overlap: Option<Duration>,
     #[command(flatten)]
-    version: Version,
+    version: VersionFlag,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
 /// Updates a destination. The command reads the destination first, and the update fails if the destination's version
 /// has changed since that read.
-pub(super) async fn update(session: &Session, update: Update) -> Result<(), CliError> {
-    let tried = format!("update destination {}", update.destination);
+pub(super) async fn update(session: &Session, update: UpdateArgs) -> Result<(), CliError> {
+    let action = format!("update destination {}", update.destination);
     // Order: read the settings, which may come from stdin, before the first API call. After that call, the command
     // handles Ctrl-C itself, so Ctrl-C could no longer interrupt a blocking read.
-    let settings = update.settings()?;
-    let present = present(session, &update, &tried).await?;
-    let settings = update.set(settings, &present);
-    let request = update.request_on(&present, settings);
-    let ask = |request_id| {
+    let settings = update.settings_json()?;
+    let current = fetch_current(session, &update, &action).await?;
+    let settings = update.apply_set_flags(settings, &current);
+    let request = update.build_request(&current, settings);
+    let send = |request_id| {
         session.client.update_destination(UpdateDestinationRequest {
             request_id,
             ..request
         })
     };
-    let answer = session.change(|| tried, &update.request, ask).await;
-    session.show_change(answer.map_err(|error| error.of_kind(&present.kind))?)
+    let response = session.send_change(|| action, &update.request, send).await;
+    session.show_change(response.map_err(|error| error.with_destination_kind(&current.kind))?)
 }
 
-async fn present(session: &Session, update: &Update, tried: &str) -> Result<Destination, CliError> {
+async fn fetch_current(
+    session: &Session,
+    update: &UpdateArgs,
+    action: &str,
+) -> Result<Destination, CliError> {
     let request = GetDestinationRequest {
         tenant: update.tenant.tenant.clone(),
         destination: update.destination.clone(),
         consistency: linearizable(),
     };
-    let answer = session.client.get_destination(request).await;
-    let answer = answer.trying(|| tried.to_owned())?;
-    Ok(answer.destination.unwrap_or_default())
+    let response = session.client.get_destination(request).await;
+    let response = response.with_action(|| action.to_owned())?;
+    Ok(response.destination.unwrap_or_default())
 }
 
-impl Update {
+impl UpdateArgs {
     /// Returns the settings from `--settings-file` and `--url` as a JSON object, or `None` if neither flag was given.
-    fn settings(&self) -> Result<Option<String>, CliError> {
+    fn settings_json(&self) -> Result<Option<String>, CliError> {
         let mut settings = match &self.settings_file {
-            Some(path) => object(&input::read_text(path)?, "settings")?,
+            Some(path) => parse_json_object(&input::read_text(path)?, "settings")?,
             None if self.url.is_none() => return Ok(None),
             None => Map::new(),
         };
@@ -114,66 +120,66 @@ impl Update {
     }
 
     /// Adds the values of `--set` to `settings`. If `--set` changes one field of an object, such as `headers.x`, the
-    /// object's other fields are copied from the current destination, `present`.
-    fn set(&self, settings: Option<String>, present: &Destination) -> Option<String> {
+    /// object's other fields are copied from the current destination, `current`.
+    fn apply_set_flags(&self, settings: Option<String>, current: &Destination) -> Option<String> {
         if self.set.is_empty() {
             return settings;
         }
         let read = |text: &str| pushrail_model::json::parse_object(text).unwrap_or_default();
         let mut changed = read(settings.as_deref().unwrap_or_default());
-        let stands = read(&present.settings);
+        let stored = read(&current.settings);
         for (name, value) in &self.set {
             let object = name.split('.').next().unwrap_or_default();
             if object != name && !changed.contains_key(object) {
                 changed.extend(
-                    stands
+                    stored
                         .get(object)
                         .map(|members| (object.to_owned(), members.clone())),
                 );
             }
-            set(&mut changed, &present.kind, name, value);
+            insert_setting(&mut changed, &current.kind, name, value);
         }
         Some(Value::Object(changed).to_string())
     }
 
     /// Builds the update request, without a request id. Unless `--version` was given, the request expects the version
-    /// of `present`, the destination as it was just read.
-    fn request_on(&self, present: &Destination, settings: Option<String>) -> UpdateDestinationRequest {
+    /// of `current`, the destination as it was just read.
+    fn build_request(&self, current: &Destination, settings: Option<String>) -> UpdateDestinationRequest {
         let request = UpdateDestinationRequest {
             tenant: self.tenant.tenant.clone(),
             destination: self.destination.clone(),
-            version: self.version.version.unwrap_or(present.version),
+            version: self.version.version.unwrap_or(current.version),
             settings,
             ..UpdateDestinationRequest::default()
         };
-        self.fields.update(request, present)
+        self.fields.apply_to_update(request, current)
     }
 }
 
 /// Rotates a credential and prints the new one.
-pub(super) async fn rotate(session: &Session, rotate: Rotate) -> Result<(), CliError> {
+pub(super) async fn rotate(session: &Session, rotate: RotateArgs) -> Result<(), CliError> {
     let request = RotateCredentialRequest {
         tenant: rotate.tenant.tenant.clone(),
         destination: rotate.destination.clone(),
-        credential: credential(rotate.credential_file.as_deref(), rotate.secret_file.as_deref())?,
-        overlap: rotate.overlap.map(times::duration),
+        credential: read_credential(rotate.credential_file.as_deref(), rotate.secret_file.as_deref())?,
+        overlap: rotate.overlap.map(times::duration_to_proto),
         version: rotate.version.version.unwrap_or_default(),
         request_id: String::new(),
     };
-    let tried = || format!("rotate the credential of destination {}", rotate.destination);
-    let ask = |request_id| {
+    let action = || format!("rotate the credential of destination {}", rotate.destination);
+    let send = |request_id| {
         session.client.rotate_credential(RotateCredentialRequest {
             request_id,
             ..request
         })
     };
-    let answer = session.change(tried, &rotate.request, ask).await?;
-    let credential = answer.credential.clone();
-    let kind = answer.destination.as_ref();
+    let response = session.send_change(action, &rotate.request, send).await?;
+    let credential = response.credential.clone();
+    let kind = response.destination.as_ref();
     let kind = kind
         .map(|destination| destination.kind.clone())
         .unwrap_or_default();
-    once(session, answer, &kind, &credential, None)
+    print_with_credential(session, response, &kind, &credential, None)
 }
 
 #[cfg(test)]
@@ -185,40 +191,44 @@ mod tests {
     use super::*;
 
     #[derive(Parser)]
-    struct Line {
+    struct TestCli {
         #[command(flatten)]
-        update: Update,
+        update: UpdateArgs,
     }
 
-    fn request(line: &[&str]) -> UpdateDestinationRequest {
+    fn parse_request(line: &[&str]) -> UpdateDestinationRequest {
         let fixed = ["x", "--tenant", "acme", "hook"];
-        let given = Line::try_parse_from(fixed.iter().chain(line)).unwrap_or_else(|error| panic!("{error}"));
-        let present = Destination {
+        let parsed =
+            TestCli::try_parse_from(fixed.iter().chain(line)).unwrap_or_else(|error| panic!("{error}"));
+        let current = Destination {
             kind: "postgres".to_owned(),
             settings: r#"{"headers":{"x-a":"b"},"note":"{\"a\":\"b\"}","url":"https://old.example/"}"#
                 .to_owned(),
             version: 7,
             ..Destination::default()
         };
-        let settings = given.update.settings().unwrap();
-        let settings = given.update.set(settings, &present);
-        given.update.request_on(&present, settings)
+        let settings = parsed.update.settings_json().unwrap();
+        let settings = parsed.update.apply_set_flags(settings, &current);
+        parsed.update.build_request(&current, settings)
     }
 
     #[test]
-    fn an_update_has_only_the_given_fields_and_the_version_that_was_read() {
-        let url = request(&["--url", "https://new.example/"]);
-        let concurrency = request(&["--concurrency", "3", "--version", "5"]);
-        let retry = request(&["--retries", "2"]);
-        let header = request(&["--set", "headers.x-c=d"]);
-        let of_text = request(&["--set", "note.c=d"]);
-        let of_default = request(&["--set", "columns.shop=tenant"]);
+    fn update_sends_set_fields_and_version() {
+        let url = parse_request(&["--url", "https://new.example/"]);
+        let concurrency = parse_request(&["--concurrency", "3", "--version", "5"]);
+        let retry = parse_request(&["--retries", "2"]);
+        let header = parse_request(&["--set", "headers.x-c=d"]);
+        let from_text = parse_request(&["--set", "note.c=d"]);
+        let from_default = parse_request(&["--set", "columns.shop=tenant"]);
 
         let headers = r#"{"headers":{"x-a":"b","x-c":"d"}}"#;
         assert_eq!(header.settings.as_deref(), Some(headers));
-        assert_eq!(of_text.settings.as_deref(), Some(r#"{"note":{"a":"b","c":"d"}}"#));
+        assert_eq!(
+            from_text.settings.as_deref(),
+            Some(r#"{"note":{"a":"b","c":"d"}}"#)
+        );
         let columns = r#"{"columns":{"accepted_at":"accepted","event_id":"id","event_type":"type","payload":"payload","shop":"tenant"}}"#;
-        assert_eq!(of_default.settings.as_deref(), Some(columns));
+        assert_eq!(from_default.settings.as_deref(), Some(columns));
         assert_eq!(url.settings.as_deref(), Some(r#"{"url":"https://new.example/"}"#));
         assert_eq!((url.version, url.retry, url.concurrency), (7, None, None));
         assert_eq!(

@@ -8,7 +8,7 @@ use pushrail_api::json::of;
 use pushrail_api::v1::{CreateDestinationRequest, Route, Subscription};
 use serde_json::{Map, Value, json};
 
-use crate::connection_args::{RequestId, TenantFlag, text};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text};
 use crate::destinations::field_args::FieldArgs;
 use crate::destinations::setting_args::SettingArgs;
 use crate::error::CliError;
@@ -19,14 +19,14 @@ use crate::{input, routes};
 
 /// The new destination.
 #[derive(Debug, Args)]
-pub(crate) struct Create {
+pub(crate) struct CreateArgs {
     /// ID of the new destination: up to 128 letters, digits, hyphens, underscores and dots [default: generated]
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     pub(super) destination: Option<String>,
     #[command(flatten)]
     pub(super) tenant: TenantFlag,
     /// Destination type. `pushrail kinds list` shows all types, and `pushrail kinds show KIND` shows a type's settings
-    #[arg(long, default_value = "webhook", value_parser = text)]
+    #[arg(long, default_value = "webhook", value_parser = parse_text)]
     pub(super) kind: String,
     #[command(flatten)]
     given: SettingArgs,
@@ -34,35 +34,35 @@ pub(crate) struct Create {
     #[arg(long)]
     pub(super) test_only: bool,
     /// Event type of the test event. Requires --test-only [default: pushrail.test]
-    #[arg(long, value_name = "TYPE", requires = "test_only", value_parser = text)]
+    #[arg(long, value_name = "TYPE", requires = "test_only", value_parser = parse_text)]
     pub(super) test_type: Option<String>,
     /// Use the event type's example from the catalogue as the test event's payload. Requires --test-type
     #[arg(long, requires = "test_type")]
     pub(super) example: bool,
     /// Event types to send, such as order.paid, 'order.*', or '**' for all. Repeat the flag, or separate several
     /// patterns with commas. Creates the destination's route in the same step [default: no route]
-    #[arg(long, visible_alias = "event-types", value_parser = text)]
+    #[arg(long, visible_alias = "event-types", value_parser = parse_text)]
     pattern: Vec<String>,
     #[command(flatten)]
     filter: FilterFlags,
     /// ID of the route that --pattern creates [default: generated]
-    #[arg(long, requires = "pattern", value_parser = text)]
+    #[arg(long, requires = "pattern", value_parser = parse_text)]
     route: Option<String>,
     #[command(flatten)]
-    pub(super) request: RequestId,
+    pub(super) request: RequestIdFlag,
     #[command(flatten)]
     fields: FieldArgs,
 }
 
-impl Create {
+impl CreateArgs {
     /// Builds the create request from the flags. The caller adds the request id.
-    pub(super) fn request(&self) -> Result<CreateDestinationRequest, CliError> {
-        let settings = self.given.settings(&self.kind)?;
+    pub(super) fn build_request(&self) -> Result<CreateDestinationRequest, CliError> {
+        let settings = self.given.settings_json(&self.kind)?;
         if settings == "{}" && self.kind == "webhook" {
             return Err(CliError::usage("create a webhook", "--url is required"));
         }
-        let credential = self.given.credential()?;
-        Ok(self.fields.create(CreateDestinationRequest {
+        let credential = self.given.credential_json()?;
+        Ok(self.fields.apply_to_create(CreateDestinationRequest {
             tenant: self.tenant.tenant.clone(),
             destination: self.destination.clone().unwrap_or_default(),
             kind: self.kind.clone(),
@@ -76,8 +76,8 @@ impl Create {
     fn subscription(&self) -> Result<Option<Subscription>, CliError> {
         let filter = self.filter.clone().source().unwrap_or_default();
         if self.pattern.is_empty() && !filter.is_empty() {
-            let why = "a filter needs --pattern; use --pattern '**' for all event types";
-            return Err(CliError::usage("create a destination", why));
+            let reason = "a filter needs --pattern; use --pattern '**' for all event types";
+            return Err(CliError::usage("create a destination", reason));
         }
         Ok((!self.pattern.is_empty()).then(|| Subscription {
             patterns: self.pattern.clone(),
@@ -89,7 +89,7 @@ impl Create {
 
 /// Sets one setting. A name with a dot, such as `headers.x`, selects one field of a setting that is an object. The
 /// object's other fields keep their values. If the object is not set yet, they get the destination type's defaults.
-pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, value: &str) {
+pub(super) fn insert_setting(settings: &mut Map<String, Value>, kind: &str, name: &str, value: &str) {
     let Some((object, member)) = name.split_once('.') else {
         settings.insert(name.to_owned(), json!(value));
         return;
@@ -104,10 +104,13 @@ pub(super) fn set(settings: &mut Map<String, Value>, kind: &str, name: &str, val
     settings.insert(object.to_owned(), Value::Object(members));
 }
 
-/// Reads a credential from one of two files. The file at `whole` has the credential's full JSON object, and the file at
+/// Reads a credential from one of two files. The file at `credential_file` has the credential's full JSON object, and the file at
 /// `secret` has only the secret. Returns an empty string if neither path is given.
-pub(super) fn credential(whole: Option<&Path>, secret: Option<&Path>) -> Result<String, CliError> {
-    match (whole, secret) {
+pub(super) fn read_credential(
+    credential_file: Option<&Path>,
+    secret: Option<&Path>,
+) -> Result<String, CliError> {
+    match (credential_file, secret) {
         (Some(path), _) => match input::read_text(path)? {
             // Reject an empty file. The server would treat an empty credential as omitted, and generate a new
             // credential.
@@ -123,58 +126,58 @@ pub(super) fn credential(whole: Option<&Path>, secret: Option<&Path>) -> Result<
 }
 
 /// Parses a JSON object.
-pub(super) fn object(text: &str, what: &str) -> Result<Map<String, Value>, CliError> {
+pub(super) fn parse_json_object(text: &str, label: &str) -> Result<Map<String, Value>, CliError> {
     match pushrail_model::json::parse(text) {
         Ok(Value::Object(map)) => Ok(map),
         Ok(_) => Err(CliError::usage(
-            format!("read the {what}"),
+            format!("read the {label}"),
             "expected a JSON object",
         )),
-        Err(error) => Err(CliError::usage(format!("read the {what}"), error.to_string())),
+        Err(error) => Err(CliError::usage(format!("read the {label}"), error.to_string())),
     }
 }
 
 /// Prints a destination with its new credential. The text output shows only the credential fields that Pushrail
 /// generated. The user already knows the other fields, and the terminal session might be recorded. `route` is the
 /// route that was created with the destination.
-pub(super) fn once(
+pub(super) fn print_with_credential(
     session: &Session,
-    answer: impl ChangeResponse,
+    response: impl ChangeResponse,
     kind: &str,
     credential: &str,
     route: Option<&Route>,
 ) -> Result<(), CliError> {
-    let made = registry::generated_fields(kind, credential.as_bytes());
+    let generated = registry::generated_fields(kind, credential.as_bytes());
     if credential.is_empty() {
         session.warn(
             "the credential is not shown, because it has been replaced since this request was first made",
         );
-    } else if made.is_some()
-        && let Some(again) = session.unseen()
+    } else if generated.is_some()
+        && let Some(again) = session.full_result_hint()
     {
         session.warn(&format!(
             "the credential is not shown with -o name; to see it, run this within 24 hours and before the next \
              rotation: {again}"
         ));
     }
-    let text = match &made {
-        Some(made) => String::from_utf8_lossy(made).into_owned(),
+    let text = match &generated {
+        Some(generated) => String::from_utf8_lossy(generated).into_owned(),
         None if credential.is_empty() => String::new(),
         None => "as given".to_owned(),
     };
-    let whole = pushrail_model::json::parse(credential).unwrap_or_default();
-    let mut more = vec![("credential", text, whole)];
+    let credential_json = pushrail_model::json::parse(credential).unwrap_or_default();
+    let mut more = vec![("credential", text, credential_json)];
     if let Some(route) = route {
         more.push((
             "route",
-            format!("{} ({})", route.route, routes::patterns(route)),
+            format!("{} ({})", route.route, routes::format_patterns(route)),
             of(route),
         ));
-        routes::warn(session, &route.warnings);
+        routes::print_warnings(session, &route.warnings);
     }
-    session.show_change_with(answer, &more)?;
-    if made.is_some() {
-        session.note("save the credential now: it is shown only once");
+    session.show_change_with(response, &more)?;
+    if generated.is_some() {
+        session.print_note("save the credential now: it is shown only once");
     }
     Ok(())
 }
@@ -187,28 +190,28 @@ mod tests {
     use super::*;
 
     #[derive(Parser)]
-    struct Line {
+    struct TestCli {
         #[command(flatten)]
-        create: Create,
+        create: CreateArgs,
     }
 
-    fn request(line: &[&str]) -> CreateDestinationRequest {
-        given(line)
+    fn parse_request(line: &[&str]) -> CreateDestinationRequest {
+        parse_args(line)
             .unwrap_or_else(|error| panic!("{error}"))
-            .request()
+            .build_request()
             .unwrap()
     }
 
-    fn given(line: &[&str]) -> Result<Create, clap::Error> {
+    fn parse_args(line: &[&str]) -> Result<CreateArgs, clap::Error> {
         let fixed = ["x", "--tenant", "acme", "--url", "https://example.com/h"];
-        Line::try_parse_from(fixed.iter().chain(line)).map(|line| line.create)
+        TestCli::try_parse_from(fixed.iter().chain(line)).map(|line| line.create)
     }
 
     #[test]
-    fn waits_are_a_list_or_grow() {
-        let explicit = request(&["--retry-waits", "1s,5s"]).retry.unwrap();
-        let none = request(&["--retry-waits", ""]).retry.unwrap();
-        let growing = request(&["--retry-first", "2s", "--retries", "0", "--retry-window", "1h"])
+    fn parses_explicit_and_exponential_delays() {
+        let explicit = parse_request(&["--retry-waits", "1s,5s"]).retry.unwrap();
+        let none = parse_request(&["--retry-waits", ""]).retry.unwrap();
+        let exponential = parse_request(&["--retry-first", "2s", "--retries", "0", "--retry-window", "1h"])
             .retry
             .unwrap();
 
@@ -224,7 +227,7 @@ mod tests {
             Some(retry_policy::Waits::Explicit(ExplicitWaits { waits: vec![] }))
         );
         assert_eq!(
-            growing.waits,
+            exponential.waits,
             Some(retry_policy::Waits::Exponential(ExponentialWaits {
                 first: Some(seconds(2)),
                 factor: 0,
@@ -232,22 +235,22 @@ mod tests {
                 retries: Some(0)
             }))
         );
-        assert_eq!(growing.window, Some(seconds(3600)));
+        assert_eq!(exponential.window, Some(seconds(3600)));
     }
 
     #[test]
-    fn a_secret_comes_from_a_file() {
+    fn reads_secret_from_file() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), "whsec_abc\n").unwrap();
 
-        let request = request(&["--secret-file", file.path().to_str().unwrap()]);
+        let request = parse_request(&["--secret-file", file.path().to_str().unwrap()]);
 
         assert_eq!(request.credential, r#"{"secret":"whsec_abc"}"#);
         assert_eq!(request.settings, r#"{"url":"https://example.com/h"}"#);
     }
 
     #[test]
-    fn an_invalid_value_is_rejected_with_its_flag_and_the_allowed_values() {
+    fn invalid_value_error_names_flag_and_range() {
         for (line, fields) in [
             (["--concurrency", "0"], "a whole number from 1 to 256"),
             (["--retries", "51"], "a whole number from 0 to 50"),
@@ -255,7 +258,7 @@ mod tests {
             (["--retry-waits", "1s,2"], "delay 2 is `2`"),
             (["--kind", ""], "must not be empty"),
         ] {
-            let error = given(&line).unwrap_err().to_string();
+            let error = parse_args(&line).unwrap_err().to_string();
             assert!(error.contains(line[0]) && error.contains(fields), "{error}");
         }
     }

@@ -1,5 +1,5 @@
-//! Implements `pushrail destinations list`. Also defines the flags for a destination's general fields, which `create`
-//! and `update` share.
+//! Implements `pushrail destinations list`. Also defines the flags for a destination's general fields, which `apply_to_create`
+//! and `apply_to_update` share.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,15 +13,15 @@ use pushrail_api::v1::{
 use pushrail_model::limits;
 use pushrail_model::units::format_duration;
 
-use crate::connection_args::{Fresh, Pages, bare, number, text};
+use crate::connection_args::{ConsistencyFlag, PagingFlags, parse_text, parse_trimmed, range_parser};
 use crate::destinations::health::HealthList;
-use crate::destinations::retry::Retry;
-use crate::destinations::show::retries;
+use crate::destinations::retry::RetryFlags;
+use crate::destinations::show::describe_retry_policy;
 use crate::error::CliError;
 use crate::filter_args::health;
 use crate::format;
-use crate::free_text::FreeText;
-use crate::input::pair;
+use crate::free_text::FreeTextParser;
+use crate::input::parse_name_value;
 use crate::preview::TransformFlags;
 use crate::session::Session;
 use crate::times;
@@ -31,10 +31,10 @@ use crate::times;
 pub(super) struct FieldArgs {
     /// Maximum number of concurrent requests, from 1 to 256. The default for a new destination is 16. For Snowflake,
     /// the default is 2, and the value 16 is also treated as 2
-    #[arg(long, value_name = "NUMBER", value_parser = number(1, limits::DESTINATION_CONCURRENCY_MAX))]
+    #[arg(long, value_name = "NUMBER", value_parser = range_parser(1, limits::DESTINATION_CONCURRENCY_MAX))]
     concurrency: Option<u32>,
     /// Maximum number of events per second, on average. 0 means no limit, unless the destination type has its own
-    #[arg(long, value_name = "NUMBER", value_parser = number(0, limits::DESTINATION_RATE_MAX))]
+    #[arg(long, value_name = "NUMBER", value_parser = range_parser(0, limits::DESTINATION_RATE_MAX))]
     rate_limit: Option<u32>,
     /// Whether a dead letter blocks later events with the same ordering key until it is replayed, is discarded or
     /// expires. The default for a new destination is false
@@ -42,66 +42,66 @@ pub(super) struct FieldArgs {
     hold_behind_dead: Option<bool>,
     /// Disable the destination when every attempt has failed for this long: 1h to 30d, or never. The default for a new
     /// destination is 5d
-    #[arg(long, value_name = "DURATION", value_parser = span_or_never)]
+    #[arg(long, value_name = "DURATION", value_parser = parse_duration_or_never)]
     disable_after: Option<Duration>,
     #[command(flatten)]
     transform: TransformFlags,
     /// Your own description of the destination
-    #[arg(long, allow_hyphen_values = true, value_parser = FreeText(StringValueParser::new()))]
+    #[arg(long, allow_hyphen_values = true, value_parser = FreeTextParser(StringValueParser::new()))]
     description: Option<String>,
     /// A label, such as team=payments. An empty value removes the label. Can be repeated
-    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
+    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_name_value)]
     labels: Vec<(String, String)>,
     #[command(flatten)]
-    retry: Retry,
+    retry: RetryFlags,
 }
 
 /// Parses a duration, or `never` as zero.
-fn span_or_never(text: &str) -> Result<Duration, String> {
+fn parse_duration_or_never(text: &str) -> Result<Duration, String> {
     match text {
         "never" => Ok(Duration::ZERO),
-        text => times::span(text).map_err(|why| format!("{why}, or never")),
+        text => times::parse_duration(text).map_err(|reason| format!("{reason}, or never")),
     }
 }
 
 impl FieldArgs {
     /// Adds the flags to a create request.
-    pub(super) fn create(&self, request: CreateDestinationRequest) -> CreateDestinationRequest {
+    pub(super) fn apply_to_create(&self, request: CreateDestinationRequest) -> CreateDestinationRequest {
         CreateDestinationRequest {
-            retry: self.retry.given(),
+            retry: self.retry.to_policy(),
             concurrency: self.concurrency.unwrap_or_default(),
             description: self.description.clone().unwrap_or_default(),
-            labels: self.labels_over(BTreeMap::new()),
+            labels: self.merge_labels(BTreeMap::new()),
             rate_limit: self.rate_limit.unwrap_or_default(),
             hold_behind_dead: self.hold_behind_dead.unwrap_or_default(),
             transform: self.transform.clone().source().unwrap_or_default(),
-            disable_after: self.disable_after.map(times::duration),
+            disable_after: self.disable_after.map(times::duration_to_proto),
             ..request
         }
     }
 
-    /// Adds the flags to an update request. `present` is the current destination.
-    pub(super) fn update(
+    /// Adds the flags to an update request. `current` is the current destination.
+    pub(super) fn apply_to_update(
         &self,
         request: UpdateDestinationRequest,
-        present: &Destination,
+        current: &Destination,
     ) -> UpdateDestinationRequest {
         UpdateDestinationRequest {
-            retry: self.retry.given(),
+            retry: self.retry.to_policy(),
             concurrency: self.concurrency,
             description: self.description.clone(),
-            labels: self.labels_over(present.labels.clone()),
+            labels: self.merge_labels(current.labels.clone()),
             rate_limit: self.rate_limit,
             hold_behind_dead: self.hold_behind_dead,
             transform: self.transform.clone().source(),
-            disable_after: self.disable_after.map(times::duration),
+            disable_after: self.disable_after.map(times::duration_to_proto),
             ..request
         }
     }
 }
 
 impl FieldArgs {
-    fn labels_over(&self, mut labels: BTreeMap<String, String>) -> Option<Labels> {
+    fn merge_labels(&self, mut labels: BTreeMap<String, String>) -> Option<Labels> {
         labels.extend(self.labels.iter().cloned());
         labels.retain(|_, text| !text.is_empty());
         (!self.labels.is_empty()).then_some(Labels { labels })
@@ -110,27 +110,27 @@ impl FieldArgs {
 
 /// The arguments of `destinations list`.
 #[derive(Debug, Args)]
-pub(crate) struct List {
+pub(crate) struct ListArgs {
     /// ID of the tenant [default: all tenants]
-    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = bare)]
+    #[arg(long, value_name = "TENANT", env = "PUSHRAIL_TENANT", value_parser = parse_trimmed)]
     tenant: Option<String>,
     /// Only destinations with this health. Separate several values with commas
     #[arg(long, value_delimiter = ',', value_parser = health())]
     health: Vec<HealthStatus>,
     /// Only destinations of this type
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     kind: Option<String>,
     /// Only destinations with this label. Can be repeated
-    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = pair)]
+    #[arg(long = "label", value_name = "NAME=VALUE", value_parser = parse_name_value)]
     labels: Vec<(String, String)>,
     #[command(flatten)]
-    pages: Pages,
+    pages: PagingFlags,
     #[command(flatten)]
-    fresh: Fresh,
+    fresh: ConsistencyFlag,
 }
 
 /// Lists destinations.
-pub(super) async fn list(session: &Session, list: List) -> Result<(), CliError> {
+pub(super) async fn list(session: &Session, list: ListArgs) -> Result<(), CliError> {
     let request = ListDestinationsRequest {
         tenant: list.tenant.unwrap_or_default(),
         health: list.health.into_iter().map(i32::from).collect(),
@@ -139,7 +139,7 @@ pub(super) async fn list(session: &Session, list: List) -> Result<(), CliError> 
         consistency: Some(list.fresh.consistency),
         ..ListDestinationsRequest::default()
     };
-    let tried = || match request.tenant.as_str() {
+    let action = || match request.tenant.as_str() {
         "" => "list destinations of all tenants".to_owned(),
         tenant => format!("list destinations of {tenant}"),
     };
@@ -152,19 +152,19 @@ pub(super) async fn list(session: &Session, list: List) -> Result<(), CliError> 
     };
     if request.tenant.is_empty() || !request.health.is_empty() {
         let page = |page_size, page_token| async move { page(page_size, page_token).await.map(HealthList) };
-        return session.list(&list.pages, tried, page).await;
+        return session.list_and_print(&list.pages, action, page).await;
     }
-    session.list(&list.pages, tried, page).await
+    session.list_and_print(&list.pages, action, page).await
 }
 
 /// Returns a name and a value to print for each destination field that `FieldArgs` has a flag for.
-pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
+pub(super) fn detail_rows(destination: &Destination) -> Vec<(&'static str, String)> {
     let labels = destination.labels.iter();
     let labels = labels.map(|(name, text)| format!("{name}={text}"));
     vec![
         ("description", destination.description.clone()),
         ("labels", labels.collect::<Vec<_>>().join(", ")),
-        ("retries", retries(destination.retry.as_ref())),
+        ("retries", describe_retry_policy(destination.retry.as_ref())),
         ("concurrency", destination.concurrency.to_string()),
         (
             "rate limit",
@@ -181,13 +181,13 @@ pub(super) fn rows(destination: &Destination) -> Vec<(&'static str, String)> {
             }
             .to_owned(),
         ),
-        ("disabled", disabled(destination)),
-        ("transform", format::beginning(&destination.transform)),
+        ("disabled", describe_disabling(destination)),
+        ("transform", format::script_preview(&destination.transform)),
     ]
 }
 
 /// Describes whether the destination is disabled, and under which condition Pushrail disables it automatically.
-fn disabled(destination: &Destination) -> String {
+fn describe_disabling(destination: &Destination) -> String {
     let after = destination
         .disable_after
         .and_then(|after| Duration::try_from(after).ok());

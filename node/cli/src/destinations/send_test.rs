@@ -9,25 +9,25 @@ use pushrail_api::v1::{
     ListEventTypesRequest, TestDestinationRequest, TestDestinationResponse, TestDraftRequest, TestHeader,
 };
 
-use crate::connection_args::{TenantFlag, text};
-use crate::destinations::create::Create;
+use crate::connection_args::{TenantFlag, parse_text};
+use crate::destinations::create::CreateArgs;
 use crate::error::CliError;
-use crate::session::{Output, Session, Trying as _};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
 use crate::{format, times};
 
 /// How long to wait for the test's result. This is slightly longer than the highest configurable timeout of an attempt.
-const ANSWER_TIME: Duration = Duration::from_secs(6 * 60);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(6 * 60);
 
 /// The destination to test.
 #[derive(Debug, Args)]
-pub(crate) struct SendTest {
+pub(crate) struct SendTestArgs {
     /// ID of the destination
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     destination: String,
     #[command(flatten)]
     tenant: TenantFlag,
     /// Event type of the test event. Set it if the topic, table or queue depends on the type [default: pushrail.test]
-    #[arg(long = "type", value_name = "TYPE", value_parser = text)]
+    #[arg(long = "type", value_name = "TYPE", value_parser = parse_text)]
     event_type: Option<String>,
     /// Use the event type's example from the catalogue as the payload. Requires --type
     #[arg(long, requires = "event_type")]
@@ -35,37 +35,37 @@ pub(crate) struct SendTest {
 }
 
 /// Sends the test event and prints the result. Fails if a real attempt would have failed.
-pub(super) async fn run(session: &Session, trial: SendTest) -> Result<(), CliError> {
-    let tried = || format!("test destination {}", trial.destination);
-    if trial.example {
+pub(super) async fn run(session: &Session, args: SendTestArgs) -> Result<(), CliError> {
+    let action = || format!("test destination {}", args.destination);
+    if args.example {
         // A node that predates the event type catalogue would ignore the `example` field and send a placeholder
         // payload. Such a node rejects the following call, so the command fails instead.
         let probe = session.client.list_event_types(ListEventTypesRequest {
-            tenant: trial.tenant.tenant.clone(),
+            tenant: args.tenant.tenant.clone(),
             brief: true,
             page_size: 1,
             ..Default::default()
         });
         probe
             .await
-            .trying(|| "read the catalogue of event types".to_owned())?;
+            .with_action(|| "read the catalogue of event types".to_owned())?;
     }
     let request = TestDestinationRequest {
-        tenant: trial.tenant.tenant.clone(),
-        destination: trial.destination.clone(),
-        event_type: trial.event_type.clone().unwrap_or_default(),
-        example: trial.example,
+        tenant: args.tenant.tenant.clone(),
+        destination: args.destination.clone(),
+        event_type: args.event_type.clone().unwrap_or_default(),
+        example: args.example,
         consistency: None,
     };
-    let client = session.client.waiting(ANSWER_TIME);
-    let answer = client.test_destination(request).await.trying(tried)?;
-    report(session, &answer, tried())
+    let client = session.client.waiting(RESPONSE_TIMEOUT);
+    let response = client.test_destination(request).await.with_action(action)?;
+    print_result(session, &response, action())
 }
 
 /// Tests the destination that `create` describes, without creating it.
-pub(super) async fn draft(session: &Session, create: &Create) -> Result<(), CliError> {
-    let tried = || format!("test the settings of a new {} destination", create.kind);
-    let new = create.request()?;
+pub(super) async fn test_draft(session: &Session, create: &CreateArgs) -> Result<(), CliError> {
+    let action = || format!("test the settings of a new {} destination", create.kind);
+    let new = create.build_request()?;
     let request = TestDraftRequest {
         tenant: new.tenant,
         destination: new.destination,
@@ -75,82 +75,90 @@ pub(super) async fn draft(session: &Session, create: &Create) -> Result<(), CliE
         event_type: create.test_type.clone().unwrap_or_default(),
         example: create.example,
     };
-    let client = session.client.waiting(ANSWER_TIME);
-    let answer = client.test_draft(request).await.trying(tried);
-    let answer = answer.map_err(|error| error.of_kind(&create.kind))?;
-    report(session, &answer.result.unwrap_or_default(), tried())?;
-    session.note("nothing was saved; to create the destination, run the command without --test-only");
+    let client = session.client.waiting(RESPONSE_TIMEOUT);
+    let response = client.test_draft(request).await.with_action(action);
+    let response = response.map_err(|error| error.with_destination_kind(&create.kind))?;
+    print_result(session, &response.result.unwrap_or_default(), action())?;
+    session.print_note("nothing was saved; to create the destination, run the command without --test-only");
     Ok(())
 }
 
 /// Prints a test's result, and returns an error if the test failed.
-fn report(session: &Session, answer: &TestDestinationResponse, tried: String) -> Result<(), CliError> {
-    session.show(&Output {
-        text: in_words(answer),
-        json: of(answer),
-        names: vec![answer.event.clone()],
+fn print_result(
+    session: &Session,
+    response: &TestDestinationResponse,
+    action: String,
+) -> Result<(), CliError> {
+    session.show(&CommandOutput {
+        text: format_result(response),
+        json: of(response),
+        names: vec![response.event.clone()],
     })?;
-    match &answer.failure {
+    match &response.failure {
         None => Ok(()),
-        Some(failure) => Err(CliError::failed(tried, failure.why.clone())),
+        Some(failure) => Err(CliError::new(action, failure.why.clone())),
     }
 }
 
 /// Formats a test's result as text: the request's lines prefixed with `>`, the response's lines prefixed with `<`, and
 /// then the outcome.
-fn in_words(answer: &TestDestinationResponse) -> String {
+fn format_result(response: &TestDestinationResponse) -> String {
     let mut out = String::new();
-    if let Some(request) = &answer.request {
-        line(&mut out, '>', &format!("{} {}", request.method, request.url));
-        headers(&mut out, '>', &request.headers);
-        body(&mut out, '>', &request.body, false);
+    if let Some(request) = &response.request {
+        write_line(&mut out, '>', &format!("{} {}", request.method, request.url));
+        write_headers(&mut out, '>', &request.headers);
+        write_body(&mut out, '>', &request.body, false);
         out.push('\n');
     }
-    if let Some(came) = &answer.answer {
-        line(&mut out, '<', &format!("{} {}", came.protocol, came.status));
-        headers(&mut out, '<', &came.headers);
-        body(&mut out, '<', &came.excerpt, came.excerpt_cut);
+    if let Some(received) = &response.answer {
+        write_line(
+            &mut out,
+            '<',
+            &format!("{} {}", received.protocol, received.status),
+        );
+        write_headers(&mut out, '<', &received.headers);
+        write_body(&mut out, '<', &received.excerpt, received.excerpt_cut);
         out.push('\n');
     }
-    let verdict = match &answer.failure {
+    let verdict = match &response.failure {
         None => "delivered".to_owned(),
         Some(failure) => format!(
             "{} failure, {}: {}",
             format::class(failure.class),
-            format::plain(&format::cause(failure.cause)),
+            format::humanize(&format::cause(failure.cause)),
             failure.why
         ),
     };
-    let took = times::length_of(answer.took)
-        .map(times::length)
+    let took = times::duration_from_proto(response.took)
+        .map(times::format_duration)
         .unwrap_or_default();
-    let mut facts = vec![("class", verdict), ("took", took)];
-    if let Some(asked) = times::length_of(answer.retry_after) {
-        facts.push(("asked to wait", times::length(asked)));
+    let mut rows = vec![("class", verdict), ("took", took)];
+    if let Some(retry_after) = times::duration_from_proto(response.retry_after) {
+        rows.push(("asked to wait", times::format_duration(retry_after)));
     }
-    for (name, value) in [("detail", &answer.detail), ("remote", &answer.remote)] {
+    for (name, value) in [("detail", &response.detail), ("remote", &response.remote)] {
         if !value.is_empty() {
-            facts.push((name, value.clone()));
+            rows.push((name, value.clone()));
         }
     }
-    facts.push(("sent by", format!("node {}", answer.node)));
-    facts.push(("event", answer.event.clone()));
-    out.push_str(&crate::table::pairs(&facts));
+    rows.push(("sent by", format!("node {}", response.node)));
+    rows.push(("event", response.event.clone()));
+    out.push_str(&crate::table::format_pairs(&rows));
     out
 }
 
-fn line(out: &mut String, mark: char, text: &str) {
+fn write_line(out: &mut String, mark: char, text: &str) {
     // Writing to a String cannot fail.
-    writeln!(out, "{mark} {}", format::one_line(text)).ok();
+    writeln!(out, "{mark} {}", format::escape_to_one_line(text)).ok();
 }
 
-fn headers(out: &mut String, mark: char, headers: &[TestHeader]) {
+fn write_headers(out: &mut String, mark: char, headers: &[TestHeader]) {
     for header in headers {
-        line(out, mark, &format!("{}: {}", header.name, header.value));
+        write_line(out, mark, &format!("{}: {}", header.name, header.value));
     }
 }
 
-fn body(out: &mut String, mark: char, body: &[u8], cut: bool) {
+fn write_body(out: &mut String, mark: char, body: &[u8], truncated: bool) {
     if body.is_empty() {
         return;
     }
@@ -162,7 +170,7 @@ fn body(out: &mut String, mark: char, body: &[u8], cut: bool) {
     for text in String::from_utf8_lossy(body).lines() {
         writeln!(out, "{mark} {text}").ok();
     }
-    if cut {
+    if truncated {
         writeln!(out, "{mark} …").ok();
     }
 }
@@ -174,21 +182,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_binary_body_is_shown_as_its_size() {
+    fn binary_body_is_shown_as_size() {
         let mut text = String::new();
 
-        body(&mut text, '>', b"PAR1\x00\xff", false);
+        write_body(&mut text, '>', b"PAR1\x00\xff", false);
 
         assert_eq!(text, ">\n> (6 bytes of binary data)\n");
     }
 
     #[test]
-    fn a_test_shows_the_request_the_response_and_the_outcome() {
+    fn shows_request_response_and_outcome() {
         let header = |name: &str, value: &str| TestHeader {
             name: name.to_owned(),
             value: value.to_owned(),
         };
-        let answer = TestDestinationResponse {
+        let response = TestDestinationResponse {
             node: 2,
             event: "test_1".to_owned(),
             request: Some(TestRequest {
@@ -220,7 +228,7 @@ mod tests {
             ..TestDestinationResponse::default()
         };
 
-        let text = in_words(&answer);
+        let text = format_result(&response);
 
         assert!(text.starts_with(
             "> POST https://example.com/\n> webhook-id: test_1\n> authorization: (hidden)\n>\n> {}\n\n\

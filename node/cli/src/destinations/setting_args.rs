@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use clap::Args;
 use serde_json::{Map, Value, json};
 
-use crate::connection_args::text;
-use crate::destinations::create::{credential, object, set};
+use crate::connection_args::parse_text;
+use crate::destinations::create::{insert_setting, parse_json_object, read_credential};
 use crate::error::CliError;
 use crate::input;
 
@@ -14,10 +14,10 @@ use crate::input;
 #[derive(Debug, Args)]
 pub(crate) struct SettingArgs {
     /// URL to deliver to. Short for --set url=URL
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     url: Option<String>,
     /// A setting of the destination type, such as table=events or batch.wait=5s. Can be repeated
-    #[arg(long, value_name = "NAME=VALUE", value_parser = input::pair)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = input::parse_name_value)]
     set: Vec<(String, String)>,
     /// File with the settings as a JSON object, or - for stdin
     #[arg(long, value_name = "FILE")]
@@ -32,22 +32,22 @@ pub(crate) struct SettingArgs {
 
 impl SettingArgs {
     /// Returns the settings as a JSON object.
-    pub(crate) fn settings(&self, kind: &str) -> Result<String, CliError> {
+    pub(crate) fn settings_json(&self, kind: &str) -> Result<String, CliError> {
         let mut settings = match &self.settings_file {
-            Some(path) => object(&input::read_text(path)?, "settings")?,
+            Some(path) => parse_json_object(&input::read_text(path)?, "settings")?,
             None => Map::new(),
         };
         if let Some(url) = &self.url {
             settings.insert("url".to_owned(), json!(url));
         }
         for (name, value) in &self.set {
-            set(&mut settings, kind, name, value);
+            insert_setting(&mut settings, kind, name, value);
         }
         Ok(Value::Object(settings).to_string())
     }
 
     /// Returns the credential as a JSON object, or an empty string if none is given.
-    pub(crate) fn credential(&self) -> Result<String, CliError> {
-        credential(self.credential_file.as_deref(), self.secret_file.as_deref())
+    pub(crate) fn credential_json(&self) -> Result<String, CliError> {
+        read_credential(self.credential_file.as_deref(), self.secret_file.as_deref())
     }
 }

@@ -6,40 +6,40 @@ use serde_json::Value;
 
 use crate::destinations::{field_args, health};
 use crate::error::CliError;
-use crate::resource::{Detailed, Resource, StateInfo};
-use crate::session::{Output, Session};
-use crate::table::pairs;
-use crate::times::{self, Times};
+use crate::resource::{DetailedResource, Resource, StateInfo};
+use crate::session::{CommandOutput, Session};
+use crate::table::format_pairs;
+use crate::times::{self, TimeFormatter};
 use crate::{format, kinds};
 
 /// Prints one destination. The JSON output always includes its response rules. The text includes them only if
 /// `with_rules` is set.
-pub(super) fn one(
+pub(super) fn print_destination(
     session: &Session,
     response: GetDestinationResponse,
     with_rules: bool,
 ) -> Result<(), CliError> {
     let state = StateInfo::new(&response.applied, response.age);
     let destination = response.destination.unwrap_or_default();
-    let mut text = pairs(&destination.details(&session.times));
+    let mut text = format_pairs(&destination.details(&session.times));
     if with_rules {
-        text.push_str(&kinds::rules(&response.rules));
+        text.push_str(&kinds::format_rules(&response.rules));
     }
-    let mut json = state.beside(Destination::ONE, destination.json());
+    let mut json = state.wrap_json(Destination::SINGULAR, destination.to_json());
     json["rules"] = Value::Array(response.rules.iter().map(of).collect());
-    session.show(&Output {
+    session.show(&CommandOutput {
         text,
         json,
         names: vec![destination.id()],
     })?;
-    session.reflects(&state);
+    session.note_state_info(&state);
     Ok(())
 }
 
 impl Resource for Destination {
-    const ONE: &'static str = "destination";
-    const MANY: &'static str = "destinations";
-    const HEADS: &'static [&'static str] = &[
+    const SINGULAR: &'static str = "destination";
+    const PLURAL: &'static str = "destinations";
+    const HEADERS: &'static [&'static str] = &[
         "destination",
         "kind",
         "state",
@@ -49,42 +49,42 @@ impl Resource for Destination {
         "delivered",
         "target",
     ];
-    const OPTIONAL: &'static [&'static str] = &["target", "kind", "delivered"];
+    const OPTIONAL_COLUMNS: &'static [&'static str] = &["target", "kind", "delivered"];
 
     fn id(&self) -> String {
         self.destination.clone()
     }
 
-    fn row(&self, _: &Times) -> Vec<String> {
+    fn table_row(&self, _: &TimeFormatter) -> Vec<String> {
         let counts = self.counts.unwrap_or_default();
         vec![
             self.destination.clone(),
             self.kind.clone(),
             format::destination_state(self.state),
-            health::word(self),
+            health::status_label(self),
             counts.scheduled.to_string(),
             counts.dead.to_string(),
             counts.delivered.to_string(),
-            target(self),
+            describe_target(self),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
 
-impl Detailed for Destination {
-    fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
+impl DetailedResource for Destination {
+    fn details(&self, times: &TimeFormatter) -> Vec<(&'static str, String)> {
         let counts = self.counts.unwrap_or_default();
         let state = format::destination_state(self.state);
         let state = match self.state() {
             DestinationState::Paused => {
-                format!("{state}, {}", times.with_distance(self.held_since))
+                format!("{state}, {}", times.format_with_relative(self.held_since))
             }
             DestinationState::Disabled => format!(
                 "{state}, {}: {}",
-                times.with_distance(self.held_since),
+                times.format_with_relative(self.held_since),
                 self.disabled_why
             ),
             DestinationState::Active if self.probing => {
@@ -105,7 +105,7 @@ impl Detailed for Destination {
             ("kind", self.kind.clone()),
             ("settings", self.settings.clone()),
             ("state", state),
-            ("health", health::in_words(self, times)),
+            ("health", health::describe_health(self, times)),
             (
                 "queue",
                 format!(
@@ -113,9 +113,9 @@ impl Detailed for Destination {
                     counts.scheduled, counts.dead, counts.delivered
                 ),
             ),
-            ("credential", sealed(self, times)),
+            ("credential", describe_credential_storage(self, times)),
             ("delivered by", format!("{owner}, shard {}", self.shard)),
-            ("created", times.with_distance(self.created)),
+            ("created", times.format_with_relative(self.created)),
             ("version", self.version.to_string()),
         ];
         if let expires @ Some(_) = self.client_certificate_expires {
@@ -124,30 +124,33 @@ impl Detailed for Destination {
             } else {
                 "expires"
             };
-            details.push(("certificate", format!("{verb} {}", times.with_distance(expires))));
+            details.push((
+                "certificate",
+                format!("{verb} {}", times.format_with_relative(expires)),
+            ));
         }
-        details.extend(field_args::rows(self));
+        details.extend(field_args::detail_rows(self));
         details
     }
 }
 
 /// Describes how the destination's credential is encrypted, and until when any previous credentials remain valid.
-fn sealed(destination: &Destination, times: &Times) -> String {
-    let lies = match destination.credential_key.as_str() {
+fn describe_credential_storage(destination: &Destination, times: &TimeFormatter) -> String {
+    let storage = match destination.credential_key.as_str() {
         "" => "not encrypted: no key ring was configured (credentials.keys_file)".to_owned(),
         key => format!("encrypted with key {key}"),
     };
     match destination.credential_overlap_until {
-        None => lies,
+        None => storage,
         until => format!(
-            "{lies}; all previous credentials expire by {}",
-            times.with_distance(until)
+            "{storage}; all previous credentials expire by {}",
+            times.format_with_relative(until)
         ),
     }
 }
 
 /// Returns a destination's URL, or all its settings as JSON if it has no URL.
-pub(crate) fn target(destination: &Destination) -> String {
+pub(crate) fn describe_target(destination: &Destination) -> String {
     let settings = pushrail_model::json::parse(&destination.settings).unwrap_or_default();
     match settings.get("url").and_then(Value::as_str) {
         Some(url) => url.to_owned(),
@@ -156,17 +159,21 @@ pub(crate) fn target(destination: &Destination) -> String {
 }
 
 /// Describes a retry policy.
-pub(super) fn retries(policy: Option<&RetryPolicy>) -> String {
+pub(super) fn describe_retry_policy(policy: Option<&RetryPolicy>) -> String {
     let Some(policy) = policy else {
         return String::new();
     };
-    let length = |length| times::length_of(length).map(times::length).unwrap_or_default();
+    let length = |length| {
+        times::duration_from_proto(length)
+            .map(times::format_duration)
+            .unwrap_or_default()
+    };
     let window = length(policy.window);
     let waits = match &policy.waits {
         Some(retry_policy::Waits::Exponential(waits)) => format!(
             "up to {} within {window}; the delay starts at {}, grows by a factor of {} up to {}, \
              and is randomly shortened by up to half",
-            format::count(
+            format::pluralize(
                 usize::try_from(waits.retries()).unwrap_or_default(),
                 "retry",
                 "retries"
@@ -195,7 +202,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_policy_reads_as_a_sentence() {
+    fn formats_retry_policy_as_sentence() {
         let seconds = |seconds| Some(prost_types::Duration { seconds, nanos: 0 });
         let policy = RetryPolicy {
             waits: Some(retry_policy::Waits::Exponential(ExponentialWaits {
@@ -209,7 +216,7 @@ mod tests {
         };
 
         assert_eq!(
-            retries(Some(&policy)),
+            describe_retry_policy(Some(&policy)),
             "up to 10 retries within 1 d; the delay starts at 5.0 s, grows by a factor of 4 up to 6 h, \
              and is randomly shortened by up to half; if the receiver is overloaded, the delay is at least 1 m"
         );

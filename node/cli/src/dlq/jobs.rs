@@ -10,105 +10,105 @@ use pushrail_api::v1::{
 };
 use serde_json::Value;
 
-use crate::connection_args::{Fresh, RequestId, TenantFlag, text};
+use crate::connection_args::{ConsistencyFlag, RequestIdFlag, TenantFlag, parse_text};
 use crate::dlq::outcome;
-use crate::dlq::watch::{check_job, check_outcome, held, watch};
+use crate::dlq::watch::{check_not_cancelled, check_outcome, resume_hint, wait_for_job};
 use crate::error::CliError;
 use crate::format;
-use crate::replay_args::Rerun;
-use crate::resource::{Detailed, Resource, StateInfo};
-use crate::session::{Output, Session, Trying as _};
-use crate::table::table;
-use crate::times::Times;
+use crate::replay_args::RerunFlags;
+use crate::resource::{DetailedResource, Resource, StateInfo};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::format_table;
+use crate::times::TimeFormatter;
 
 /// The subcommands of `pushrail jobs`.
 #[derive(Debug, Subcommand)]
-pub(crate) enum Verb {
+pub(crate) enum JobsCommand {
     /// List a tenant's running and finished jobs, newest first. Up to 100 are kept
     List {
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Show a job and its progress
     Get {
         /// ID of the job (job_…)
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         job: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        fresh: Fresh,
+        fresh: ConsistencyFlag,
     },
     /// Cancel a job. Work that it has already done is not undone
     Cancel {
         /// ID of the job (job_…)
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         job: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Pause a job. When you resume it, it continues where it stopped
     Pause {
         /// ID of the job (job_…)
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         job: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
     /// Resume a paused job
     Resume {
         /// ID of the job (job_…)
-        #[arg(value_parser = text)]
+        #[arg(value_parser = parse_text)]
         job: String,
         #[command(flatten)]
         tenant: TenantFlag,
         #[command(flatten)]
-        request: RequestId,
+        request: RequestIdFlag,
     },
 }
 
 /// Runs a subcommand of `pushrail jobs`.
-pub(crate) async fn run(session: &Session, verb: Verb) -> Result<(), CliError> {
-    match verb {
-        Verb::List { tenant, fresh } => {
+pub(crate) async fn run(session: &Session, command: JobsCommand) -> Result<(), CliError> {
+    match command {
+        JobsCommand::List { tenant, fresh } => {
             let request = ListDeadLetterJobsRequest {
                 tenant: tenant.tenant,
                 consistency: Some(fresh.consistency),
             };
-            let answer = session.client.list_dead_letter_jobs(request).await;
-            let answer = answer.trying(|| "list jobs".to_owned())?;
-            let reflected = StateInfo::new(&answer.applied, answer.age);
-            session.show(&Output {
-                text: table(
-                    DeadLetterJob::HEADS,
-                    answer.jobs.iter().map(|job| job.row(&session.times)),
+            let response = session.client.list_dead_letter_jobs(request).await;
+            let response = response.with_action(|| "list jobs".to_owned())?;
+            let state_info = StateInfo::new(&response.applied, response.age);
+            session.show(&CommandOutput {
+                text: format_table(
+                    DeadLetterJob::HEADERS,
+                    response.jobs.iter().map(|job| job.table_row(&session.times)),
                 ),
-                json: reflected.beside(
-                    DeadLetterJob::MANY,
-                    Value::Array(answer.jobs.iter().map(Resource::json).collect()),
+                json: state_info.wrap_json(
+                    DeadLetterJob::PLURAL,
+                    Value::Array(response.jobs.iter().map(Resource::to_json).collect()),
                 ),
-                names: answer.jobs.iter().map(Resource::id).collect(),
+                names: response.jobs.iter().map(Resource::id).collect(),
             })?;
-            session.reflects(&reflected);
+            session.note_state_info(&state_info);
             Ok(())
         }
-        Verb::Get { job, tenant, fresh } => {
+        JobsCommand::Get { job, tenant, fresh } => {
             let request = GetDeadLetterJobRequest {
                 tenant: tenant.tenant,
                 job: job.clone(),
                 consistency: Some(fresh.consistency),
             };
-            let answer = session.client.get_dead_letter_job(request).await;
-            session.show_one(answer.trying(|| format!("show job {job}"))?)
+            let response = session.client.get_dead_letter_job(request).await;
+            session.show_one(response.with_action(|| format!("show job {job}"))?)
         }
-        Verb::Cancel { job, tenant, request } => {
-            let tried = || format!("cancel job {job}");
+        JobsCommand::Cancel { job, tenant, request } => {
+            let action = || format!("cancel job {job}");
             let cancel = |request_id| {
                 session.client.cancel_dead_letter_job(CancelDeadLetterJobRequest {
                     tenant: tenant.tenant.clone(),
@@ -116,10 +116,10 @@ pub(crate) async fn run(session: &Session, verb: Verb) -> Result<(), CliError> {
                     request_id,
                 })
             };
-            session.show_change(session.change(tried, &request, cancel).await?)
+            session.show_change(session.send_change(action, &request, cancel).await?)
         }
-        Verb::Pause { job, tenant, request } => {
-            let tried = || format!("pause job {job}");
+        JobsCommand::Pause { job, tenant, request } => {
+            let action = || format!("pause job {job}");
             let pause = |request_id| {
                 session.client.pause_dead_letter_job(PauseDeadLetterJobRequest {
                     tenant: tenant.tenant.clone(),
@@ -127,10 +127,10 @@ pub(crate) async fn run(session: &Session, verb: Verb) -> Result<(), CliError> {
                     request_id,
                 })
             };
-            session.show_change(session.change(tried, &request, pause).await?)
+            session.show_change(session.send_change(action, &request, pause).await?)
         }
-        Verb::Resume { job, tenant, request } => {
-            let tried = || format!("resume job {job}");
+        JobsCommand::Resume { job, tenant, request } => {
+            let action = || format!("resume job {job}");
             let resume = |request_id| {
                 session.client.resume_dead_letter_job(ResumeDeadLetterJobRequest {
                     tenant: tenant.tenant.clone(),
@@ -138,7 +138,7 @@ pub(crate) async fn run(session: &Session, verb: Verb) -> Result<(), CliError> {
                     request_id,
                 })
             };
-            session.show_change(session.change(tried, &request, resume).await?)
+            session.show_change(session.send_change(action, &request, resume).await?)
         }
     }
 }
@@ -149,56 +149,57 @@ pub(crate) struct NewJob {
     pub(crate) kind: DeadLetterJobKind,
     pub(crate) destination: String,
     pub(crate) cause: Cause,
-    pub(crate) rerun: Rerun,
+    pub(crate) rerun: RerunFlags,
     /// The maximum number of events per second. With 0, the job runs as fast as the destination allows.
     pub(crate) rate_limit: u32,
 }
 
 /// Starts a job and, if requested, waits for it to finish.
-pub(crate) async fn begin(
+pub(crate) async fn start_job(
     session: &Session,
-    wish: NewJob,
+    new_job: NewJob,
     wait: bool,
-    given: &RequestId,
+    id_flag: &RequestIdFlag,
 ) -> Result<(), CliError> {
-    let tried = || format!("start a job for the dead letters of {}", wish.destination);
-    let ask = |request_id| {
+    let action = || format!("start a job for the dead letters of {}", new_job.destination);
+    let send = |request_id| {
         session.client.start_dead_letter_job(StartDeadLetterJobRequest {
-            tenant: wish.tenant.clone(),
-            kind: i32::from(wish.kind),
-            destination: wish.destination.clone(),
-            cause: i32::from(wish.cause),
-            rate_limit: wish.rate_limit,
-            retransform: wish.rerun.retransform,
-            refilter: wish.rerun.refilter,
+            tenant: new_job.tenant.clone(),
+            kind: i32::from(new_job.kind),
+            destination: new_job.destination.clone(),
+            cause: i32::from(new_job.cause),
+            rate_limit: new_job.rate_limit,
+            retransform: new_job.rerun.retransform,
+            refilter: new_job.rerun.refilter,
             request_id,
         })
     };
-    started(session, session.change(tried, given, ask).await?, wait).await
+    report_started_job(session, session.send_change(action, id_flag, send).await?, wait).await
 }
 
 /// Prints a job that was just started. If `wait` is set, first waits for it to finish.
-pub(crate) async fn started(
+pub(crate) async fn report_started_job(
     session: &Session,
-    mut answer: StartDeadLetterJobResponse,
+    mut response: StartDeadLetterJobResponse,
     wait: bool,
 ) -> Result<(), CliError> {
     let mut ended = Ok(());
-    if wait && let Some(job) = answer.job.take() {
-        let job = watch(session, job, &answer.token).await?;
-        ended = check_job(&job).and(check_outcome(&job, held(session, &job).await.is_some()));
-        answer.job = Some(job);
+    if wait && let Some(job) = response.job.take() {
+        let job = wait_for_job(session, job, &response.token).await?;
+        ended =
+            check_not_cancelled(&job).and(check_outcome(&job, resume_hint(session, &job).await.is_some()));
+        response.job = Some(job);
     }
-    let replayed = answer
+    let replayed = response
         .job
         .clone()
         .filter(|job| job.kind() != DeadLetterJobKind::Discard);
-    session.show_change(answer)?;
+    session.show_change(response)?;
     // A job only schedules deliveries. If their destination is paused or disabled, nothing will be sent, so warn the
     // user.
     if let Some(job) = replayed {
-        if let Some(why) = held(session, &job).await {
-            session.warn(&why);
+        if let Some(reason) = resume_hint(session, &job).await {
+            session.warn(&reason);
         }
         outcome::explain_empty(session, &job).await;
     }
@@ -206,31 +207,31 @@ pub(crate) async fn started(
 }
 
 /// Returns a job's progress.
-pub(super) fn progress(job: &DeadLetterJob) -> String {
+pub(super) fn format_progress(job: &DeadLetterJob) -> String {
     let total = job
         .total
         .map_or_else(|| "?".to_owned(), |total| total.to_string());
     format!("{} of {total} processed", job.taken)
 }
 
-fn cause(job: &DeadLetterJob) -> String {
+fn format_cause(job: &DeadLetterJob) -> String {
     if job.cause() == Cause::Unspecified {
         return "any".to_owned();
     }
-    format::plain(&format::cause(job.cause().into()))
+    format::humanize(&format::cause(job.cause().into()))
 }
 
 /// Returns the job's destination, or "all" for a job that covers the whole tenant.
-fn destination(job: &DeadLetterJob) -> String {
+fn format_destination(job: &DeadLetterJob) -> String {
     match (job.destination.as_str(), job.present_destination.as_str()) {
         ("", "") if job.since.is_some() => "all".to_owned(),
-        ("", present) if job.since.is_some() => format!("all, currently {present}"),
+        ("", current) if job.since.is_some() => format!("all, currently {current}"),
         (name, _) => name.to_owned(),
     }
 }
 
 /// Describes which deliveries the job selects.
-fn about(job: &DeadLetterJob, times: &Times) -> String {
+fn describe_selection(job: &DeadLetterJob, times: &TimeFormatter) -> String {
     if job.kind() == DeadLetterJobKind::Retry {
         return "deliveries that are waiting for a retry".to_owned();
     }
@@ -238,28 +239,31 @@ fn about(job: &DeadLetterJob, times: &Times) -> String {
         return "waiting deliveries and dead letters".to_owned();
     }
     if job.since.is_none() {
-        return format!("dead letters, cause {}", cause(job));
+        return format!("dead letters, cause {}", format_cause(job));
     }
     let until = match job.until {
         None => "the start of the job".to_owned(),
-        until => times.moment(until),
+        until => times.format_time(until),
     };
-    let which = if job.kind() == DeadLetterJobKind::Backfill {
+    let selection = if job.kind() == DeadLetterJobKind::Backfill {
         "events that had not been routed to the destination"
     } else if job.failed_only {
         "failed deliveries"
     } else {
         "all deliveries"
     };
-    format!("{which}, accepted from {} to {until}", times.moment(job.since))
+    format!(
+        "{selection}, accepted from {} to {until}",
+        times.format_time(job.since)
+    )
 }
 
 /// Returns the number of deliveries or events that the job skipped. For a backfill, it includes the reasons.
-fn skipped(job: &DeadLetterJob) -> String {
+fn format_skipped(job: &DeadLetterJob) -> String {
     let reasons = job.skipped.unwrap_or_default().reasons();
     let reasons: Vec<_> = reasons
         .iter()
-        .map(|(why, count)| format!("{count} {why}"))
+        .map(|(reason, count)| format!("{count} {reason}"))
         .collect();
     match reasons.as_slice() {
         [] => job.passed.to_string(),
@@ -267,7 +271,7 @@ fn skipped(job: &DeadLetterJob) -> String {
     }
 }
 
-fn or_nobody(actor: &str) -> String {
+fn actor_or_dash(actor: &str) -> String {
     if actor.is_empty() {
         "-".to_owned()
     } else {
@@ -276,9 +280,9 @@ fn or_nobody(actor: &str) -> String {
 }
 
 impl Resource for DeadLetterJob {
-    const ONE: &'static str = "job";
-    const MANY: &'static str = "jobs";
-    const HEADS: &'static [&'static str] = &[
+    const SINGULAR: &'static str = "job";
+    const PLURAL: &'static str = "jobs";
+    const HEADERS: &'static [&'static str] = &[
         "job",
         "what",
         "destination",
@@ -290,52 +294,56 @@ impl Resource for DeadLetterJob {
         "started",
         "ended",
     ];
-    const OPTIONAL: &'static [&'static str] = &["ended", "cause", "started", "delivered"];
+    const OPTIONAL_COLUMNS: &'static [&'static str] = &["ended", "cause", "started", "delivered"];
 
     fn id(&self) -> String {
         self.job.clone()
     }
 
-    fn row(&self, times: &Times) -> Vec<String> {
+    fn table_row(&self, times: &TimeFormatter) -> Vec<String> {
         vec![
             self.job.clone(),
             format::job_kind(self.kind),
-            destination(self),
-            cause(self),
+            format_destination(self),
+            format_cause(self),
             format::job_state(self.state),
-            progress(self),
+            format_progress(self),
             self.outcome
                 .map_or_else(|| "-".to_owned(), |outcome| outcome.delivered.to_string()),
             self.outcome
-                .map_or_else(|| "-".to_owned(), |_| outcome::failures(self).to_string()),
-            times.moment(self.started),
-            times.moment(self.ended),
+                .map_or_else(|| "-".to_owned(), |_| outcome::failure_count(self).to_string()),
+            times.format_time(self.started),
+            times.format_time(self.ended),
         ]
     }
 
-    fn json(&self) -> Value {
+    fn to_json(&self) -> Value {
         of(self)
     }
 }
 
-impl Detailed for DeadLetterJob {
-    fn details(&self, times: &Times) -> Vec<(&'static str, String)> {
+impl DetailedResource for DeadLetterJob {
+    fn details(&self, times: &TimeFormatter) -> Vec<(&'static str, String)> {
         vec![
             ("job", self.job.clone()),
             ("what", format::job_kind(self.kind)),
-            ("destination", destination(self)),
-            ("about", about(self, times)),
+            ("destination", format_destination(self)),
+            ("about", describe_selection(self, times)),
             (
                 "started",
-                format!("{} by {}", times.moment(self.started), or_nobody(&self.actor)),
+                format!(
+                    "{} by {}",
+                    times.format_time(self.started),
+                    actor_or_dash(&self.actor)
+                ),
             ),
             ("state", format::job_state(self.state)),
-            ("progress", progress(self)),
+            ("progress", format_progress(self)),
             (
                 "outcome",
                 self.outcome.map_or_else(|| "-".to_owned(), outcome::describe),
             ),
-            ("skipped", skipped(self)),
+            ("skipped", format_skipped(self)),
             (
                 "rate limit",
                 match self.rate_limit {
@@ -343,8 +351,8 @@ impl Detailed for DeadLetterJob {
                     rate => format!("{rate} events per second"),
                 },
             ),
-            ("ended", times.moment(self.ended)),
-            ("ended by", or_nobody(&self.ended_by)),
+            ("ended", times.format_time(self.ended)),
+            ("ended by", actor_or_dash(&self.ended_by)),
         ]
     }
 }
@@ -354,15 +362,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn progress_shows_the_total_if_it_is_known() {
+    fn progress_shows_total_when_known() {
         let mut job = DeadLetterJob {
             taken: 7,
             ..DeadLetterJob::default()
         };
-        assert_eq!(progress(&job), "7 of ? processed");
+        assert_eq!(format_progress(&job), "7 of ? processed");
 
         job.total = Some(9);
-        assert_eq!(progress(&job), "7 of 9 processed");
-        assert_eq!(cause(&job), "any");
+        assert_eq!(format_progress(&job), "7 of 9 processed");
+        assert_eq!(format_cause(&job), "any");
     }
 }

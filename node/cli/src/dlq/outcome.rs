@@ -2,7 +2,7 @@
 
 use pushrail_api::v1::{CountReplayRequest, DeadLetterJob, DeadLetterJobKind, JobOutcome, ReplayPart};
 
-use crate::error::{CliError, Exit};
+use crate::error::{CliError, ExitKind};
 use crate::session::Session;
 
 /// Describes how many deliveries succeeded, how many failed, and how many have not been attempted yet.
@@ -31,33 +31,35 @@ pub(super) fn describe(outcome: JobOutcome) -> String {
 }
 
 /// Returns the number of a job's deliveries whose latest attempt failed.
-pub(super) fn failures(job: &DeadLetterJob) -> u64 {
+pub(super) fn failure_count(job: &DeadLetterJob) -> u64 {
     job.outcome.map_or(0, |outcome| outcome.failed + outcome.retrying)
 }
 
 /// Returns the error to report if some of a job's deliveries failed, or if the command stopped waiting for the job.
-pub(super) fn incomplete(job: &DeadLetterJob) -> CliError {
+pub(super) fn incomplete_error(job: &DeadLetterJob) -> CliError {
     let outcome = job.outcome.unwrap_or_default();
     let (id, tenant) = (&job.job, &job.tenant);
-    let wrong = match job.outcome {
+    let message = match job.outcome {
         Some(outcome) => describe(outcome),
         None => "the job is making no progress".to_owned(),
     };
-    let error = CliError::failed(format!("complete the deliveries of job {id}"), wrong);
-    let has_only_failures = failures(job) > 0 && outcome.delivered == 0;
-    let error = error.exiting(if has_only_failures {
-        Exit::Failed
+    let error = CliError::new(format!("complete the deliveries of job {id}"), message);
+    let has_only_failures = failure_count(job) > 0 && outcome.delivered == 0;
+    let error = error.with_exit(if has_only_failures {
+        ExitKind::Failed
     } else {
-        Exit::Partly
+        ExitKind::PartialSuccess
     });
     let continues = job
         .ended
         .is_none()
         .then(|| format!("job {id} continues in the background"));
-    let error = error.noting(continues.into_iter());
-    match (failures(job), job.destination.as_str()) {
-        (0, _) | (_, "") => error.helping(&format!("pushrail jobs get {id} --tenant {tenant}")),
-        (_, name) => error.helping(&format!(
+    let error = error.with_notes(continues.into_iter());
+    match (failure_count(job), job.destination.as_str()) {
+        (0, _) | (_, "") => {
+            error.with_suggested_command(&format!("pushrail jobs get {id} --tenant {tenant}"))
+        }
+        (_, name) => error.with_suggested_command(&format!(
             "pushrail attempts list --tenant {tenant} --destination {name}"
         )),
     }
@@ -68,7 +70,7 @@ pub(super) async fn explain_empty(session: &Session, job: &DeadLetterJob) {
     if job.total != Some(0) {
         return;
     }
-    let flags = flags(&job.tenant, &job.destination);
+    let flags = format_scope_flags(&job.tenant, &job.destination);
     match job.kind() {
         DeadLetterJobKind::Replay if job.since.is_some() => {
             let request = CountReplayRequest {
@@ -90,7 +92,7 @@ pub(super) async fn explain_empty(session: &Session, job: &DeadLetterJob) {
              pushrail deliveries recover {flags}"
         )),
         DeadLetterJobKind::Recover => {
-            session.note("no deliveries are waiting, and there are no dead letters")
+            session.print_note("no deliveries are waiting, and there are no dead letters")
         }
         DeadLetterJobKind::Backfill | DeadLetterJobKind::Discard | DeadLetterJobKind::Unspecified => {}
     }
@@ -103,15 +105,15 @@ pub(crate) async fn explain_empty_replay(session: &Session, request: &CountRepla
         ..request.clone()
     };
     if let Ok(counted) = session.client.count_replay(one_part).await {
-        session.warn(&why_empty(
+        session.warn(&empty_replay_reason(
             request,
             counted.parts.first().copied().unwrap_or_default(),
         ));
     }
 }
 
-fn why_empty(request: &CountReplayRequest, found: ReplayPart) -> String {
-    let flags = flags(&request.tenant, &request.destination);
+fn empty_replay_reason(request: &CountReplayRequest, found: ReplayPart) -> String {
+    let flags = format_scope_flags(&request.tenant, &request.destination);
     if found.scheduled > 0 {
         return format!(
             "a replay skips deliveries that are still waiting ({} in this time range); to send them now, run: \
@@ -123,7 +125,7 @@ fn why_empty(request: &CountReplayRequest, found: ReplayPart) -> String {
         return "no delivery in this time range failed; omit --failed to resend the successful ones"
             .to_owned();
     }
-    let why = match (
+    let reason = match (
         found.delivered + found.expired + found.discarded,
         request.destination.as_str(),
     ) {
@@ -140,12 +142,12 @@ fn why_empty(request: &CountReplayRequest, found: ReplayPart) -> String {
         }
     };
     format!(
-        "{why}; to send events that were never routed to a destination, run: pushrail deliveries backfill \
+        "{reason}; to send events that were never routed to a destination, run: pushrail deliveries backfill \
          {flags} --since TIME{excluded}"
     )
 }
 
-fn flags(tenant: &str, destination: &str) -> String {
+fn format_scope_flags(tenant: &str, destination: &str) -> String {
     let destination = if destination.is_empty() { "ID" } else { destination };
     format!("--tenant {tenant} --destination {destination}")
 }

@@ -9,32 +9,32 @@ use pushrail_api::v1::{
     GetDestinationRequest, HealthStatus, JobOutcome, consistency,
 };
 
-use crate::dlq::jobs::progress;
+use crate::dlq::jobs::format_progress;
 use crate::dlq::outcome;
-use crate::error::{CliError, Exit};
-use crate::pending::Pending;
-use crate::session::{Session, Trying as _};
+use crate::error::{CliError, ExitKind};
+use crate::pending::PendingRequest;
+use crate::session::{ErrorContext as _, Session};
 
 /// How often a job is checked.
-const LOOK_EVERY: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// If a job makes no progress for this many polls, the command checks whether the job or its destination is paused.
-const LOOKS_STILL: u32 = 4;
+const STALLED_POLLS: u32 = 4;
 /// The wait ends after this many polls without progress if the job is blocked, for example by a pause or by failing
 /// deliveries.
-const LOOKS_BLOCKED_MAX: u32 = 20;
+const BLOCKED_POLLS_MAX: u32 = 20;
 /// After a job has ended, the wait ends after this many polls in which none of its deliveries was attempted. Together,
 /// these polls take longer than an attempt's default timeout.
-const LOOKS_PENDING_MAX: u32 = 120;
+const PENDING_POLLS_MAX: u32 = 120;
 /// The number of consecutive polls that may fail. This many polls take longer than a leader election.
-const LOOKS_FAILED_MAX: u32 = 20;
+const FAILED_POLLS_MAX: u32 = 20;
 
 /// Waits for a job to finish or to be blocked. Errors explain how to check the job later.
-pub(super) async fn watch(
+pub(super) async fn wait_for_job(
     session: &Session,
     job: DeadLetterJob,
     token: &str,
 ) -> Result<DeadLetterJob, CliError> {
-    session.set_pending(Some(Pending::Job {
+    session.set_pending(Some(PendingRequest::Job {
         tenant: job.tenant.clone(),
         job: job.job.clone(),
     }));
@@ -48,30 +48,30 @@ pub(super) async fn watch(
         consistency: Some(consistency),
     };
     let name = job.job.clone();
-    let seen = RefCell::new(Seen::default());
-    let look = || async {
-        let answer = session.client.get_dead_letter_job(request.clone()).await;
-        let tried = || format!("watch job {name}");
-        let found = answer.trying(tried)?.job;
-        let found = found.ok_or_else(|| CliError::failed(tried(), "the response contains no job"))?;
-        let stands = seen.borrow_mut().stands_still(&found);
-        if stands && let Some(why) = held(session, &found).await {
-            session.warn(&format!("{name} is waiting: {why}"));
+    let seen = RefCell::new(JobProgressTracker::default());
+    let poll = || async {
+        let response = session.client.get_dead_letter_job(request.clone()).await;
+        let action = || format!("watch job {name}");
+        let found = response.with_action(action)?.job;
+        let found = found.ok_or_else(|| CliError::new(action(), "the response contains no job"))?;
+        let is_stalled = seen.borrow_mut().detect_stall(&found);
+        if is_stalled && let Some(reason) = resume_hint(session, &found).await {
+            session.warn(&format!("{name} is waiting: {reason}"));
         }
-        let looks = seen.borrow().looks;
-        let gives_up = match is_over(&found) {
-            true if looks >= LOOKS_PENDING_MAX => true,
-            true if looks == 1 && held(session, &found).await.is_some() => true,
-            true | false => looks >= LOOKS_BLOCKED_MAX && is_blocked(session, &found).await,
+        let polls = seen.borrow().polls;
+        let gives_up = match has_ended(&found) {
+            true if polls >= PENDING_POLLS_MAX => true,
+            true if polls == 1 && resume_hint(session, &found).await.is_some() => true,
+            true | false => polls >= BLOCKED_POLLS_MAX && is_blocked(session, &found).await,
         };
         Ok((found, gives_up))
     };
-    let said = |job: &DeadLetterJob| {
-        if seen.borrow_mut().is_new(job) {
-            session.note(&format!("{}: {}", job.job, progress(job)));
+    let on_progress = |job: &DeadLetterJob| {
+        if seen.borrow_mut().record_progress(job) {
+            session.print_note(&format!("{}: {}", job.job, format_progress(job)));
         }
     };
-    let watched = look_until_ended(job, LOOK_EVERY, look, said).await;
+    let watched = poll_until_settled(job, POLL_INTERVAL, poll, on_progress).await;
     let ended = watched.map_err(|error| session.with_pending(error))?;
     session.set_pending(None);
     Ok(ended)
@@ -79,40 +79,40 @@ pub(super) async fn watch(
 
 /// The job's progress at earlier polls. It is used to print each new count only once, and to detect a stalled job.
 #[derive(Debug, Default)]
-struct Seen {
-    told: Option<u64>,
+struct JobProgressTracker {
+    reported: Option<u64>,
     /// The job's counts and whether it had ended, at the latest poll.
     counts: (u64, u64, Option<JobOutcome>, bool),
     /// The number of polls with these counts.
-    looks: u32,
+    polls: u32,
 }
 
-impl Seen {
-    fn is_new(&mut self, job: &DeadLetterJob) -> bool {
-        self.told.replace(job.taken) != Some(job.taken)
+impl JobProgressTracker {
+    fn record_progress(&mut self, job: &DeadLetterJob) -> bool {
+        self.reported.replace(job.taken) != Some(job.taken)
     }
 
-    /// Records a poll, and returns `true` if the job has now made no progress for `LOOKS_STILL` polls. It returns
+    /// Records a poll, and returns `true` if the job has now made no progress for `STALLED_POLLS` polls. It returns
     /// `true` only once for each stall.
-    fn stands_still(&mut self, job: &DeadLetterJob) -> bool {
-        let counts = (job.taken, job.passed, job.outcome, is_over(job));
+    fn detect_stall(&mut self, job: &DeadLetterJob) -> bool {
+        let counts = (job.taken, job.passed, job.outcome, has_ended(job));
         if counts != self.counts {
-            (self.counts, self.looks) = (counts, 0);
+            (self.counts, self.polls) = (counts, 0);
         }
-        self.looks += 1;
-        self.looks == LOOKS_STILL && !is_over(job)
+        self.polls += 1;
+        self.polls == STALLED_POLLS && !has_ended(job)
     }
 }
 
 /// If the job or its destination is paused or disabled, returns a message with the command that resumes it.
-pub(super) async fn held(session: &Session, job: &DeadLetterJob) -> Option<String> {
+pub(super) async fn resume_hint(session: &Session, job: &DeadLetterJob) -> Option<String> {
     let (tenant, id) = (&job.tenant, &job.job);
     if job.state() == DeadLetterJobState::Paused {
         return Some(format!(
             "the job is paused; to continue, run: pushrail jobs resume {id} --tenant {tenant}"
         ));
     }
-    let destination = destination(session, job).await?;
+    let destination = fetch_destination(session, job).await?;
     let state = match destination.state() {
         DestinationState::Paused => "paused",
         DestinationState::Disabled => "disabled",
@@ -127,10 +127,10 @@ pub(super) async fn held(session: &Session, job: &DeadLetterJob) -> Option<Strin
 
 /// Whether a job that makes no progress is blocked by a pause or by a failing receiver.
 async fn is_blocked(session: &Session, job: &DeadLetterJob) -> bool {
-    if outcome::failures(job) > 0 || job.state() == DeadLetterJobState::Paused {
+    if outcome::failure_count(job) > 0 || job.state() == DeadLetterJobState::Paused {
         return true;
     }
-    destination(session, job).await.is_some_and(|destination| {
+    fetch_destination(session, job).await.is_some_and(|destination| {
         destination.state() != DestinationState::Active
             || destination
                 .health
@@ -139,7 +139,7 @@ async fn is_blocked(session: &Session, job: &DeadLetterJob) -> bool {
 }
 
 /// Returns the destination that a job is sending to.
-async fn destination(session: &Session, job: &DeadLetterJob) -> Option<Destination> {
+async fn fetch_destination(session: &Session, job: &DeadLetterJob) -> Option<Destination> {
     let names = [&job.destination, &job.present_destination];
     let request = GetDestinationRequest {
         tenant: job.tenant.clone(),
@@ -152,24 +152,24 @@ async fn destination(session: &Session, job: &DeadLetterJob) -> Option<Destinati
 /// Whether there is nothing more to wait for: the job was cancelled, or it is done and has no pending deliveries.
 fn is_settled(job: &DeadLetterJob) -> bool {
     let is_pending = job.outcome.is_some_and(|outcome| outcome.pending > 0);
-    is_over(job) && (!is_pending || job.state() == DeadLetterJobState::Cancelled)
+    has_ended(job) && (!is_pending || job.state() == DeadLetterJobState::Cancelled)
 }
 
 /// Whether a job has finished or was cancelled.
-fn is_over(job: &DeadLetterJob) -> bool {
+fn has_ended(job: &DeadLetterJob) -> bool {
     !matches!(
         job.state(),
         DeadLetterJobState::Running | DeadLetterJobState::Paused
     )
 }
 
-/// Polls a job until it is cancelled, or is done and has no pending deliveries. `look` fetches the job, and also
+/// Polls a job until it is cancelled, or is done and has no pending deliveries. `poll` fetches the job, and also
 /// returns whether to stop waiting early.
-async fn look_until_ended<F>(
+async fn poll_until_settled<F>(
     mut job: DeadLetterJob,
-    every: Duration,
-    look: impl Fn() -> F,
-    said: impl Fn(&DeadLetterJob),
+    interval: Duration,
+    poll: impl Fn() -> F,
+    on_progress: impl Fn(&DeadLetterJob),
 ) -> Result<DeadLetterJob, CliError>
 where
     F: Future<Output = Result<(DeadLetterJob, bool), CliError>>,
@@ -177,17 +177,17 @@ where
     let mut failed = 0;
     while !is_settled(&job) {
         if failed == 0 {
-            said(&job);
+            on_progress(&job);
         }
-        tokio::time::sleep(every).await;
-        match look().await {
+        tokio::time::sleep(interval).await;
+        match poll().await {
             Ok((seen, true)) => return Ok(seen),
             Ok((seen, false)) => {
                 job = seen;
                 failed = 0;
             }
             // A node failure or a leader election does not stop the job, so keep polling after a transient error.
-            Err(error) if failed < LOOKS_FAILED_MAX && error.may_pass() => failed += 1,
+            Err(error) if failed < FAILED_POLLS_MAX && error.is_transient() => failed += 1,
             Err(error) => return Err(error),
         }
     }
@@ -195,7 +195,7 @@ where
 }
 
 /// Returns an error if the job was cancelled.
-pub(super) fn check_job(job: &DeadLetterJob) -> Result<(), CliError> {
+pub(super) fn check_not_cancelled(job: &DeadLetterJob) -> Result<(), CliError> {
     if job.state() != DeadLetterJobState::Cancelled {
         return Ok(());
     }
@@ -204,23 +204,27 @@ pub(super) fn check_job(job: &DeadLetterJob) -> Result<(), CliError> {
     } else {
         format!(" by {}", job.ended_by)
     };
-    let exit = if job.taken > 0 { Exit::Partly } else { Exit::Failed };
-    let wrong = format!("it was cancelled{by} with {}", progress(job));
+    let exit = if job.taken > 0 {
+        ExitKind::PartialSuccess
+    } else {
+        ExitKind::Failed
+    };
+    let message = format!("it was cancelled{by} with {}", format_progress(job));
     let mut list = format!("pushrail dlq list --tenant {}", job.tenant);
     // The destination is empty if it was deleted, or if the job covers the whole tenant.
     if !job.destination.is_empty() {
         list.push_str(&format!(" --destination {}", job.destination));
     }
-    let error = CliError::failed(format!("wait until job {} is done", job.job), wrong);
-    Err(error.exiting(exit).helping(&list))
+    let error = CliError::new(format!("wait until job {} is done", job.job), message);
+    Err(error.with_exit(exit).with_suggested_command(&list))
 }
 
 /// Returns an error unless the job has ended and all its deliveries have succeeded. If `is_held` is true, the
 /// destination is paused or disabled. Waiting deliveries are then not an error, because the job can only queue them.
 pub(super) fn check_outcome(job: &DeadLetterJob, is_held: bool) -> Result<(), CliError> {
-    match outcome::failures(job) == 0 && (is_settled(job) || (is_over(job) && is_held)) {
+    match outcome::failure_count(job) == 0 && (is_settled(job) || (has_ended(job) && is_held)) {
         true => Ok(()),
-        false => Err(outcome::incomplete(job)),
+        false => Err(outcome::incomplete_error(job)),
     }
 }
 
@@ -240,57 +244,61 @@ mod tests {
         }
     }
 
-    /// Runs the polling loop against a fake job that returns `answers` in order, and then repeats the last answer.
-    async fn watched(answers: &[Result<DeadLetterJob, Exit>]) -> Result<DeadLetterJobState, Exit> {
-        let looks = std::cell::Cell::new(0);
-        let look = || {
-            let answer = answers[looks.get().min(answers.len() - 1)].clone();
-            looks.set(looks.get() + 1);
+    /// Runs the polling loop against a fake job that returns `responses` in order, and then repeats the last answer.
+    async fn poll_fake_job(
+        responses: &[Result<DeadLetterJob, ExitKind>],
+    ) -> Result<DeadLetterJobState, ExitKind> {
+        let polls = std::cell::Cell::new(0);
+        let poll = || {
+            let response = responses[polls.get().min(responses.len() - 1)].clone();
+            polls.set(polls.get() + 1);
             async {
-                answer
+                response
                     .map(|job| (job, false))
-                    .map_err(|exit| CliError::failed("watch", "no").exiting(exit))
+                    .map_err(|exit| CliError::new("watch", "no").with_exit(exit))
             }
         };
         let running = job(DeadLetterJobState::Running, 0);
-        let ended = look_until_ended(running, Duration::ZERO, look, |_| {}).await;
-        ended.map(|job| job.state()).map_err(|error| error.exit())
+        let ended = poll_until_settled(running, Duration::ZERO, poll, |_| {}).await;
+        ended.map(|job| job.state()).map_err(|error| error.exit_kind())
     }
 
     #[tokio::test]
-    async fn a_failed_check_does_not_end_the_wait() {
+    async fn failed_poll_does_not_end_wait() {
         let running = || Ok(job(DeadLetterJobState::Running, 3));
         let done = || Ok(job(DeadLetterJobState::Done, 9));
-        let (dead, silent) = (Err(Exit::Unavailable), Err(Exit::TimeOut));
+        let (dead, silent) = (Err(ExitKind::Unavailable), Err(ExitKind::TimedOut));
 
-        let over = watched(&[dead.clone(), running(), silent, dead.clone(), done()]).await;
-        let never = watched(&[running(), dead]).await;
-        let gone = watched(&[Err(Exit::NotFound), done()]).await;
+        let over = poll_fake_job(&[dead.clone(), running(), silent, dead.clone(), done()]).await;
+        let never = poll_fake_job(&[running(), dead]).await;
+        let gone = poll_fake_job(&[Err(ExitKind::NotFound), done()]).await;
 
         assert_eq!(over, Ok(DeadLetterJobState::Done));
-        assert_eq!(never, Err(Exit::Unavailable));
-        assert_eq!(gone, Err(Exit::NotFound));
+        assert_eq!(never, Err(ExitKind::Unavailable));
+        assert_eq!(gone, Err(ExitKind::NotFound));
     }
 
     #[test]
-    fn a_stall_and_each_step_of_progress_are_reported_once() {
-        let mut seen = Seen::default();
+    fn reports_stall_and_progress_once() {
+        let mut seen = JobProgressTracker::default();
         let (three, four) = (
             job(DeadLetterJobState::Running, 3),
             job(DeadLetterJobState::Running, 4),
         );
 
-        let told: Vec<bool> = [&three, &three, &four].map(|job| seen.is_new(job)).to_vec();
-        let still: Vec<bool> = (0..6).map(|_| seen.stands_still(&three)).collect();
-        let moved = seen.stands_still(&four);
+        let reported: Vec<bool> = [&three, &three, &four]
+            .map(|job| seen.record_progress(job))
+            .to_vec();
+        let stalled: Vec<bool> = (0..6).map(|_| seen.detect_stall(&three)).collect();
+        let moved = seen.detect_stall(&four);
 
-        assert_eq!(told, [true, false, true]);
-        assert_eq!(still, [false, false, false, true, false, false]);
+        assert_eq!(reported, [true, false, true]);
+        assert_eq!(stalled, [false, false, false, true, false, false]);
         assert!(!moved);
     }
 
     #[test]
-    fn the_exit_code_says_whether_the_deliveries_arrived() {
+    fn exit_code_reflects_delivery_outcome() {
         let exit = |state, (delivered, retrying, pending), is_held| {
             let outcome = Some(JobOutcome {
                 delivered,
@@ -302,49 +310,49 @@ mod tests {
                 outcome,
                 ..job(state, 9)
             };
-            check_outcome(&job, is_held).map_err(|error| error.exit())
+            check_outcome(&job, is_held).map_err(|error| error.exit_kind())
         };
         let (done, running) = (DeadLetterJobState::Done, DeadLetterJobState::Running);
 
         assert_eq!(exit(done, (9, 0, 0), false), Ok(()));
         assert_eq!(exit(done, (0, 0, 9), true), Ok(()));
-        assert_eq!(exit(done, (8, 0, 1), false), Err(Exit::Partly));
-        assert_eq!(exit(done, (8, 1, 0), false), Err(Exit::Partly));
-        assert_eq!(exit(done, (0, 1, 8), true), Err(Exit::Failed));
-        assert_eq!(exit(running, (0, 0, 9), true), Err(Exit::Partly));
+        assert_eq!(exit(done, (8, 0, 1), false), Err(ExitKind::PartialSuccess));
+        assert_eq!(exit(done, (8, 1, 0), false), Err(ExitKind::PartialSuccess));
+        assert_eq!(exit(done, (0, 1, 8), true), Err(ExitKind::Failed));
+        assert_eq!(exit(running, (0, 0, 9), true), Err(ExitKind::PartialSuccess));
     }
 
     #[test]
-    fn a_cancelled_job_is_an_error() {
+    fn cancelled_job_is_error() {
         let cancelled = DeadLetterJob {
             ended_by: "ann@ops".to_owned(),
             ..job(DeadLetterJobState::Cancelled, 7)
         };
 
-        let error = check_job(&cancelled).unwrap_err();
+        let error = check_not_cancelled(&cancelled).unwrap_err();
 
         assert_eq!(
-            error.text(),
+            error.render(),
             "error: cannot wait until job job_1 is done: it was cancelled by ann@ops with 7 of 9 processed\n\
              \x20 try: pushrail dlq list --tenant acme --destination orders\n"
         );
-        assert_eq!(error.exit(), Exit::Partly);
-        let nothing = check_job(&job(DeadLetterJobState::Cancelled, 0)).unwrap_err();
-        assert_eq!(nothing.exit(), Exit::Failed);
-        assert!(check_job(&job(DeadLetterJobState::Done, 9)).is_ok());
+        assert_eq!(error.exit_kind(), ExitKind::PartialSuccess);
+        let nothing = check_not_cancelled(&job(DeadLetterJobState::Cancelled, 0)).unwrap_err();
+        assert_eq!(nothing.exit_kind(), ExitKind::Failed);
+        assert!(check_not_cancelled(&job(DeadLetterJobState::Done, 9)).is_ok());
     }
 
     #[test]
-    fn an_interrupted_wait_reports_how_to_check_the_job() {
-        let pending = Pending::Job {
+    fn interrupted_wait_shows_how_to_check_job() {
+        let pending = PendingRequest::Job {
             tenant: "acme".to_owned(),
             job: "job_1".to_owned(),
         };
 
-        let error = pending.tell(CliError::interrupted());
+        let error = pending.annotate_error(CliError::interrupted());
 
         assert_eq!(
-            error.text(),
+            error.render(),
             "error: cannot finish the command: interrupted\n\
              \x20 job job_1 continues in the background\n\
              \x20 try: pushrail dlq jobs get job_1 --tenant acme\n"

@@ -5,14 +5,14 @@ use std::time::SystemTime;
 use pushrail_api::v1::Member;
 use pushrail_model::limits::CERTIFICATE_WARNING;
 
-use crate::cluster::node;
-use crate::doctor::report::Report;
+use crate::cluster::member_node_id;
+use crate::doctor::report::DoctorReport;
 use crate::times;
 
 /// Checks a member's certificates. `now` must be a wall clock time, because the cluster's clock is not reliable without
 /// a leader, and expired certificates can be the reason why there is none.
-pub(super) fn check(report: &mut Report, member: &Member, now: SystemTime) {
-    let node = node(member);
+pub(super) fn check_expiry(report: &mut DoctorReport, member: &Member, now: SystemTime) {
+    let node = member_node_id(member);
     for (name, expires, remedy) in [
         (
             "the API certificate",
@@ -37,14 +37,17 @@ pub(super) fn check(report: &mut Report, member: &Member, now: SystemTime) {
             "{remedy}. The node reloads the files without a restart; if it does not, its log says why"
         );
         match now.duration_since(expires) {
-            Ok(ago) => report.error(
-                format!("{name} of node {node} expired {} ago", times::length(ago)),
+            Ok(ago) => report.add_error(
+                format!(
+                    "{name} of node {node} expired {} ago",
+                    times::format_duration(ago)
+                ),
                 remedy,
             ),
-            Err(left) if left.duration() < CERTIFICATE_WARNING.as_duration() => report.warning(
+            Err(left) if left.duration() < CERTIFICATE_WARNING.as_duration() => report.add_warning(
                 format!(
                     "{name} of node {node} expires in {}",
-                    times::length(left.duration())
+                    times::format_duration(left.duration())
                 ),
                 remedy,
             ),
@@ -60,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_certificate_is_a_warning_for_its_last_14_days_and_then_an_error() {
+    fn warns_14_days_before_expiry_then_errors() {
         const DAY: u64 = 86_400;
         let at = |seconds| SystemTime::UNIX_EPOCH + Duration::from_secs(seconds);
         let member = Member {
@@ -74,12 +77,12 @@ mod tests {
             (20 * DAY - 28, 0, Some("expires in 28 s")),
             (20 * DAY + 28, 1, Some("expired 28 s ago")),
         ] {
-            let mut report = Report::default();
-            check(&mut report, &member, at(now));
+            let mut report = DoctorReport::default();
+            check_expiry(&mut report, &member, at(now));
 
             let expected = expected.map(|when| format!("the peer certificate of node 0 {when}"));
-            assert_eq!(report.output().names, Vec::from_iter(expected));
-            assert_eq!(report.errors(), errors);
+            assert_eq!(report.to_output().names, Vec::from_iter(expected));
+            assert_eq!(report.error_count(), errors);
         }
     }
 }

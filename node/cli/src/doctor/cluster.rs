@@ -11,12 +11,12 @@ use pushrail_api::v1::{
 };
 use pushrail_api::{Client, ClientError};
 
-use crate::cluster::{is_blank, node, status};
+use crate::cluster::{fetch_status, is_uninitialized, member_node_id};
 use crate::doctor::certificates;
-use crate::doctor::report::Report;
+use crate::doctor::report::DoctorReport;
 use crate::error::CliError;
 use crate::format::disk_bytes;
-use crate::session::Trying as _;
+use crate::session::ErrorContext as _;
 use crate::times;
 
 /// `pushrail doctor` warns if a node is more than this many log entries behind. A healthy node stays below this limit
@@ -32,46 +32,51 @@ const MORE_SPACE: &str =
 const SET_CLOCKS: &str = "synchronise the machines' clocks with NTP";
 
 /// Examines a running cluster through its API.
-pub async fn examine(client: &Client) -> Result<Report, CliError> {
-    let status = status(client).await;
+pub async fn diagnose(client: &Client) -> Result<DoctorReport, CliError> {
+    let status = fetch_status(client).await;
     // A TLS error already comes with more specific advice.
     let is_tls = matches!(
         &status,
-        Err(ClientError::Unreachable { tried }) if tried.iter().any(|one| one.tls.is_some())
+        Err(ClientError::Unreachable { tried }) if tried.iter().any(|entry| entry.tls.is_some())
     );
-    let status = status.trying(|| "examine the cluster".to_owned());
-    let status = status.map_err(|error| match error.may_pass() && !is_tls {
-        true => error.advising(
+    let status = status.with_action(|| "examine the cluster".to_owned());
+    let status = status.map_err(|error| match error.is_transient() && !is_tls {
+        true => error.with_advice(
             "check --server, and make sure that a majority of the nodes is running. Without a majority, the \
              only API key that works is the one in auth.bootstrap_key_file. `pushrail doctor --data-dir DIR` \
              shows why a node does not start",
         ),
         false => error,
     })?;
-    let mut report = Report::default();
-    report.fact("answering_node", status.answering_node);
-    if is_blank(&status) {
-        report.error("the node belongs to no cluster", NO_CLUSTER);
+    let mut report = DoctorReport::default();
+    report.add_fact("answering_node", status.answering_node);
+    if is_uninitialized(&status) {
+        report.add_error("the node belongs to no cluster", NO_CLUSTER);
         return Ok(report);
     }
-    report.fact("cluster", &status.cluster);
-    report.fact("members", status.members.iter().map(node).collect::<Vec<_>>());
-    report.fact("leader", Some(status.leader_node).filter(|node| *node > 0));
-    report.fact("format", status.format);
-    whole_cluster(&mut report, &status);
-    let own_reports = each_server(&mut report, client, &status).await;
-    for one in &status.members {
-        member(&mut report, one);
+    report.add_fact("cluster", &status.cluster);
+    report.add_fact(
+        "members",
+        status.members.iter().map(member_node_id).collect::<Vec<_>>(),
+    );
+    report.add_fact("leader", Some(status.leader_node).filter(|node| *node > 0));
+    report.add_fact("format", status.format);
+    check_cluster(&mut report, &status);
+    let own_reports = check_each_server(&mut report, client, &status).await;
+    for entry in &status.members {
+        check_member(&mut report, entry);
         // Prefer the node's own report, because a node with an expired peer certificate cannot report to the leader.
-        let own = own_reports.iter().find(|own| node(own) == node(one));
-        certificates::check(&mut report, own.unwrap_or(one), SystemTime::now());
+        let own = own_reports
+            .iter()
+            .find(|own| member_node_id(own) == member_node_id(entry));
+        certificates::check_expiry(&mut report, own.unwrap_or(entry), SystemTime::now());
         if own.is_none() {
-            locked_destinations(&mut report, node(one), one.locked_destinations);
+            check_locked_destinations(&mut report, member_node_id(entry), entry.locked_destinations);
         }
     }
     match client.get_verification(GetVerificationRequest {}).await {
-        Ok(latest) => verification(&mut report, &latest),
-        Err(error) => report.warning(
+        Ok(latest) => check_verification(&mut report, &latest),
+        Err(error) => report.add_warning(
             format!("cannot get the result of the last state comparison: {error}"),
             "use --server to select a node that runs the same version as this command",
         ),
@@ -81,7 +86,11 @@ pub async fn examine(client: &Client) -> Result<Report, CliError> {
 
 /// Queries each node in `--server` for problems that only that node can report. Returns what each of the
 /// cluster's nodes reported about itself.
-async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatusResponse) -> Vec<Member> {
+async fn check_each_server(
+    report: &mut DoctorReport,
+    client: &Client,
+    first: &ClusterStatusResponse,
+) -> Vec<Member> {
     let others = client
         .others()
         .map(|other| async move { other.cluster_status(ClusterStatusRequest {}).await });
@@ -96,7 +105,7 @@ async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatus
             continue;
         }
         if !first.cluster.is_empty() && status.cluster != first.cluster {
-            report.error(
+            report.add_error(
                 format!("node {node} in --server belongs to another cluster, whose ID is {}", status.cluster),
                 "list the nodes of only one cluster in --server. After a restore, permanently shut down the old \
                  cluster before you resume the new one",
@@ -106,11 +115,11 @@ async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatus
         let own = status
             .members
             .iter()
-            .find(|one| crate::cluster::node(one) == node);
+            .find(|entry| crate::cluster::member_node_id(entry) == node);
         own_reports.extend(own.cloned());
-        locked_destinations(report, node, status.locked_destinations);
+        check_locked_destinations(report, node, status.locked_destinations);
         if status.locked_signing_keys > 0 {
-            report.error(
+            report.add_error(
                 format!("node {node} cannot decrypt a signing key of the issuer, which keyless destinations need"),
                 "add the missing encryption key to credentials.keys_file, and restart the node; if the key is \
                  lost, run `pushrail issuer rotate --revoke`",
@@ -120,9 +129,9 @@ async fn each_server(report: &mut Report, client: &Client, first: &ClusterStatus
     own_reports
 }
 
-fn locked_destinations(report: &mut Report, node: u64, count: u64) {
+fn check_locked_destinations(report: &mut DoctorReport, node: u64, count: u64) {
     if count > 0 {
-        report.error(
+        report.add_error(
             format!("number of destinations whose credentials node {node} cannot decrypt: {count}"),
             "add the missing encryption key to credentials.keys_file, and restart the node; if the key is lost, \
              rotate the credentials of those destinations",
@@ -130,21 +139,21 @@ fn locked_destinations(report: &mut Report, node: u64, count: u64) {
     }
 }
 
-fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
+fn check_cluster(report: &mut DoctorReport, status: &ClusterStatusResponse) {
     if status.leader_node == 0 {
-        report.error(
+        report.add_error(
             "no leader has a majority, so no events are accepted or delivered",
             NO_MAJORITY,
         );
     }
     if !status.clocks_apart.is_empty() {
-        report.error(
+        report.add_error(
             format!("writes are rejected: {}", status.clocks_apart),
             SET_CLOCKS,
         );
     }
     if status.disk_reserve_reached {
-        report.error(
+        report.add_error(
             "publishing is blocked: too few live nodes have more free disk space than the required reserve \
              (`disk.reserve`)",
             "free up disk space on the nodes that have less than the reserve; publishing then resumes \
@@ -152,12 +161,12 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
         );
     }
     if status.awaits_resume {
-        report.warning(
+        report.add_warning(
             "the cluster was restored from a backup, and neither accepts nor delivers events",
             "run `pushrail cluster resume`, unless you are only testing the restore",
         );
     } else if status.shards_unowned > 0 {
-        report.warning(
+        report.add_warning(
             match status.shards_unowned {
                 1 => "1 shard has no owner, so its deliveries are waiting".to_owned(),
                 shards => format!("{shards} shards have no owner, so their deliveries are waiting"),
@@ -166,7 +175,7 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
         );
     }
     if status.keyless_destinations_without_issuer > 0 {
-        report.warning(
+        report.add_warning(
             format!(
                 "number of keyless destinations that cannot authenticate because the issuer is off: {}",
                 status.keyless_destinations_without_issuer
@@ -176,20 +185,20 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
         );
     }
     if status.members.len() == 1 {
-        report.warning(
+        report.add_warning(
             "the cluster is a single node, so it is unavailable while that node is down, and its data has no other copy",
             "take regular backups with `pushrail cluster backup`; to survive the loss of a node, grow to three nodes \
              as the runbook describes",
         );
     } else if status.members.iter().filter(|member| !member.joining).count() < 3 {
-        report.warning(
+        report.add_warning(
             "the cluster has fewer than three voters (nodes that have finished joining), so it stops working if \
              one of them fails",
             "add nodes with `pushrail cluster add`",
         );
     }
     if status.members.iter().any(|member| member.format > status.format) {
-        report.warning(
+        report.add_warning(
             format!(
                 "an upgrade is unfinished: the data format is still {}, so features that need a newer format \
                  are unavailable (in format 1, the Raft log is not being purged either)",
@@ -200,8 +209,8 @@ fn whole_cluster(report: &mut Report, status: &ClusterStatusResponse) {
     }
 }
 
-fn member(report: &mut Report, member: &Member) {
-    let node = node(member);
+fn check_member(report: &mut DoctorReport, member: &Member) {
+    let node = member_node_id(member);
     if let (Some(free), Some(reserve)) = (member.disk_free_bytes, member.disk_reserve_bytes) {
         let problem = format!(
             "node {node} has {} of free disk space, and its reserve is {} (the minimum that it must keep free)",
@@ -209,13 +218,13 @@ fn member(report: &mut Report, member: &Member) {
             disk_bytes(reserve)
         );
         if free < reserve {
-            report.error(problem, MORE_SPACE);
+            report.add_error(problem, MORE_SPACE);
         } else if free / 2 < reserve {
-            report.warning(problem, MORE_SPACE);
+            report.add_warning(problem, MORE_SPACE);
         }
     }
     if member.live == Some(false) && member.copying.is_none() {
-        return report.error(
+        return report.add_error(
             format!("node {node} is not responding"),
             format!(
                 "start it; if that fails, read its log and run `pushrail doctor --data-dir DIR` on its machine. If the \
@@ -224,7 +233,7 @@ fn member(report: &mut Report, member: &Member) {
         );
     }
     if member.copying.is_some() || member.joining || member.removing {
-        report.warning(
+        report.add_warning(
             format!(
                 "node {node} is {}",
                 if member.removing { "leaving" } else { "catching up" }
@@ -232,7 +241,7 @@ fn member(report: &mut Report, member: &Member) {
             "wait; `pushrail cluster status` shows its progress",
         );
     } else if member.live == Some(true) && member.lag_entries > LAG_ENTRIES_MAX {
-        report.warning(
+        report.add_warning(
             format!(
                 "node {node} is {} entries behind in the Raft log",
                 member.lag_entries
@@ -240,13 +249,13 @@ fn member(report: &mut Report, member: &Member) {
             "if this persists, check its disk, its load and its network",
         );
     } else if member.live == Some(true) && member.lease_remaining.is_none() {
-        report.warning(
+        report.add_warning(
             format!("node {node} has no lease from the leader, so it is not delivering events"),
             "if this persists, check that the leader can reach this node's peer address",
         );
     }
     if member.drained {
-        report.warning(
+        report.add_warning(
             format!("node {node} is drained"),
             format!("run `pushrail node resume {node}`"),
         );
@@ -255,24 +264,27 @@ fn member(report: &mut Report, member: &Member) {
         .clock_ahead
         .filter(|ahead| ahead.seconds.abs() >= CLOCK_OFFSET_SECONDS_MAX)
     {
-        report.warning(
-            format!("the clock of node {node} is off by {}", times::signed(ahead)),
+        report.add_warning(
+            format!(
+                "the clock of node {node} is off by {}",
+                times::format_signed_duration(ahead)
+            ),
             SET_CLOCKS,
         );
     }
-    if let Some(age) = times::length_of(member.oldest_due_age).filter(|age| *age > DUE_AGE_MAX) {
-        report.warning(
-            format!("a delivery on node {node} is overdue by {}", times::length(age)),
+    if let Some(age) = times::duration_from_proto(member.oldest_due_age).filter(|age| *age > DUE_AGE_MAX) {
+        report.add_warning(
+            format!("a delivery on node {node} is overdue by {}", times::format_duration(age)),
             "run `pushrail destinations list --health failing,degraded`, and check the node's log for a missing \
              key that it needs to decrypt credentials",
         );
     }
 }
 
-fn verification(report: &mut Report, latest: &GetVerificationResponse) {
-    report.fact("last_comparison", &pushrail_api::json::of(latest)["outcome"]);
+fn check_verification(report: &mut DoctorReport, latest: &GetVerificationResponse) {
+    report.add_fact("last_comparison", &pushrail_api::json::of(latest)["outcome"]);
     for member in latest.digests.iter().filter(|member| member.differs) {
-        report.error(
+        report.add_error(
             format!(
                 "the state of node {} differed from the majority at log index {}, when the nodes last compared \
                  their data",
@@ -282,7 +294,7 @@ fn verification(report: &mut Report, latest: &GetVerificationResponse) {
         );
     }
     if latest.outcome() == VerificationOutcome::NoMajority {
-        report.error(
+        report.add_error(
             format!(
                 "the nodes' states differed at log index {}, and no majority agreed",
                 latest.index

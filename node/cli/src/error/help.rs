@@ -4,10 +4,10 @@ use pushrail_api::reasons::{self, Reason};
 use pushrail_api::{TlsProblem, Try, Violation};
 
 /// The most common destination type.
-pub(super) const USUAL_KIND: &str = "webhook";
+pub(super) const DEFAULT_KIND: &str = "webhook";
 /// If an error message contains one of these phrases, it already states which values are allowed, so it needs no
 /// further advice.
-const ALLOWANCES: [&str; 6] = [
+const ALLOWED_VALUE_PHRASES: [&str; 6] = [
     "valid types:",
     "valid fields:",
     "known:",
@@ -18,29 +18,29 @@ const ALLOWANCES: [&str; 6] = [
 
 /// Advice for an error.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Help {
+pub(crate) enum ErrorHint {
     /// A command, or several separated by `; `.
     Command(String),
     /// An explanation.
-    Words(String),
+    Advice(String),
 }
 
-impl Help {
+impl ErrorHint {
     /// Returns the printed line.
-    pub(super) fn line(&self) -> String {
+    pub(super) fn render(&self) -> String {
         match self {
             Self::Command(command) => format!("try: {command}"),
-            Self::Words(words) => format!("help: {words}"),
+            Self::Advice(text) => format!("help: {text}"),
         }
     }
 
     /// Returns advice for when no node could be reached.
-    pub(super) fn against_silence(tries: &[Try]) -> Self {
-        let with = |problem| tries.iter().find(|one| one.tls == Some(problem));
-        if let Some(one) = with(TlsProblem::PlainText) {
+    pub(super) fn for_unreachable(tries: &[Try]) -> Self {
+        let with = |problem| tries.iter().find(|item| item.tls == Some(problem));
+        if let Some(item) = with(TlsProblem::PlainText) {
             return Self::Command(format!(
                 "the same command with --server http://{}",
-                bare(&one.address)
+                strip_scheme(&item.address)
             ));
         }
         if with(TlsProblem::UnknownAuthority).is_some() {
@@ -51,19 +51,19 @@ impl Help {
             );
         }
         if with(TlsProblem::Expired).is_some() {
-            return Self::Words(
+            return Self::Advice(
                 "renew the node's certificate in tls.certificate_file, or correct this machine's clock"
                     .to_owned(),
             );
         }
         if with(TlsProblem::OtherName).is_some() {
-            return Self::Words(
+            return Self::Advice(
                 "in --server, use a host name from the node's certificate, or issue the node a new certificate \
                  that covers this address"
                     .to_owned(),
             );
         }
-        Self::Words(
+        Self::Advice(
             "set --server or PUSHRAIL_SERVER to the address of a running node; to start a node, see `pushrail \
              serve --help`"
                 .to_owned(),
@@ -75,34 +75,43 @@ impl Help {
         Self::Command(format!(
             "the same command with --server https://{}; add --ca-file PATH if a private CA signed the node's \
              certificate",
-            bare(address)
+            strip_scheme(address)
         ))
     }
 
     /// Suggests looking up a destination type.
-    pub(super) fn kind(kind: &str) -> Self {
+    pub(super) fn for_kind(kind: &str) -> Self {
         Self::Command(format!("pushrail kinds show {kind}"))
     }
 
     /// Returns advice for an error about invalid fields. If the destination type, a setting or a credential field is
     /// invalid, suggests a `pushrail kinds` command that shows the allowed values. Returns no advice if the message
     /// already says what is allowed.
-    pub(super) fn against_fields(wrong: &[Violation]) -> Option<Self> {
-        let said = |one: &Violation| ALLOWANCES.iter().any(|words| one.description.contains(words));
-        let of_kind = |one: &Violation| {
-            let section = one.field.split_once('.').map(|(section, _)| section);
+    pub(super) fn for_violations(invalid: &[Violation]) -> Option<Self> {
+        let lists_allowed = |item: &Violation| {
+            ALLOWED_VALUE_PHRASES
+                .iter()
+                .any(|text| item.description.contains(text))
+        };
+        let is_kind_specific = |item: &Violation| {
+            let section = item.field.split_once('.').map(|(section, _)| section);
             matches!(section, Some("settings" | "credential"))
         };
-        if wrong.iter().any(|one| one.field == "kind" && !said(one)) {
+        if invalid
+            .iter()
+            .any(|item| item.field == "kind" && !lists_allowed(item))
+        {
             return Some(Self::Command("pushrail kinds list".to_owned()));
         }
-        let unsaid = wrong.iter().any(|one| of_kind(one) && !said(one));
-        unsaid.then(|| Self::kind(USUAL_KIND))
+        let needs_hint = invalid
+            .iter()
+            .any(|item| is_kind_specific(item) && !lists_allowed(item));
+        needs_hint.then(|| Self::for_kind(DEFAULT_KIND))
     }
 
     /// Returns the advice for an API error reason. By default this is the reason's remedy from `pushrail_api::reasons`.
     /// Those remedies are written for API callers, so for many reasons this function suggests a command to run instead.
-    pub(super) fn against(reason: &str) -> Option<Self> {
+    pub(super) fn for_reason(reason: &str) -> Option<Self> {
         let reason = Reason::named(reason)?;
         let command = match *reason {
             // This error needs no advice, because its message has all the details.
@@ -114,11 +123,11 @@ impl Help {
             reasons::ROUTE_NOT_FOUND => "pushrail routes list --tenant <tenant>",
             reasons::EVENT_TYPE_NOT_FOUND => "pushrail event-types list",
             reasons::EVENT_NOT_FOUND => {
-                return Some(Self::Words("if the event is new, add --consistency linearizable; if it may belong to another tenant, omit \
+                return Some(Self::Advice("if the event is new, add --consistency linearizable; if it may belong to another tenant, omit \
                  --tenant and unset PUSHRAIL_TENANT; an old event may have been deleted after its retention period".to_owned()));
             }
             reasons::DEAD_LETTER_NOT_FOUND => {
-                return Some(Self::Words(
+                return Some(Self::Advice(
                     "the dead letter may have been replayed or discarded, or may have expired (see `pushrail \
                      events explain <event>`); if the delivery has only just failed, use --consistency \
                      linearizable to read the latest data"
@@ -136,38 +145,38 @@ impl Help {
             | reasons::LAST_NODE_IN_SERVICE => "pushrail cluster status",
             reasons::FORMAT_NEEDED => "pushrail cluster raise-format, once every node runs the new version",
             reasons::IDEMPOTENCY_KEY_CONFLICT => {
-                return Some(Self::Words(
+                return Some(Self::Advice(
                     "use a different idempotency key for each event".to_owned(),
                 ));
             }
             reasons::FENCE_PENDING => {
-                return Some(Self::Words(
+                return Some(Self::Advice(
                     "run the command again with the same request ID to continue waiting for the confirmation"
                         .to_owned(),
                 ));
             }
-            _ => return Some(Self::Words(fragment(reason.remedy))),
+            _ => return Some(Self::Advice(to_message_style(reason.remedy))),
         };
         Some(Self::Command(command.to_owned()))
     }
 }
 
 /// An address without its scheme.
-fn bare(address: &str) -> &str {
+fn strip_scheme(address: &str) -> &str {
     address.split_once("://").map_or(address, |(_, rest)| rest)
 }
 
 /// Converts a sentence to the style of CLI messages, with a lowercase start and no full stop. Text with several
 /// sentences is left unchanged.
-fn fragment(sentence: &str) -> String {
+fn to_message_style(sentence: &str) -> String {
     let sentence = sentence.trim();
     let bare = sentence.strip_suffix('.').unwrap_or(sentence);
     if bare.contains(". ") {
         return sentence.to_owned();
     }
-    let mut letters = bare.chars();
-    let first = letters.next().map(|letter| letter.to_lowercase().to_string());
-    first.unwrap_or_default() + letters.as_str()
+    let mut chars = bare.chars();
+    let first = chars.next().map(|character| character.to_lowercase().to_string());
+    first.unwrap_or_default() + chars.as_str()
 }
 
 #[cfg(test)]
@@ -176,69 +185,69 @@ mod tests {
     use pushrail_api::reasons::{ALL, ALREADY_EXISTS};
 
     #[test]
-    fn what_is_to_be_tried_is_a_command_and_words_are_called_help() {
+    fn commands_use_try_and_advice_uses_help() {
         for reason in ALL {
-            match Help::against(reason.name) {
+            match ErrorHint::for_reason(reason.name) {
                 None => {}
-                Some(Help::Command(command)) => assert!(
+                Some(ErrorHint::Command(command)) => assert!(
                     command.starts_with("pushrail ") || command.starts_with("the same command "),
                     "{}: {command}",
                     reason.name
                 ),
-                Some(Help::Words(words)) => {
+                Some(ErrorHint::Advice(text)) => {
                     // The advice must not mention these API terms, which users of the command line never see.
-                    for unheard in ["metadata", "token", "page", "Nothing"] {
-                        assert!(!words.contains(unheard), "{}: {words}", reason.name);
+                    for forbidden in ["metadata", "token", "page", "Nothing"] {
+                        assert!(!text.contains(forbidden), "{}: {text}", reason.name);
                     }
                 }
             }
         }
         assert_eq!(
-            Help::against("ALREADY_EXISTS").unwrap().line(),
-            format!("help: {}", fragment(ALREADY_EXISTS.remedy))
+            ErrorHint::for_reason("ALREADY_EXISTS").unwrap().render(),
+            format!("help: {}", to_message_style(ALREADY_EXISTS.remedy))
         );
         assert_eq!(
-            Help::against("REMOVED_SINCE").unwrap().line(),
+            ErrorHint::for_reason("REMOVED_SINCE").unwrap().render(),
             "try: the same command with a new --request-id to run it again"
         );
-        assert_eq!(Help::against("A_REASON_OF_A_LATER_VERSION"), None);
+        assert_eq!(ErrorHint::for_reason("A_REASON_OF_A_LATER_VERSION"), None);
     }
 
     #[test]
-    fn a_kind_is_looked_at_where_its_fields_are_wrong_and_not_said_what_they_may_be() {
-        let against = |wrong: &[(&str, &str)]| {
-            let violations = wrong.iter().map(|(field, description)| Violation {
+    fn suggests_kind_unless_values_are_listed() {
+        let hint_for = |invalid: &[(&str, &str)]| {
+            let violations = invalid.iter().map(|(field, description)| Violation {
                 field: (*field).to_owned(),
                 description: (*description).to_owned(),
             });
-            let help = Help::against_fields(&violations.collect::<Vec<_>>());
-            help.map(|help| help.line())
+            let help = ErrorHint::for_violations(&violations.collect::<Vec<_>>());
+            help.map(|help| help.render())
         };
         let show = Some("try: pushrail kinds show webhook".to_owned());
 
-        assert_eq!(against(&[("settings.url", "required")]), show);
+        assert_eq!(hint_for(&[("settings.url", "required")]), show);
         assert_eq!(
-            against(&[("retry.window", "0 s"), ("credential.secret", "not base64")]),
+            hint_for(&[("retry.window", "0 s"), ("credential.secret", "not base64")]),
             show
         );
         assert_eq!(
-            against(&[("kind", "not a kind")]),
+            hint_for(&[("kind", "not a kind")]),
             Some("try: pushrail kinds list".to_owned())
         );
-        for (field, said) in [
+        for (field, description) in [
             ("kind", "unknown destination type; valid types: webhook"),
             ("settings.uri", "unknown field; valid fields: url, headers"),
             ("settings.url", "must not be longer than 2048 bytes"),
             ("settings", "nothing to update: specify at least one field"),
             ("event.event_type", "an empty segment"),
         ] {
-            assert_eq!(against(&[(field, said)]), None, "{field}: {said}");
+            assert_eq!(hint_for(&[(field, description)]), None, "{field}: {description}");
         }
     }
 
     #[test]
-    fn sentences_stay_sentences_where_there_are_several() {
-        assert_eq!(fragment("Ask another node."), "ask another node");
-        assert_eq!(fragment("Ask another. Give it."), "Ask another. Give it.");
+    fn multiple_sentences_keep_their_style() {
+        assert_eq!(to_message_style("Ask another node."), "ask another node");
+        assert_eq!(to_message_style("Ask another. Give it."), "Ask another. Give it.");
     }
 }

@@ -7,10 +7,10 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 use super::*;
 
 #[test]
-fn an_error_says_what_was_tried_what_is_wrong_and_what_helps() {
+fn error_shows_action_cause_and_hint() {
     let details = ErrorDetails::with_error_info("TENANT_NOT_FOUND", failure::DOMAIN, HashMap::new());
     let status = Status::with_error_details(Code::NotFound, "there is no tenant `acme`", details);
-    let error = CliError::of(
+    let error = CliError::from_client_error(
         "publish order.paid",
         &ClientError::Refused {
             address: "127.0.0.1:7400".to_owned(),
@@ -21,50 +21,50 @@ fn an_error_says_what_was_tried_what_is_wrong_and_what_helps() {
     );
 
     assert_eq!(
-        error.text(),
+        error.render(),
         "error: cannot publish order.paid: there is no tenant `acme`\n\
          \x20 response from 127.0.0.1:7400\n\
          \x20 try: pushrail tenants list; pushrail tenants create <id>\n"
     );
-    assert_eq!(error.exit(), Exit::NotFound);
+    assert_eq!(error.exit_kind(), ExitKind::NotFound);
 }
 
 #[test]
-fn every_field_that_was_refused_is_named() {
+fn error_names_every_invalid_field() {
     let mut details = ErrorDetails::with_bad_request_violation("event.payload", "larger than 262144 bytes");
     details.set_error_info("FIELD_INVALID", failure::DOMAIN, HashMap::new());
     let status = Status::with_error_details(Code::InvalidArgument, "a field is wrong", details);
 
-    let error = CliError::of_status("publish", &status);
+    let error = CliError::from_status("publish", &status);
 
     assert!(
-        error.text().contains("event.payload: larger than 262144 bytes"),
+        error.render().contains("event.payload: larger than 262144 bytes"),
         "{}",
-        error.text()
+        error.render()
     );
-    assert_eq!(error.exit(), Exit::Usage);
+    assert_eq!(error.exit_kind(), ExitKind::Usage);
 }
 
 #[test]
-fn tries_that_came_to_the_same_are_told_once() {
-    let one = |address: &str, why: &str| Try {
+fn identical_tries_are_grouped() {
+    let failed_try = |address: &str, reason: &str| Try {
         address: address.to_owned(),
-        why: why.to_owned(),
+        why: reason.to_owned(),
         tls: None,
     };
 
-    let lines = told(&[
-        one("a:1", "no"),
-        one("b:1", "no"),
-        one("a:1", "no"),
-        one("c:1", "mute"),
+    let lines = summarize_tries(&[
+        failed_try("a:1", "no"),
+        failed_try("b:1", "no"),
+        failed_try("a:1", "no"),
+        failed_try("c:1", "mute"),
     ]);
 
     assert_eq!(lines, ["a:1, b:1: no (3 times)", "c:1: mute"]);
 }
 
 #[test]
-fn a_silence_is_told_as_such_with_what_makes_a_repeat_harmless() {
+fn timeout_error_suggests_safe_retry() {
     let silent = |lost, accepted| ClientError::Unanswered {
         lost,
         accepted,
@@ -75,41 +75,45 @@ fn a_silence_is_told_as_such_with_what_makes_a_repeat_harmless() {
         }],
     };
 
-    let write = CliError::of("pause it", &silent(Lost::Time, Some(Accepted::Unknown)))
-        .repeating("--request-id", "req-1");
-    let lost = CliError::of("pause it", &silent(Lost::Connection, Some(Accepted::Unknown)));
-    let read = CliError::of("show it", &silent(Lost::Time, None)).repeating("--request-id", "req-1");
+    let write = CliError::from_client_error("pause it", &silent(Lost::Time, Some(Accepted::Unknown)))
+        .with_retry_hint("--request-id", "req-1");
+    let lost = CliError::from_client_error("pause it", &silent(Lost::Connection, Some(Accepted::Unknown)));
+    let read = CliError::from_client_error("show it", &silent(Lost::Time, None))
+        .with_retry_hint("--request-id", "req-1");
 
     assert_eq!(
-        write.text(),
+        write.render(),
         "error: cannot pause it: the request timed out\n\
          \x20 the request may or may not have been accepted\n\
          \x20 a:1: it did not respond in time\n\
          \x20 try: the same command with --request-id req-1: anything already accepted is not repeated\n"
     );
-    assert_eq!((write.exit(), lost.exit()), (Exit::TimeOut, Exit::Unavailable));
+    assert_eq!(
+        (write.exit_kind(), lost.exit_kind()),
+        (ExitKind::TimedOut, ExitKind::Unavailable)
+    );
     assert!(
-        lost.text()
+        lost.render()
             .contains("the request may or may not have been accepted"),
         "{}",
-        lost.text()
+        lost.render()
     );
-    assert!(!read.text().contains("accepted"), "{}", read.text());
+    assert!(!read.render().contains("accepted"), "{}", read.render());
 }
 
 #[test]
-fn a_no_of_one_node_is_not_the_last_word_after_the_silence_of_another() {
+fn rejection_after_timeout_stays_uncertain() {
     let metadata = HashMap::from([(failure::ACCEPTED.to_owned(), "no".to_owned())]);
     let details = ErrorDetails::with_error_info("NO_QUORUM", failure::DOMAIN, metadata);
     let message = "not accepted by a majority of the nodes (no leader is known)";
     let status = Status::with_error_details(Code::Unavailable, message, details);
-    let tries = |why: &str| Try {
+    let tries = |reason: &str| Try {
         address: "b:1".to_owned(),
-        why: why.to_owned(),
+        why: reason.to_owned(),
         tls: None,
     };
 
-    let error = CliError::of(
+    let error = CliError::from_client_error(
         "pause it",
         &ClientError::Refused {
             address: "a:1".to_owned(),
@@ -120,7 +124,7 @@ fn a_no_of_one_node_is_not_the_last_word_after_the_silence_of_another() {
     );
 
     assert_eq!(
-        error.text(),
+        error.render(),
         "error: cannot pause it: not accepted by a majority of the nodes (no leader is known)\n\
          \x20 the request was sent more than once, and it is unknown whether another copy was accepted\n\
          \x20 b:1: it did not respond in time\n\
@@ -130,22 +134,22 @@ fn a_no_of_one_node_is_not_the_last_word_after_the_silence_of_another() {
 }
 
 #[test]
-fn a_node_without_a_cluster_makes_nothing_certain_after_the_silence_of_another() {
+fn no_cluster_after_timeout_stays_uncertain() {
     let metadata = HashMap::from([(failure::ACCEPTED.to_owned(), "no".to_owned())]);
     let details = ErrorDetails::with_error_info("NOT_FORMED", failure::DOMAIN, metadata);
     let status = Status::with_error_details(Code::Unavailable, "no cluster has been formed", details);
-    let refused = |accepted| {
-        let refused = ClientError::Refused {
+    let rejected = |accepted| {
+        let rejected = ClientError::Refused {
             address: "a:1".to_owned(),
             status: Box::new(status.clone()),
             accepted: Some(accepted),
             tried: Vec::new(),
         };
-        CliError::of("publish", &refused).text()
+        CliError::from_client_error("publish", &rejected).render()
     };
 
-    assert!(refused(Accepted::No).contains("certainly not accepted"));
-    let open = refused(Accepted::Unknown);
+    assert!(rejected(Accepted::No).contains("certainly not accepted"));
+    let open = rejected(Accepted::Unknown);
 
     assert!(
         open.contains("the request may or may not have been accepted"),
@@ -155,22 +159,22 @@ fn a_node_without_a_cluster_makes_nothing_certain_after_the_silence_of_another()
 }
 
 #[test]
-fn one_wrong_field_is_said_once() {
+fn single_invalid_field_is_shown_once() {
     let mut details = ErrorDetails::with_bad_request_violation("event.event_type", "an empty segment");
     details.set_error_info("FIELD_INVALID", failure::DOMAIN, HashMap::new());
     let message = "event.event_type: an empty segment";
     let status = Status::with_error_details(Code::InvalidArgument, message, details);
 
-    let error = CliError::of_status("publish a..b", &status);
+    let error = CliError::from_status("publish a..b", &status);
 
     assert_eq!(
-        error.text(),
+        error.render(),
         "error: cannot publish a..b: event.event_type: an empty segment\n"
     );
 }
 
 #[test]
-fn of_a_change_that_stands_nobody_hears_that_it_is_unknown_whether_it_was_accepted() {
+fn committed_change_is_not_called_uncertain() {
     for (reason, message) in [
         (
             "FENCE_PENDING",
@@ -183,17 +187,18 @@ fn of_a_change_that_stands_nobody_hears_that_it_is_unknown_whether_it_was_accept
     ] {
         let metadata = HashMap::from([(failure::ACCEPTED.to_owned(), "unknown".to_owned())]);
         let details = ErrorDetails::with_error_info(reason, failure::DOMAIN, metadata);
-        let refused = ClientError::Refused {
+        let rejected = ClientError::Refused {
             address: "a:1".to_owned(),
             status: Box::new(Status::with_error_details(Code::Unavailable, message, details)),
             accepted: Some(Accepted::Unknown),
             tried: Vec::new(),
         };
 
-        let error = CliError::of("pause it", &refused).repeating("--request-id", "req-1");
+        let error =
+            CliError::from_client_error("pause it", &rejected).with_retry_hint("--request-id", "req-1");
 
         assert_eq!(
-            error.text(),
+            error.render(),
             format!(
                 "error: cannot pause it: {message}\n\
                  \x20 response from a:1\n\
@@ -204,23 +209,23 @@ fn of_a_change_that_stands_nobody_hears_that_it_is_unknown_whether_it_was_accept
 }
 
 #[test]
-fn the_kind_that_the_command_names_is_the_one_to_look_at() {
+fn hint_names_requested_kind() {
     let mut details = ErrorDetails::with_bad_request_violation("settings.url", "required");
     details.set_error_info("FIELD_INVALID", failure::DOMAIN, HashMap::new());
     let status = Status::with_error_details(Code::InvalidArgument, "settings.url: required", details);
-    let refused = || CliError::of_status("create it", &status);
+    let rejected = || CliError::from_status("create it", &status);
 
     assert_eq!(
-        refused().help(),
-        Some(&Help::Command("pushrail kinds show webhook".to_owned()))
+        rejected().help(),
+        Some(&ErrorHint::Command("pushrail kinds show webhook".to_owned()))
     );
     assert_eq!(
-        refused().of_kind("queue").help(),
-        Some(&Help::Command("pushrail kinds show queue".to_owned()))
+        rejected().with_destination_kind("queue").help(),
+        Some(&ErrorHint::Command("pushrail kinds show queue".to_owned()))
     );
-    let other = CliError::failed("create it", "no").helping("pushrail cluster status");
+    let other = CliError::new("create it", "no").with_suggested_command("pushrail cluster status");
     assert_eq!(
-        other.of_kind("queue").help(),
-        Some(&Help::Command("pushrail cluster status".to_owned()))
+        other.with_destination_kind("queue").help(),
+        Some(&ErrorHint::Command("pushrail cluster status".to_owned()))
     );
 }

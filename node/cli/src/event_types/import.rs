@@ -8,17 +8,17 @@ use pushrail_api::json::of;
 use pushrail_api::v1::{ImportEventTypesRequest, ImportOutcome, ImportedEventType};
 use pushrail_model::limits::IMPORT_BYTES_MAX;
 
-use crate::error::{CliError, Exit};
-use crate::session::{Output, Session, Trying as _};
-use crate::table::table;
+use crate::error::{CliError, ExitKind};
+use crate::session::{CommandOutput, ErrorContext as _, Session};
+use crate::table::format_table;
 use crate::{format, input};
 
 /// How long to wait for the result. This is slightly longer than a node's own limit for an import.
-const ANSWER_TIME: Duration = Duration::from_secs(120);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The document to import.
 #[derive(Debug, Args)]
-pub(crate) struct Import {
+pub(crate) struct ImportEventTypesArgs {
     /// A JSON or YAML file, or - for stdin. It must contain either an OpenAPI document with webhooks, or a list named
     /// `event_types`
     file: PathBuf,
@@ -28,31 +28,31 @@ pub(crate) struct Import {
 }
 
 /// Imports the document. Fails if any of its event types was skipped.
-pub(super) async fn run(session: &Session, import: Import) -> Result<(), CliError> {
-    let tried = || format!("import event types from {}", import.file.display());
+pub(super) async fn run(session: &Session, import: ImportEventTypesArgs) -> Result<(), CliError> {
+    let action = || format!("import event types from {}", import.file.display());
     let document = input::read(&import.file)?;
     if document.len() > IMPORT_BYTES_MAX {
-        let why = format!(
+        let reason = format!(
             "the file has {} bytes; the limit is {} MiB",
             document.len(),
             IMPORT_BYTES_MAX >> 20
         );
-        return Err(CliError::usage(tried(), why));
+        return Err(CliError::usage(action(), reason));
     }
     let request = ImportEventTypesRequest {
         document: document.into(),
         dry_run: import.dry_run,
     };
-    let client = session.client.waiting(ANSWER_TIME);
-    let answer = client.import_event_types(request).await.trying(tried)?;
+    let client = session.client.waiting(RESPONSE_TIMEOUT);
+    let response = client.import_event_types(request).await.with_action(action)?;
 
     let with = |outcome: ImportOutcome| {
-        answer
+        response
             .results
             .iter()
             .filter(move |result| result.outcome() == outcome)
     };
-    let row = |result: &ImportedEventType, word: &str| vec![result.event_type.clone(), word.to_owned()];
+    let row = |result: &ImportedEventType, label: &str| vec![result.event_type.clone(), label.to_owned()];
     let created = with(ImportOutcome::Created).map(|result| row(result, "new"));
     let rows: Vec<_> = created
         .chain(with(ImportOutcome::Updated).map(|result| row(result, "changed")))
@@ -61,7 +61,7 @@ pub(super) async fn run(session: &Session, import: Import) -> Result<(), CliErro
     let mut text = if rows.is_empty() {
         String::new()
     } else {
-        table(&["event type", "result"], rows)
+        format_table(&["event type", "result"], rows)
     };
     let skipped = with(ImportOutcome::Skipped).count();
     text.push_str(&format!(
@@ -75,9 +75,9 @@ pub(super) async fn run(session: &Session, import: Import) -> Result<(), CliErro
             ""
         },
     ));
-    session.show(&Output {
+    session.show(&CommandOutput {
         text,
-        json: of(&answer),
+        json: of(&response),
         names,
     })?;
     for result in with(ImportOutcome::Skipped) {
@@ -86,15 +86,15 @@ pub(super) async fn run(session: &Session, import: Import) -> Result<(), CliErro
     if skipped == 0 {
         return Ok(());
     }
-    let why = format!(
+    let reason = format!(
         "{} of {} skipped",
-        format::count(skipped, "type", "types"),
-        answer.results.len()
+        format::pluralize(skipped, "type", "types"),
+        response.results.len()
     );
-    let exit = if skipped < answer.results.len() {
-        Exit::Partly
+    let exit = if skipped < response.results.len() {
+        ExitKind::PartialSuccess
     } else {
-        Exit::Failed
+        ExitKind::Failed
     };
-    Err(CliError::failed("import every event type", why).exiting(exit))
+    Err(CliError::new("import every event type", reason).with_exit(exit))
 }

@@ -6,42 +6,45 @@ use pushrail_api::v1::delivery_result::Outcome;
 use pushrail_api::v1::{DeliveryResult, ReplayEventRequest};
 use serde_json::json;
 
-use crate::connection_args::{RequestId, TenantFlag, text};
-use crate::error::{CliError, Exit};
+use crate::connection_args::{RequestIdFlag, TenantFlag, parse_text};
+use crate::error::{CliError, ExitKind};
 use crate::format;
 use crate::identity::IdentityFlag;
-use crate::replay_args::Rerun;
-use crate::resource::index;
-use crate::session::{Output, Session};
-use crate::table::table;
+use crate::replay_args::RerunFlags;
+use crate::resource::token_log_index;
+use crate::session::{CommandOutput, Session};
+use crate::table::format_table;
 
 /// The arguments of `events replay`.
 #[derive(Debug, Args)]
-pub(crate) struct Replay {
+pub(crate) struct ReplayEventArgs {
     /// The event's ID
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     event: String,
     #[command(flatten)]
     tenant: TenantFlag,
     /// Replay only to this destination [default: every destination that the event was routed to]
-    #[arg(long, value_parser = text)]
+    #[arg(long, value_parser = parse_text)]
     destination: Option<String>,
     #[command(flatten)]
-    rerun: Rerun,
+    rerun: RerunFlags,
     #[command(flatten)]
     identity: IdentityFlag,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
-pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliError> {
-    let tried = || format!("replay event {}", replay.event);
-    let opener = replay
+pub(super) async fn run(session: &Session, replay: ReplayEventArgs) -> Result<(), CliError> {
+    let action = || format!("replay event {}", replay.event);
+    let decryptor = replay
         .identity
-        .fetch(session, &replay.tenant.tenant, &replay.event)
+        .fetch_decryptor(session, &replay.tenant.tenant, &replay.event)
         .await?;
-    replay.rerun.check(session, &replay.tenant.tenant).await?;
-    let ask = |request_id| {
+    replay
+        .rerun
+        .check_supported(session, &replay.tenant.tenant)
+        .await?;
+    let send = |request_id| {
         session.client.replay_event(ReplayEventRequest {
             tenant: replay.tenant.tenant.clone(),
             event: replay.event.clone(),
@@ -49,39 +52,39 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
             request_id,
             retransform: replay.rerun.retransform,
             refilter: replay.rerun.refilter,
-            event_key: opener
-                .map(|opener| opener.key.0.to_vec().into())
+            event_key: decryptor
+                .map(|decryptor| decryptor.key.0.to_vec().into())
                 .unwrap_or_default(),
         })
     };
-    let answer = session.change(tried, &replay.request, ask).await?;
-    let rows = answer.results.iter().map(|result| {
+    let response = session.send_change(action, &replay.request, send).await?;
+    let rows = response.results.iter().map(|result| {
         vec![
             result.delivery.clone(),
             result.destination.clone(),
-            format::plain(&format::again(result.outcome)),
+            format::humanize(&format::again(result.outcome)),
         ]
     });
-    session.show(&Output {
-        text: table(&["delivery", "destination", "outcome"], rows),
+    session.show(&CommandOutput {
+        text: format_table(&["delivery", "destination", "outcome"], rows),
         json: json!({
-            "results": answer.results.iter().map(of).collect::<Vec<_>>(),
-            "token": answer.token,
-            "token_index": index(&answer.token),
+            "results": response.results.iter().map(of).collect::<Vec<_>>(),
+            "token": response.token,
+            "token_index": token_log_index(&response.token),
         }),
-        names: answer
+        names: response
             .results
             .iter()
             .filter(|result| is_sent(result))
             .map(|result| result.delivery.clone())
             .collect(),
     })?;
-    if answer
+    if response
         .results
         .iter()
         .any(|result| result.outcome() == Outcome::Underway)
     {
-        session.note(
+        session.print_note(
             "deliveries marked `underway` are not replayed, because they are still scheduled; to send one now: \
              pushrail deliveries retry DELIVERY",
         );
@@ -90,7 +93,7 @@ pub(super) async fn run(session: &Session, replay: Replay) -> Result<(), CliErro
         "pushrail events explain {} --tenant {}",
         replay.event, replay.tenant.tenant
     );
-    check(&answer.results, tried(), &help)
+    check_all_sent(&response.results, action(), &help)
 }
 
 /// Whether a delivery to the destination was started or is already in progress.
@@ -99,20 +102,24 @@ fn is_sent(result: &DeliveryResult) -> bool {
 }
 
 /// Returns an error unless the event is being sent to every destination.
-fn check(results: &[DeliveryResult], tried: String, help: &str) -> Result<(), CliError> {
+fn check_all_sent(results: &[DeliveryResult], action: String, help: &str) -> Result<(), CliError> {
     let sent = results.iter().filter(|result| is_sent(result)).count();
-    let (wrong, exit) = if results.is_empty() {
+    let (message, exit) = if results.is_empty() {
         (
             "the event was not routed to any destination".to_owned(),
-            Exit::Conflict,
+            ExitKind::Conflict,
         )
     } else if sent == results.len() {
         return Ok(());
     } else {
         let left = results.len() - sent;
-        let of = format::count(results.len(), "destination", "destinations");
-        let exit = if sent == 0 { Exit::Conflict } else { Exit::Partly };
-        (format!("the event cannot be replayed to {left} of {of}"), exit)
+        let total = format::pluralize(results.len(), "destination", "destinations");
+        let exit = if sent == 0 {
+            ExitKind::Conflict
+        } else {
+            ExitKind::PartialSuccess
+        };
+        (format!("the event cannot be replayed to {left} of {total}"), exit)
     };
     let any = |outcome| results.iter().any(|result| result.outcome() == outcome);
     let help = if any(Outcome::KeyNeeded) {
@@ -124,7 +131,9 @@ fn check(results: &[DeliveryResult], tried: String, help: &str) -> Result<(), Cl
     } else {
         help
     };
-    Err(CliError::failed(tried, wrong).exiting(exit).helping(help))
+    Err(CliError::new(action, message)
+        .with_exit(exit)
+        .with_suggested_command(help))
 }
 
 #[cfg(test)]
@@ -132,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_exit_code_says_whether_an_event_goes_everywhere() {
+    fn exit_code_reflects_partial_replay() {
         let exit = |outcomes: &[Outcome]| {
             let results: Vec<DeliveryResult> = outcomes
                 .iter()
@@ -141,12 +150,15 @@ mod tests {
                     ..DeliveryResult::default()
                 })
                 .collect();
-            check(&results, "replay".to_owned(), "").map_err(|error| error.exit())
+            check_all_sent(&results, "replay".to_owned(), "").map_err(|error| error.exit_kind())
         };
 
         assert_eq!(exit(&[Outcome::Started, Outcome::Underway]), Ok(()));
-        assert_eq!(exit(&[Outcome::Started, Outcome::Discarded]), Err(Exit::Partly));
-        assert_eq!(exit(&[Outcome::PayloadGone]), Err(Exit::Conflict));
-        assert_eq!(exit(&[]), Err(Exit::Conflict));
+        assert_eq!(
+            exit(&[Outcome::Started, Outcome::Discarded]),
+            Err(ExitKind::PartialSuccess)
+        );
+        assert_eq!(exit(&[Outcome::PayloadGone]), Err(ExitKind::Conflict));
+        assert_eq!(exit(&[]), Err(ExitKind::Conflict));
     }
 }

@@ -6,9 +6,9 @@ use pushrail_api::v1::{
 };
 
 use super::*;
-use crate::times::tests::{fixed, proto};
+use crate::times::tests::{fixed_formatter, proto_timestamp};
 
-fn span(seconds: i64, millis: i32) -> Option<prost_types::Duration> {
+fn proto_duration(seconds: i64, millis: i32) -> Option<prost_types::Duration> {
     Some(prost_types::Duration {
         seconds,
         nanos: millis * 1_000_000,
@@ -25,13 +25,13 @@ fn decision(route: &str, pattern: &str, destination: &str, reason: DecisionReaso
     }
 }
 
-fn failed(number: u32, started: &str, status: u32, next_due: &str, wait: i64) -> Attempt {
+fn failed_attempt(number: u32, started: &str, status: u32, next_due: &str, wait: i64) -> Attempt {
     Attempt {
         run: 1,
         number,
         node: 3,
-        started: proto(started),
-        took: span(0, 12),
+        started: proto_timestamp(started),
+        took: proto_duration(0, 12),
         status: Some(status),
         failure: Some(Failure {
             class: i32::from(FailureClass::Transient),
@@ -42,12 +42,12 @@ fn failed(number: u32, started: &str, status: u32, next_due: &str, wait: i64) ->
         excerpt: "{\"error\":\n\"no\"}".into(),
         verdict: Some(Verdict {
             verdict: Some(verdict::Verdict::Retry(verdict::Retry {
-                after: span(wait, 0),
+                after: proto_duration(wait, 0),
                 retries_max: 10,
             })),
         }),
         effective: true,
-        next_due: proto(next_due),
+        next_due: proto_timestamp(next_due),
         destination_version: Some(1),
         request: Some(pushrail_api::v1::RequestHead {
             url: "https://old.example/in".to_owned(),
@@ -87,19 +87,19 @@ fn step(step: next_step::Step) -> Option<NextStep> {
 }
 
 #[test]
-fn a_story_reads_from_its_beginning_to_what_comes_next() {
+fn explains_routing_attempts_and_next_step() {
     let mut hooks = delivery("dlv_1", "hooks", DeliveryState::Scheduled);
     hooks.attempts = vec![
-        failed(1, "2026-11-24T12:00:00Z", 500, "2026-11-24T12:00:04Z", 4),
-        failed(2, "2026-11-24T12:00:04Z", 503, "2026-11-24T12:07:23Z", 439),
+        failed_attempt(1, "2026-11-24T12:00:00Z", 500, "2026-11-24T12:00:04Z", 4),
+        failed_attempt(2, "2026-11-24T12:00:04Z", 503, "2026-11-24T12:07:23Z", 439),
     ];
     hooks.attempts[0].exchange = Some(pushrail_api::v1::Exchange {
         events: 3,
         ..Default::default()
     });
-    hooks.attempts[1].retry_after = span(439, 0);
+    hooks.attempts[1].retry_after = proto_duration(439, 0);
     hooks.next = step(next_step::Step::Attempt(next_step::Attempt {
-        due: proto("2026-11-24T12:07:23Z"),
+        due: proto_timestamp("2026-11-24T12:07:23Z"),
         retry: 2,
         retries_max: 10,
         locked: String::new(),
@@ -109,8 +109,8 @@ fn a_story_reads_from_its_beginning_to_what_comes_next() {
         run: 1,
         number: 1,
         node: 1,
-        started: proto("2026-11-24T12:00:00Z"),
-        took: span(0, 3),
+        started: proto_timestamp("2026-11-24T12:00:00Z"),
+        took: proto_duration(0, 3),
         status: Some(401),
         failure: Some(Failure {
             class: i32::from(FailureClass::Permanent),
@@ -122,18 +122,18 @@ fn a_story_reads_from_its_beginning_to_what_comes_next() {
         ..Attempt::default()
     }];
     ledger.next = step(next_step::Step::Dead(next_step::Dead {
-        at: proto("2026-11-24T12:00:01Z"),
+        at: proto_timestamp("2026-11-24T12:00:01Z"),
         reason: i32::from(DeathReason::Permanent),
-        kept_until: proto("2026-12-08T12:00:01Z"),
+        kept_until: proto_timestamp("2026-12-08T12:00:01Z"),
     }));
-    let story = ExplainEventResponse {
+    let explanation = ExplainEventResponse {
         event: Some(Event {
             tenant: "acme".to_owned(),
             event: "evt_1".to_owned(),
             event_type: "order.paid".to_owned(),
             content_type: "application/json".to_owned(),
             idempotency_key: "order-17".to_owned(),
-            accepted: proto("2026-11-24T11:59:59Z"),
+            accepted: proto_timestamp("2026-11-24T11:59:59Z"),
             door_node: 2,
             ..Event::default()
         }),
@@ -149,7 +149,7 @@ fn a_story_reads_from_its_beginning_to_what_comes_next() {
     };
 
     assert_eq!(
-        render(&story, Routes::All, &fixed()),
+        render(&explanation, RouteFilter::All, &fixed_formatter()),
         "\
 evt_1  order.paid  (application/json, 1.2 KiB)
 tenant     acme
@@ -185,9 +185,9 @@ dlv_2 → ledger  (webhook https://ledger.example/in)
 }
 
 #[test]
-fn a_held_destination_a_late_attempt_and_a_replay_are_told() {
+fn explains_hold_late_attempt_and_replay() {
     let mut held = delivery("dlv_1", "hooks", DeliveryState::Scheduled);
-    let mut late = failed(1, "2026-11-24T12:00:00Z", 500, "2026-11-24T12:00:04Z", 4);
+    let mut late = failed_attempt(1, "2026-11-24T12:00:00Z", 500, "2026-11-24T12:00:04Z", 4);
     late.effective = false;
     held.attempts = vec![late];
     if let Some(delivery) = &mut held.delivery {
@@ -196,9 +196,9 @@ fn a_held_destination_a_late_attempt_and_a_replay_are_told() {
     held.next = step(next_step::Step::Held(next_step::Held {
         state: i32::from(DestinationState::Paused),
         why: String::new(),
-        since: proto("2026-11-24T12:02:11Z"),
+        since: proto_timestamp("2026-11-24T12:02:11Z"),
         then: Some(next_step::Attempt {
-            due: proto("2026-11-24T12:01:00Z"),
+            due: proto_timestamp("2026-11-24T12:01:00Z"),
             retry: 0,
             retries_max: 10,
             locked: String::new(),
@@ -206,7 +206,7 @@ fn a_held_destination_a_late_attempt_and_a_replay_are_told() {
     }));
     let mut text = String::new();
 
-    one_delivery(&mut text, "acme", &held, &fixed());
+    write_delivery(&mut text, "acme", &held, &fixed_formatter());
 
     assert_eq!(
         text,
@@ -224,16 +224,16 @@ dlv_1 → hooks  (webhook https://hooks.example/in)
 }
 
 #[test]
-fn an_event_without_routes_says_so() {
+fn explains_event_without_routes() {
     let mut text = String::new();
 
-    routing(&mut text, &[], Routes::Matched);
+    write_routing(&mut text, &[], RouteFilter::Matched);
 
     assert_eq!(text, "routing    the tenant had no routes\n");
 }
 
 #[test]
-fn routes_that_do_not_match_are_counted_and_shown_when_asked_for() {
+fn unmatched_routes_are_hidden_by_default() {
     let decisions = [
         decision("invoices", "invoice.*", "billing", DecisionReason::TypeDiffers),
         decision("paid", "order.paid", "ledger", DecisionReason::Matched),
@@ -241,7 +241,7 @@ fn routes_that_do_not_match_are_counted_and_shown_when_asked_for() {
     ];
     let mut text = String::new();
 
-    routing(&mut text, &decisions, Routes::Matched);
+    write_routing(&mut text, &decisions, RouteFilter::Matched);
 
     assert_eq!(
         text,
@@ -253,7 +253,7 @@ routing    1 of 3 routes matched; --all shows the other 2
 }
 
 #[test]
-fn the_detail_of_a_successful_attempt_is_shown() {
+fn shows_detail_of_successful_attempt() {
     let attempt = Attempt {
         detail: "superseded by a later event with the same key".to_owned(),
         effective: true,
@@ -261,7 +261,7 @@ fn the_detail_of_a_successful_attempt_is_shown() {
     };
     let mut text = String::new();
 
-    attempt::one_attempt(&mut text, "acme", &attempt, None, &fixed());
+    attempt::write_attempt(&mut text, "acme", &attempt, None, &fixed_formatter());
 
     assert!(
         text.ends_with("\n      superseded by a later event with the same key\n"),
@@ -270,17 +270,17 @@ fn the_detail_of_a_successful_attempt_is_shown() {
 }
 
 #[test]
-fn an_attempt_that_is_due_may_be_under_way() {
+fn due_attempt_is_marked_maybe_running() {
     let mut due = delivery("dlv_1", "hooks", DeliveryState::Scheduled);
     due.next = step(next_step::Step::Attempt(next_step::Attempt {
-        due: proto("2026-11-24T12:03:01Z"),
+        due: proto_timestamp("2026-11-24T12:03:01Z"),
         retry: 0,
         retries_max: 10,
         locked: String::new(),
     }));
     let mut text = String::new();
 
-    one_delivery(&mut text, "acme", &due, &fixed());
+    write_delivery(&mut text, "acme", &due, &fixed_formatter());
 
     assert_eq!(
         text,
@@ -293,18 +293,18 @@ dlv_1 → hooks  (webhook https://hooks.example/in)
 }
 
 #[test]
-fn an_attempt_that_waits_for_a_key_is_not_said_to_be_under_way() {
+fn attempt_awaiting_key_is_marked_blocked() {
     let mut due = delivery("dlv_1", "hooks", DeliveryState::Scheduled);
     due.next = step(next_step::Step::Attempt(next_step::Attempt {
-        due: proto("2026-11-24T12:03:01Z"),
+        due: proto_timestamp("2026-11-24T12:03:01Z"),
         retry: 0,
         retries_max: 10,
         locked: "on node 3, there is no such key".to_owned(),
     }));
     let mut text = String::new();
 
-    one_delivery(&mut text, "acme", &due, &fixed());
+    write_delivery(&mut text, "acme", &due, &fixed_formatter());
 
-    let said = "; blocked until the credential can be decrypted: on node 3, there is no such key\n";
-    assert!(text.ends_with(said), "{text}");
+    let expected = "; blocked until the credential can be decrypted: on node 3, there is no such key\n";
+    assert!(text.ends_with(expected), "{text}");
 }

@@ -1,17 +1,17 @@
 //! Writes CSV according to RFC 4180, for use in spreadsheets.
 
-/// Appends one CSV row with these cells to `into`.
-pub(super) fn line<'a>(into: &mut String, cells: impl Iterator<Item = &'a str>) {
-    for (place, text) in cells.enumerate() {
-        if place > 0 {
-            into.push(',');
+/// Appends one CSV row with these cells to `out`.
+pub(super) fn write_row<'a>(out: &mut String, cells: impl Iterator<Item = &'a str>) {
+    for (index, text) in cells.enumerate() {
+        if index > 0 {
+            out.push(',');
         }
-        cell(into, text);
+        write_cell(out, text);
     }
-    into.push_str("\r\n");
+    out.push_str("\r\n");
 }
 
-fn cell(into: &mut String, text: &str) {
+fn write_cell(out: &mut String, text: &str) {
     // A spreadsheet treats a cell that starts with one of these characters as a formula, and runs it. The text comes
     // from customers and cannot be trusted, so prefix such a cell with an apostrophe.
     let guard = if text.starts_with(['=', '+', '-', '@', '\t', '\r']) {
@@ -20,13 +20,13 @@ fn cell(into: &mut String, text: &str) {
         ""
     };
     if text.contains(['"', ',', '\r', '\n']) || text.trim() != text {
-        into.push('"');
-        into.push_str(guard);
-        into.push_str(&text.replace('"', "\"\""));
-        into.push('"');
+        out.push('"');
+        out.push_str(guard);
+        out.push_str(&text.replace('"', "\"\""));
+        out.push('"');
     } else {
-        into.push_str(guard);
-        into.push_str(text);
+        out.push_str(guard);
+        out.push_str(text);
     }
 }
 
@@ -35,14 +35,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commas_quotes_and_line_breaks_stay_in_their_cell_and_no_text_is_a_formula() {
+    fn escapes_separators_and_formulas() {
         let mut text = String::new();
 
-        line(
+        write_row(
             &mut text,
             ["plain", "a,b", "say \"hi\"", "two\r\nlines", " x", ""].into_iter(),
         );
-        line(
+        write_row(
             &mut text,
             ["=1+1", "+49", "-5", "@me", "=A1,\"x\"", "a=b"].into_iter(),
         );

@@ -7,13 +7,13 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::error::{CliError, Exit};
-use crate::export::failed;
-use crate::stdout::{self, Reader};
+use crate::error::{CliError, ExitKind};
+use crate::export::to_cli_error;
+use crate::stdout::{self, PipeState};
 
 /// The progress of an export.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Position {
+pub(super) struct ExportPosition {
     /// A description of the export's filters and format. An export is resumed only if this description matches.
     pub(super) export: String,
     /// The time range, in RFC 3339.
@@ -29,7 +29,7 @@ pub(super) struct Position {
 
 /// The output of an export.
 #[derive(Debug)]
-pub(super) enum Target {
+pub(super) enum ExportTarget {
     Stdout,
     File {
         file: File,
@@ -38,102 +38,102 @@ pub(super) enum Target {
     },
 }
 
-impl Target {
+impl ExportTarget {
     /// Opens the export's output. A resumed export continues at the position saved in its position file. A new export
-    /// starts at the position that `begin` returns.
+    /// starts at the position that `initial` returns.
     pub(super) fn open(
         path: Option<&Path>,
-        begin: impl FnOnce() -> Result<Position, CliError>,
-    ) -> Result<(Self, Position), CliError> {
-        let new = begin()?;
+        initial: impl FnOnce() -> Result<ExportPosition, CliError>,
+    ) -> Result<(Self, ExportPosition), CliError> {
+        let new = initial()?;
         let Some(path) = path else {
             return Ok((Self::Stdout, new));
         };
-        let tried = || format!("export to {}", path.display());
-        let position = beside(path, ".position");
+        let action = || format!("export to {}", path.display());
+        let position = with_suffix(path, ".position");
         let last = match fs::read(&position) {
-            Ok(bytes) => Some(read(&position, &bytes)?),
+            Ok(bytes) => Some(parse_position(&position, &bytes)?),
             Err(error) if error.kind() == ErrorKind::NotFound => None,
-            Err(error) => return Err(failed(tried())(error)),
+            Err(error) => return Err(to_cli_error(action())(error)),
         };
-        let goes_on = last.is_some();
+        let is_resuming = last.is_some();
         let last = last.unwrap_or_else(|| new.clone());
         if last.export != new.export {
-            let wrong = format!(
+            let message = format!(
                 "the file belongs to a different, interrupted export: {}",
                 last.export
             );
-            return Err(CliError::usage(tried(), wrong).advising(&format!(
+            return Err(CliError::usage(action(), message).with_advice(&format!(
                 "resume that export, choose another file, or delete both the file and {}",
                 position.display()
             )));
         }
         let mut options = OpenOptions::new();
         let file = options.write(true).create(true).truncate(false).open(path);
-        let mut file = file.map_err(failed(tried()))?;
+        let mut file = file.map_err(to_cli_error(action()))?;
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => {
-                return Err(CliError::failed(tried(), "another export is writing to the file")
-                    .exiting(Exit::Conflict));
+                return Err(CliError::new(action(), "another export is writing to the file")
+                    .with_exit(ExitKind::Conflict));
             }
-            Err(TryLockError::Error(error)) => return Err(failed(tried())(error)),
+            Err(TryLockError::Error(error)) => return Err(to_cli_error(action())(error)),
         }
-        let length = file.metadata().map_err(failed(tried()))?.len();
-        if length > 0 && !goes_on {
-            let wrong = "the file already exists, and is not the output of an interrupted export";
-            return Err(CliError::failed(tried(), wrong)
-                .exiting(Exit::Conflict)
-                .advising("choose another file, or delete this one"));
+        let length = file.metadata().map_err(to_cli_error(action()))?.len();
+        if length > 0 && !is_resuming {
+            let message = "the file already exists, and is not the output of an interrupted export";
+            return Err(CliError::new(action(), message)
+                .with_exit(ExitKind::Conflict)
+                .with_advice("choose another file, or delete this one"));
         }
         if length < last.bytes {
-            let wrong = format!(
+            let message = format!(
                 "the file has {length} bytes, but had {} when the export was interrupted",
                 last.bytes
             );
-            return Err(CliError::failed(tried(), wrong).advising(&format!(
+            return Err(CliError::new(action(), message).with_advice(&format!(
                 "delete the file and {}, then export again",
                 position.display()
             )));
         }
-        let cut = file
+        let truncated = file
             .set_len(last.bytes)
             .and_then(|()| file.seek(SeekFrom::End(0)));
-        cut.map_err(failed(tried()))?;
+        truncated.map_err(to_cli_error(action()))?;
         let mut this = Self::File {
             file,
             path: path.to_owned(),
             position,
         };
-        this.save(&last)?;
+        this.save_position(&last)?;
         Ok((this, last))
     }
 
     /// Appends text.
-    pub(super) fn write(&mut self, text: &str) -> Result<Reader, CliError> {
+    pub(super) fn write(&mut self, text: &str) -> Result<PipeState, CliError> {
         let Self::File { file, path, .. } = self else {
             return stdout::write(text.as_bytes());
         };
         let written = file.write_all(text.as_bytes());
-        written.map_err(failed(format!("write to {}", path.display())))?;
-        Ok(Reader::Reads)
+        written.map_err(to_cli_error(format!("write to {}", path.display())))?;
+        Ok(PipeState::Open)
     }
 
     /// Saves the export's position.
-    pub(super) fn save(&mut self, present: &Position) -> Result<(), CliError> {
+    pub(super) fn save_position(&mut self, current: &ExportPosition) -> Result<(), CliError> {
         let Self::File { file, position, .. } = self else {
             return Ok(());
         };
-        let new = beside(position, ".new");
+        let new = with_suffix(position, ".new");
         // Order: sync the rows before writing the new position file, and sync that file before renaming it into place.
         // Otherwise a crash could leave a position that counts rows that were lost, or an incomplete position file.
         let saved = file.sync_data().and_then(|()| {
             let mut out = File::create(&new)?;
-            out.write_all(&serde_json::to_vec(present)?)?;
+            out.write_all(&serde_json::to_vec(current)?)?;
             out.sync_data()?;
             fs::rename(&new, &*position)
         });
-        saved.map_err(failed(format!("write to {}", position.display())))
+        saved.map_err(to_cli_error(format!("write to {}", position.display())))
     }
 
     /// Completes the export and deletes its position file.
@@ -142,13 +142,13 @@ impl Target {
             return Ok(());
         };
         let finished = file.sync_data().and_then(|()| fs::remove_file(position));
-        finished.map_err(failed(format!("complete {}", path.display())))
+        finished.map_err(to_cli_error(format!("complete {}", path.display())))
     }
 }
 
-fn read(path: &Path, bytes: &[u8]) -> Result<Position, CliError> {
+fn parse_position(path: &Path, bytes: &[u8]) -> Result<ExportPosition, CliError> {
     serde_json::from_slice(bytes).map_err(|error| {
-        CliError::failed(format!("read {}", path.display()), error.to_string()).advising(
+        CliError::new(format!("read {}", path.display()), error.to_string()).with_advice(
             "delete both this file, which records the export's progress, and the exported file; then export \
                  again",
         )
@@ -156,7 +156,7 @@ fn read(path: &Path, bytes: &[u8]) -> Result<Position, CliError> {
 }
 
 /// Returns the path with a suffix appended to its file name.
-fn beside(path: &Path, suffix: &str) -> PathBuf {
+fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = OsString::from(path);
     name.push(suffix);
     name.into()
@@ -166,26 +166,26 @@ fn beside(path: &Path, suffix: &str) -> PathBuf {
 mod tests {
     use super::*;
 
-    fn position(export: &str) -> Position {
-        Position {
+    fn position(export: &str) -> ExportPosition {
+        ExportPosition {
             export: export.to_owned(),
-            ..Position::default()
+            ..ExportPosition::default()
         }
     }
 
-    fn open(path: &Path, export: &str) -> Result<(Target, Position), CliError> {
-        Target::open(Some(path), || Ok(position(export)))
+    fn open(path: &Path, export: &str) -> Result<(ExportTarget, ExportPosition), CliError> {
+        ExportTarget::open(Some(path), || Ok(position(export)))
     }
 
     #[test]
-    fn what_was_written_behind_the_last_position_is_cut_off() {
+    fn resume_truncates_to_saved_position() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("out.ndjson");
         let (mut target, mut at) = open(&path, "a").unwrap();
         target.write("one\n").unwrap();
         at.bytes = 4;
         at.page_token = "next".to_owned();
-        target.save(&at).unwrap();
+        target.save_position(&at).unwrap();
         target.write("two\nthr").unwrap();
         drop(target);
 
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn no_file_is_overwritten_and_no_other_export_goes_on_in_it() {
+    fn rejects_existing_or_foreign_file() {
         let dir = tempfile::tempdir().unwrap();
         let (own, other) = (dir.path().join("own"), dir.path().join("other"));
         fs::write(&own, "mine").unwrap();
@@ -214,27 +214,27 @@ mod tests {
         drop(target);
         let foreign = open(&other, "b").unwrap_err();
 
-        assert_eq!(exists.exit(), Exit::Conflict);
-        assert_eq!(busy.exit(), Exit::Conflict);
-        assert_eq!(foreign.exit(), Exit::Usage);
+        assert_eq!(exists.exit_kind(), ExitKind::Conflict);
+        assert_eq!(busy.exit_kind(), ExitKind::Conflict);
+        assert_eq!(foreign.exit_kind(), ExitKind::Usage);
         assert_eq!(fs::read_to_string(&own).unwrap(), "mine");
     }
 
     #[test]
-    fn a_file_that_has_lost_rows_is_not_gone_on_with() {
+    fn does_not_resume_truncated_file() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("out");
         let (mut target, mut at) = open(&path, "a").unwrap();
         target.write("one\n").unwrap();
         at.bytes = 4;
-        target.save(&at).unwrap();
+        target.save_position(&at).unwrap();
         drop(target);
         fs::write(&path, "on").unwrap();
 
         assert!(
             open(&path, "a")
                 .unwrap_err()
-                .text()
+                .render()
                 .contains("the file has 2 bytes, but had 4")
         );
     }

@@ -26,7 +26,7 @@ use crate::input;
 const KIND: &str = "webhook";
 /// The loopback and private networks to which events may be forwarded, in addition to public addresses. Allowing them
 /// is safe because the user who runs the command also chooses the URL.
-const OWN_NETWORKS: [&str; 6] = [
+const PRIVATE_NETWORKS: [&str; 6] = [
     "127.0.0.0/8",
     "10.0.0.0/8",
     "172.16.0.0/12",
@@ -37,7 +37,7 @@ const OWN_NETWORKS: [&str; 6] = [
 
 /// How events are forwarded.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Options<'a> {
+pub(super) struct ForwardOptions<'a> {
     /// The file with the signing secret. If there is none, a secret is generated.
     pub(super) secret_file: Option<&'a Path>,
     /// How long to wait for the receiver. `None` uses the same timeouts as a real destination.
@@ -51,37 +51,37 @@ pub(super) struct Forwarder {
     /// The URL that receives the events.
     pub(super) url: String,
     /// The signing secret that this command generated, if the user did not supply one.
-    pub(super) made_secret: Option<String>,
+    pub(super) generated_secret: Option<String>,
     link: std::sync::Arc<dyn DestinationClient>,
     time_limit: Duration,
 }
 
 impl Forwarder {
     /// Validates the URL and the secret, without connecting.
-    pub(super) fn open(url: &str, options: Options<'_>) -> Result<Self, CliError> {
-        let url = whole(url);
-        let (secret, made_secret) = match options.secret_file {
+    pub(super) fn new(url: &str, options: ForwardOptions<'_>) -> Result<Self, CliError> {
+        let url = complete_url(url);
+        let (secret, generated_secret) = match options.secret_file {
             Some(path) => (input::read_text(path)?.trim().to_owned(), None),
             None => {
-                let made = SigningSecret::generate().to_text();
-                (made.clone(), Some(made))
+                let generated = SigningSecret::generate().to_text();
+                (generated.clone(), Some(generated))
             }
         };
-        let usual = NetConfig::default();
+        let defaults = NetConfig::default();
         let config = NetConfig {
             // The timeout also applies to connecting, because a receiver that is stopped at a breakpoint cannot
             // complete a TLS handshake.
-            connect_timeout: options.timeout.unwrap_or(usual.connect_timeout),
-            total_timeout: options.timeout.unwrap_or(usual.total_timeout),
-            allowed_networks: OWN_NETWORKS
+            connect_timeout: options.timeout.unwrap_or(defaults.connect_timeout),
+            total_timeout: options.timeout.unwrap_or(defaults.total_timeout),
+            allowed_networks: PRIVATE_NETWORKS
                 .iter()
                 .filter_map(|network| network.parse().ok())
                 .collect(),
-            ..usual
+            ..defaults
         };
         let time_limit = config.total_timeout;
         let net = OutboundNetwork::new(config)
-            .map_err(|error| CliError::failed("forward events", error.to_string()))?;
+            .map_err(|error| CliError::new("forward events", error.to_string()))?;
         let net = if options.skips_verify {
             net.without_certificate_verification()
         } else {
@@ -98,10 +98,10 @@ impl Forwarder {
             credential: json!({ "secret": secret }).to_string().into(),
             ..DestinationSpec::default()
         };
-        let link = registry::open(&spec, &net).map_err(|invalid| refused(&url, &invalid))?;
+        let link = registry::open(&spec, &net).map_err(|invalid| invalid_config_error(&url, &invalid))?;
         Ok(Self {
             url,
-            made_secret,
+            generated_secret,
             link,
             time_limit,
         })
@@ -109,13 +109,13 @@ impl Forwarder {
 
     /// Sends an event once, and returns the result.
     pub(super) async fn send(&self, event: &Event) -> TestDestinationResponse {
-        let began = Instant::now();
+        let started_at = Instant::now();
         let reply = match event.payload_dropped {
             None if event.sealed => SendResult::from_fault(
                 SendFault::Unsendable,
                 "the payload is sealed (encrypted), so it cannot be forwarded",
             ),
-            None => self.exchange(event).await,
+            None => self.send_via_adapter(event).await,
             Some(_) => {
                 SendResult::for_expired_event("the payload was erased, or deleted after its retention period")
             }
@@ -127,14 +127,14 @@ impl Forwarder {
             event: event.event.clone(),
             answer: convert::answer(&reply.observed, reply.protocol_and_headers()),
             failure: convert::failure(&outcome),
-            took: convert::length(began.elapsed()),
+            took: convert::length(started_at.elapsed()),
             detail: reply.observed.detail,
             remote: reply.observed.remote,
             ..TestDestinationResponse::default()
         }
     }
 
-    async fn exchange(&self, event: &Event) -> SendResult {
+    async fn send_via_adapter(&self, event: &Event) -> SendResult {
         let (details, now) = (EventDetails::default(), now());
         let id = event.event.parse().unwrap_or(EventId {
             partition: Partition::default(),
@@ -171,7 +171,7 @@ fn now() -> Timestamp {
 }
 
 /// Returns a sentence that suggests the flag which would have prevented a failure.
-pub(super) fn advice(result: &TestDestinationResponse) -> Option<&'static str> {
+pub(super) fn failure_hint(result: &TestDestinationResponse) -> Option<&'static str> {
     let cause = result.failure.as_ref()?.cause();
     if result.answer.is_some() {
         None
@@ -185,7 +185,7 @@ pub(super) fn advice(result: &TestDestinationResponse) -> Option<&'static str> {
 }
 
 /// Completes a URL. The scheme defaults to `http`, and a port without a host, such as `3000/hook`, is on localhost.
-fn whole(url: &str) -> String {
+fn complete_url(url: &str) -> String {
     let url = url.trim();
     let is_scheme = |(scheme, _): &(&str, &str)| !scheme.contains('/');
     let (scheme, rest) = url.split_once("://").filter(is_scheme).unwrap_or(("http", url));
@@ -197,20 +197,20 @@ fn whole(url: &str) -> String {
     }
 }
 
-fn refused(url: &str, invalid: &[InvalidField]) -> CliError {
-    let why: Vec<String> = invalid
+fn invalid_config_error(url: &str, invalid: &[InvalidField]) -> CliError {
+    let reason: Vec<String> = invalid
         .iter()
         .map(|invalid| match invalid.field.as_str() {
             "settings.url" => match invalid.reason.strip_prefix("not a URL: ") {
                 Some("invalid port number") => "the port must be a number from 1 to 65535".to_owned(),
-                Some(why) => format!("the URL is invalid: {why}"),
+                Some(reason) => format!("the URL is invalid: {reason}"),
                 None => format!("the URL {}", invalid.reason),
             },
             "credential.secret" => format!("the secret {}", invalid.reason),
             field => format!("{field} {}", invalid.reason),
         })
         .collect();
-    CliError::usage(format!("forward events to {url}"), why.join("; "))
+    CliError::usage(format!("forward events to {url}"), reason.join("; "))
 }
 
 #[cfg(test)]
@@ -218,53 +218,56 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_invalid_url_is_explained_in_a_sentence() {
-        for (typed, why) in [
+    fn invalid_url_error_explains_problem() {
+        for (input, reason) in [
             ("99999", "from 1 to 65535"),
             ("http://<host>/", "the URL is invalid: "),
         ] {
-            let error = Forwarder::open(typed, Options::default()).err().unwrap().text();
-            assert!(error.contains(why), "{error}");
+            let error = Forwarder::new(input, ForwardOptions::default())
+                .err()
+                .unwrap()
+                .render();
+            assert!(error.contains(reason), "{error}");
         }
     }
 
     #[test]
-    fn a_port_alone_is_on_localhost() {
-        for (typed, url) in [
+    fn bare_port_means_localhost() {
+        for (input, url) in [
             ("3000", "http://localhost:3000"),
             (":3000", "http://localhost:3000"),
             ("3000/hook?to=http://a", "http://localhost:3000/hook?to=http://a"),
             ("https://:8443/hook", "https://localhost:8443/hook"),
             ("127.0.0.1:3000", "http://127.0.0.1:3000"),
         ] {
-            assert_eq!(whole(typed), url);
+            assert_eq!(complete_url(input), url);
         }
     }
 
     #[test]
-    fn a_url_is_taken_as_people_type_it_and_a_wrong_secret_is_not_repeated() {
+    fn accepts_loose_url_and_hides_bad_secret() {
         let file = tempfile::NamedTempFile::new().unwrap();
         std::fs::write(file.path(), "whsec_hush\n").unwrap();
 
-        let short = Forwarder::open("localhost:3000/hook", Options::default()).unwrap();
-        let wrong = Forwarder::open("ftp://localhost/", Options::default())
+        let short = Forwarder::new("localhost:3000/hook", ForwardOptions::default()).unwrap();
+        let error = Forwarder::new("ftp://localhost/", ForwardOptions::default())
             .err()
             .unwrap()
-            .text();
-        let secret = Forwarder::open(
+            .render();
+        let secret = Forwarder::new(
             "localhost:3000",
-            Options {
+            ForwardOptions {
                 secret_file: Some(file.path()),
-                ..Options::default()
+                ..ForwardOptions::default()
             },
         )
         .err()
         .unwrap()
-        .text();
+        .render();
 
         assert_eq!(short.url, "http://localhost:3000/hook");
-        assert!(short.made_secret.unwrap().starts_with("whsec_"));
-        assert!(wrong.contains("the URL must begin with http://"), "{wrong}");
+        assert!(short.generated_secret.unwrap().starts_with("whsec_"));
+        assert!(error.contains("the URL must begin with http://"), "{error}");
         assert!(
             secret.contains("the secret must be") && !secret.contains("hush"),
             "{secret}"

@@ -9,9 +9,9 @@ use pushrail_api::failure;
 use pushrail_api::v1::{PublishBatchRequest, PublishResult, Receipt, publish_result};
 use tonic::Status;
 
-use super::not_json;
-use super::tally::{Refused, Tally, ranges};
-use crate::connection_args::Format;
+use super::invalid_json_warning;
+use super::tally::{BatchTally, EventError, format_ranges};
+use crate::connection_args::OutputFormat;
 use crate::error::CliError;
 use crate::session::Session;
 use crate::{format, json as to_json};
@@ -22,64 +22,64 @@ const BATCH_BYTES_MAX: usize = 3 * 1024 * 1024;
 
 /// Publishes all events, and stops early if a whole call fails.
 pub(super) async fn publish(session: &Session, batch: Batch, key: &str) -> Result<(), CliError> {
-    warn(session, &batch);
+    warn_invalid_json(session, &batch);
     let Batch { unit, events } = batch;
     let total = events.len();
-    let bar = progress(total);
-    let mut tally = Tally::new(unit);
+    let bar = progress_bar(total);
+    let mut tally = BatchTally::new(unit);
     let mut index = 0;
-    let mut calls = calls(events).into_iter();
+    let mut calls = split_into_calls(events).into_iter();
     session.set_pending_write("--idempotency-key", key);
     for call in calls.by_ref() {
         let request = PublishBatchRequest {
-            events: call.iter().map(|one| one.event.clone()).collect(),
+            events: call.iter().map(|item| item.event.clone()).collect(),
         };
-        let (results, whole) = match session.client.publish_batch(request).await {
-            Ok(answer) => (outcomes(answer.results, call.len()), None),
+        let (results, call_error) = match session.client.publish_batch(request).await {
+            Ok(response) => (per_event_results(response.results, call.len()), None),
             Err(error) => {
-                let whole = CliError::of("publish", &error);
-                let refused = Refused::by(&whole, &error);
-                (vec![Err(refused); call.len()], Some(whole))
+                let call_error = CliError::from_client_error("publish", &error);
+                let rejected = EventError::from_call_error(&call_error, &error);
+                (vec![Err(rejected); call.len()], Some(call_error))
             }
         };
         for (numbered, result) in call.iter().zip(results) {
-            print(session, numbered, index, &result)?;
+            print_result(session, numbered, index, &result)?;
             index += 1;
             match result {
                 Ok(_) => tally.accepted += 1,
-                Err(why) => tally.refuse(numbered.number, why),
+                Err(reason) => tally.record_rejected(numbered.number, reason),
             }
         }
         bar.inc(u64::try_from(call.len()).unwrap_or(u64::MAX));
-        if let Some(whole) = &whole {
-            tally.stop(whole);
+        if let Some(call_error) = &call_error {
+            tally.record_call_failure(call_error);
         }
         // If a whole call failed, stop. The remaining calls would probably fail too, and each could take its full
         // timeout.
-        if whole.is_some() {
+        if call_error.is_some() {
             break;
         }
     }
-    tally.leave(calls.flatten().map(|one| one.number));
+    tally.record_unsent(calls.flatten().map(|item| item.number));
     bar.finish_and_clear();
     session.warn(&format!("{} of {total} accepted", tally.accepted));
-    tally.end(key)
+    tally.finish(key)
 }
 
 /// Prints a single warning that covers every event that has a JSON content type but a payload that is not valid JSON.
-fn warn(session: &Session, batch: &Batch) {
-    let faults = batch.events.iter().filter_map(|one| {
-        let fault = pushrail_api::content::fault(&one.event)?;
-        Some((one.number, fault))
+fn warn_invalid_json(session: &Session, batch: &Batch) {
+    let faults = batch.events.iter().filter_map(|item| {
+        let fault = pushrail_api::content::fault(&item.event)?;
+        Some((item.number, fault))
     });
     let (numbers, faults): (Vec<usize>, Vec<String>) = faults.unzip();
     if let Some(first) = faults.first() {
-        session.warn(&not_json(&ranges(batch.unit, &numbers), first));
+        session.warn(&invalid_json_warning(&format_ranges(batch.unit, &numbers), first));
     }
 }
 
 /// Splits the events into batches that each fit into one call, and preserves their order.
-fn calls(events: Vec<Numbered>) -> Vec<Vec<Numbered>> {
+fn split_into_calls(events: Vec<Numbered>) -> Vec<Vec<Numbered>> {
     let mut calls: Vec<Vec<Numbered>> = Vec::new();
     let mut bytes = 0;
     for numbered in events {
@@ -99,15 +99,16 @@ fn calls(events: Vec<Numbered>) -> Vec<Vec<Numbered>> {
 }
 
 /// Returns one result for each event. A missing result becomes an error.
-fn outcomes(results: Vec<PublishResult>, count: usize) -> Vec<Result<Receipt, Refused>> {
-    let missing = || Refused::of(&Status::unknown("the node returned no result for this event"), 0);
+fn per_event_results(results: Vec<PublishResult>, count: usize) -> Vec<Result<Receipt, EventError>> {
+    let missing =
+        || EventError::from_status(&Status::unknown("the node returned no result for this event"), 0);
     let mut outcomes: Vec<_> = results
         .into_iter()
         .enumerate()
         .map(|(at, result)| match result.result {
             Some(publish_result::Result::Accepted(receipt)) => Ok(receipt),
             Some(publish_result::Result::Error(error)) => {
-                Err(Refused::of(&failure::from_message(&error), at))
+                Err(EventError::from_status(&failure::from_message(&error), at))
             }
             None => Err(missing()),
         })
@@ -118,33 +119,33 @@ fn outcomes(results: Vec<PublishResult>, count: usize) -> Vec<Result<Receipt, Re
 
 /// Prints one event's result as a line. A failed event is printed only in JSON output. In the other formats, errors are
 /// reported after the last event.
-fn print(
+fn print_result(
     session: &Session,
     numbered: &Numbered,
     index: usize,
-    result: &Result<Receipt, Refused>,
+    result: &Result<Receipt, EventError>,
 ) -> Result<(), CliError> {
     let line = match (session.format, result) {
-        (Format::Json, result) => {
+        (OutputFormat::Json, result) => {
             let result = result
                 .as_ref()
-                .map(to_json::receipt)
-                .map_err(|refused| &refused.why);
+                .map(to_json::from_receipt)
+                .map_err(|rejected| &rejected.rejection);
             as_json(numbered, index, result).to_string()
         }
-        (Format::Name, Ok(receipt)) => receipt.event.clone(),
-        (Format::Table, Ok(receipt)) => {
+        (OutputFormat::Name, Ok(receipt)) => receipt.event.clone(),
+        (OutputFormat::Table, Ok(receipt)) => {
             let duplicate = if receipt.duplicate { "  duplicate" } else { "" };
             let count = usize::try_from(receipt.deliveries).unwrap_or(usize::MAX);
-            let deliveries = format::count(count, "delivery", "deliveries");
+            let deliveries = format::pluralize(count, "delivery", "deliveries");
             format!("{}  {deliveries}{duplicate}", receipt.event)
         }
-        (Format::Name | Format::Table, Err(_)) => return Ok(()),
+        (OutputFormat::Name | OutputFormat::Table, Err(_)) => return Ok(()),
     };
     session.write(format!("{line}\n").as_bytes())
 }
 
-fn progress(total: usize) -> ProgressBar {
+fn progress_bar(total: usize) -> ProgressBar {
     if !std::io::stderr().is_terminal() {
         return ProgressBar::hidden();
     }
@@ -161,7 +162,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn calls_stay_within_what_a_node_takes() {
+    fn calls_respect_batch_limits() {
         let event = |bytes: usize| Numbered {
             line: 1,
             number: 1,
@@ -171,15 +172,15 @@ mod tests {
             },
         };
 
-        let many = calls(vec![event(1); 1001]);
-        let large = calls(vec![event(1024 * 1024); 4]);
+        let many = split_into_calls(vec![event(1); 1001]);
+        let large = split_into_calls(vec![event(1024 * 1024); 4]);
 
         assert_eq!(many.iter().map(Vec::len).collect::<Vec<_>>(), [500, 500, 1]);
         assert_eq!(large.iter().map(Vec::len).collect::<Vec<_>>(), [2, 2]);
     }
 
     #[test]
-    fn a_result_of_json_says_which_line_it_is_of() {
+    fn json_result_includes_line_number() {
         let numbered = Numbered {
             line: 7,
             number: 7,
@@ -193,10 +194,10 @@ mod tests {
             result: Some(publish_result::Result::Error(error)),
         }];
 
-        let outcomes = outcomes(results, 2);
+        let outcomes = per_event_results(results, 2);
 
-        let refused = outcomes[0].as_ref().unwrap_err();
-        let first = as_json(&numbered, 4, Err(&refused.why));
+        let rejected = outcomes[0].as_ref().unwrap_err();
+        let first = as_json(&numbered, 4, Err(&rejected.rejection));
         assert_eq!(
             first,
             json!({

@@ -5,19 +5,19 @@ use std::collections::BTreeMap;
 use clap::Args;
 use pushrail_api::v1::NewEvent;
 
-use crate::connection_args::text;
+use crate::connection_args::parse_text;
 use crate::error::CliError;
-use crate::input::pair;
-use crate::times::Times;
+use crate::input::parse_name_value;
+use crate::times::TimeFormatter;
 
 /// The flags of `pushrail publish` that set an event's optional fields.
 #[derive(Debug, Default, Args)]
-pub(super) struct Details {
+pub(super) struct EventDetailFlags {
     /// An attribute that receivers get and that you can search by, such as order=4711. Can be repeated
-    #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = pair, conflicts_with = "batch_file")]
+    #[arg(long = "attribute", value_name = "NAME=VALUE", value_parser = parse_name_value, conflicts_with = "batch_file")]
     attributes: Vec<(String, String)>,
     /// Events with the same ordering key are delivered to each destination in the order in which they were accepted
-    #[arg(long, value_name = "KEY", value_parser = text, conflicts_with = "batch_file")]
+    #[arg(long, value_name = "KEY", value_parser = parse_text, conflicts_with = "batch_file")]
     ordering_key: Option<String>,
     /// When the event happened [default: now]
     #[arg(long, value_name = "TIME", conflicts_with = "batch_file")]
@@ -30,17 +30,20 @@ pub(super) struct Details {
     expires_at: Option<String>,
 }
 
-impl Details {
+impl EventDetailFlags {
     /// Returns `event` with its optional fields set from the flags.
-    pub(super) fn of(self, event: NewEvent, times: &Times) -> Result<NewEvent, CliError> {
+    pub(super) fn apply_to(self, event: NewEvent, times: &TimeFormatter) -> Result<NewEvent, CliError> {
         let read = |flag: &str, text: Option<String>, ahead: bool| {
             let Some(text) = text else {
                 return Ok(None);
             };
-            let from_now = ahead.then(|| times.read(&format!("in {text}")).ok()).flatten();
-            let read = from_now.map_or_else(|| times.read(&text), Ok);
-            let wrong = |wrong| CliError::usage(format!("parse {flag} {text}"), format!("expected {wrong}"));
-            read.map(Some).map_err(wrong)
+            let from_now = ahead
+                .then(|| times.parse_time(&format!("in {text}")).ok())
+                .flatten();
+            let read = from_now.map_or_else(|| times.parse_time(&text), Ok);
+            let invalid =
+                |invalid| CliError::usage(format!("parse {flag} {text}"), format!("expected {invalid}"));
+            read.map(Some).map_err(invalid)
         };
         Ok(NewEvent {
             time: read("--time", self.time, false)?,
@@ -58,14 +61,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_length_of_time_lies_ahead_where_something_is_to_come() {
-        let details = Details {
+    fn durations_count_forward_for_future_times() {
+        let details = EventDetailFlags {
             deliver_at: Some("2h".to_owned()),
             time: Some("2h".to_owned()),
-            ..Details::default()
+            ..EventDetailFlags::default()
         };
 
-        let event = details.of(NewEvent::default(), &Times::new(true)).unwrap();
+        let event = details
+            .apply_to(NewEvent::default(), &TimeFormatter::new(true))
+            .unwrap();
 
         let (sent, happened) = (event.deliver_at.unwrap().seconds, event.time.unwrap().seconds);
         assert_eq!(sent - happened, 4 * 3600);

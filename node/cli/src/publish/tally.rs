@@ -4,63 +4,63 @@ use pushrail_api::event_lines::outcome::Refusal;
 use pushrail_api::{Accepted, ClientError, failure};
 use tonic::Status;
 
-use crate::error::{CliError, Exit, Help};
+use crate::error::{CliError, ErrorHint, ExitKind};
 use crate::format;
-use crate::pending::repeat;
+use crate::pending::retry_hint;
 
 /// The maximum number of errors to print. The JSON output includes all of them.
 const ERRORS_SHOWN_MAX: usize = 10;
 
 /// The error of one event in a batch, with the command line's advice and exit code for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Refused {
+pub(super) struct EventError {
     /// The error.
-    pub(super) why: Refusal,
+    pub(super) rejection: Refusal,
     /// The advice to print with the error.
-    help: Option<Help>,
+    help: Option<ErrorHint>,
     /// The exit code for this error. The command exits with it if no event was accepted and all errors have the same
     /// code.
-    exit: Exit,
+    exit: ExitKind,
 }
 
-impl Refused {
+impl EventError {
     /// Converts the error that a node returned for the event at index `at` of a call.
-    pub(super) fn of(status: &Status, at: usize) -> Self {
-        let error = CliError::of_status("publish", status);
+    pub(super) fn from_status(status: &Status, at: usize) -> Self {
+        let error = CliError::from_status("publish", status);
         Self {
-            why: Refusal::of(status, at),
+            rejection: Refusal::of(status, at),
             help: error.help().cloned(),
-            exit: error.exit(),
+            exit: error.exit_kind(),
         }
     }
 
     /// Converts the error of a call that failed as a whole into the error that is reported for each event in that call.
-    pub(super) fn by(error: &CliError, cause: &ClientError) -> Self {
+    pub(super) fn from_call_error(error: &CliError, cause: &ClientError) -> Self {
         Self {
-            why: Refusal {
-                wrong: error.wrong().to_owned(),
+            rejection: Refusal {
+                wrong: error.message().to_owned(),
                 reason: cause.status().and_then(failure::reason),
                 accepted: cause.accepted(),
             },
             help: error.help().cloned(),
-            exit: error.exit(),
+            exit: error.exit_kind(),
         }
     }
 }
 
 /// The results of publishing a batch file so far, with the failed events grouped by error.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct BatchTally {
     /// The word that messages use for an event's position in the file: "line" or "event".
     unit: &'static str,
     /// The number of accepted events.
     pub(super) accepted: usize,
-    groups: Vec<(Refused, Vec<usize>)>,
+    groups: Vec<(EventError, Vec<usize>)>,
     unsent: Vec<usize>,
     notes: Vec<String>,
 }
 
-impl Tally {
+impl BatchTally {
     /// Creates an empty tally.
     pub(super) fn new(unit: &'static str) -> Self {
         Self {
@@ -70,79 +70,98 @@ impl Tally {
     }
 
     /// Adds a rejected event.
-    pub(super) fn refuse(&mut self, number: usize, why: Refused) {
-        match self.groups.iter_mut().find(|(known, _)| *known == why) {
+    pub(super) fn record_rejected(&mut self, number: usize, reason: EventError) {
+        match self.groups.iter_mut().find(|(existing, _)| *existing == reason) {
             Some((_, numbers)) => numbers.push(number),
-            None => self.groups.push((why, vec![number])),
+            None => self.groups.push((reason, vec![number])),
         }
     }
 
     /// Keeps the notes of a call that failed as a whole, so that the command's final error can show them. Drops any
     /// note about whether the call was accepted, because each event's error already says so.
-    pub(super) fn stop(&mut self, whole: &CliError) {
-        let notes = whole.notes().iter().filter(|note| !note.contains("accepted"));
+    pub(super) fn record_call_failure(&mut self, call_error: &CliError) {
+        let notes = call_error
+            .notes()
+            .iter()
+            .filter(|note| !note.contains("accepted"));
         self.notes.extend(notes.cloned());
     }
 
     /// Records the positions in the file of the events that were never sent because an earlier call failed.
-    pub(super) fn leave(&mut self, numbers: impl Iterator<Item = usize>) {
+    pub(super) fn record_unsent(&mut self, numbers: impl Iterator<Item = usize>) {
         self.unsent.extend(numbers);
     }
 
     /// Returns an error unless all events were accepted.
-    pub(super) fn end(&self, key: &str) -> Result<(), CliError> {
-        let refused: usize = self.groups.iter().map(|(_, lines)| lines.len()).sum();
-        let missing = refused + self.unsent.len();
+    pub(super) fn finish(&self, key: &str) -> Result<(), CliError> {
+        let rejected: usize = self.groups.iter().map(|(_, lines)| lines.len()).sum();
+        let missing = rejected + self.unsent.len();
         if missing == 0 {
             return Ok(());
         }
         let total = missing + self.accepted;
-        let tried = format!("publish {missing} of {}", format::count(total, "event", "events"));
+        let action = format!(
+            "publish {missing} of {}",
+            format::pluralize(total, "event", "events")
+        );
         let mut shown = self
             .groups
             .iter()
             .take(ERRORS_SHOWN_MAX)
-            .map(|(why, numbers)| told(why, self.unit, numbers));
-        let wrong = match self.groups.as_slice() {
+            .map(|(reason, numbers)| format_error_group(reason, self.unit, numbers));
+        let message = match self.groups.as_slice() {
             [_] => shown.next().unwrap_or_default(),
-            _ => format::count(self.groups.len(), "error", "different errors"),
+            _ => format::pluralize(self.groups.len(), "error", "different errors"),
         };
-        let mut error = CliError::failed(tried, wrong).exiting(self.exit()).noting(shown);
+        let mut error = CliError::new(action, message)
+            .with_exit(self.exit_kind())
+            .with_notes(shown);
         if self.groups.len() > ERRORS_SHOWN_MAX {
             let more = self.groups.len() - ERRORS_SHOWN_MAX;
-            error =
-                error.noting([format!("and {more} more; use -o json to see each event's error")].into_iter());
+            error = error
+                .with_notes([format!("and {more} more; use -o json to see each event's error")].into_iter());
         }
         if !self.unsent.is_empty() {
-            error = error.noting([format!("{}: not sent", ranges(self.unit, &self.unsent))].into_iter());
+            error = error
+                .with_notes([format!("{}: not sent", format_ranges(self.unit, &self.unsent))].into_iter());
         }
-        error = error.noting(self.notes.iter().cloned());
-        let help = self.groups.iter().find_map(|(why, _)| why.help.as_ref());
+        error = error.with_notes(self.notes.iter().cloned());
+        let help = self.groups.iter().find_map(|(reason, _)| reason.help.as_ref());
         if let Some(help) = help {
-            error = error.helped(help.clone());
+            error = error.with_help(help.clone());
         }
-        let perhaps = |(refused, _): &(Refused, _)| refused.why.accepted == Some(Accepted::Unknown);
-        if self.groups.iter().any(perhaps) || (help.is_none() && !self.unsent.is_empty()) {
-            error = error.helping(&repeat("--idempotency-key", key));
+        let is_uncertain =
+            |(rejected, _): &(EventError, _)| rejected.rejection.accepted == Some(Accepted::Unknown);
+        if self.groups.iter().any(is_uncertain) || (help.is_none() && !self.unsent.is_empty()) {
+            error = error.with_suggested_command(&retry_hint("--idempotency-key", key));
         }
         Err(error)
     }
 
-    fn exit(&self) -> Exit {
-        let first = self.groups.first().map_or(Exit::Failed, |(why, _)| why.exit);
+    fn exit_kind(&self) -> ExitKind {
+        let first = self
+            .groups
+            .first()
+            .map_or(ExitKind::Failed, |(reason, _)| reason.exit);
         if self.accepted > 0 {
-            Exit::Partly
-        } else if self.groups.iter().all(|(why, _)| why.exit == first) {
+            ExitKind::PartialSuccess
+        } else if self.groups.iter().all(|(reason, _)| reason.exit == first) {
             first
         } else {
-            Exit::Failed
+            ExitKind::Failed
         }
     }
 }
 
-fn told(Refused { why, .. }: &Refused, unit: &str, numbers: &[usize]) -> String {
-    let accepted = match why.accepted {
-        Some(Accepted::Unknown) if !why.wrong.contains("accepted") => {
+fn format_error_group(
+    EventError {
+        rejection: reason, ..
+    }: &EventError,
+    unit: &str,
+    numbers: &[usize],
+) -> String {
+    let accepted = match reason.accepted {
+        Some(Accepted::Unknown) if !reason.wrong.contains("accepted") => {
             if numbers.len() == 1 {
                 "; the event may or may not have been accepted"
             } else {
@@ -151,11 +170,11 @@ fn told(Refused { why, .. }: &Refused, unit: &str, numbers: &[usize]) -> String 
         }
         Some(Accepted::Unknown | Accepted::No) | None => "",
     };
-    format!("{}: {}{accepted}", ranges(unit, numbers), why.wrong)
+    format!("{}: {}{accepted}", format_ranges(unit, numbers), reason.wrong)
 }
 
 /// Formats numbers as ranges, such as "line 3", "lines 1-500, 503" or "event 3".
-pub(super) fn ranges(unit: &str, numbers: &[usize]) -> String {
+pub(super) fn format_ranges(unit: &str, numbers: &[usize]) -> String {
     let mut runs: Vec<(usize, usize)> = Vec::new();
     for &number in numbers {
         match runs.last_mut() {
@@ -189,7 +208,7 @@ mod tests {
 
     use super::*;
 
-    fn wrong_type(at: usize) -> Status {
+    fn invalid_type_status(at: usize) -> Status {
         let field = format!("events[{at}].event_type");
         let mut details = ErrorDetails::with_bad_request_violation(&field, "an empty segment");
         let metadata = HashMap::from([(failure::ACCEPTED.to_owned(), "no".to_owned())]);
@@ -199,42 +218,42 @@ mod tests {
     }
 
     #[test]
-    fn an_error_of_many_events_is_said_once_with_their_lines() {
-        let mut tally = Tally::new("line");
+    fn shared_error_is_shown_once_with_lines() {
+        let mut tally = BatchTally::new("line");
         for (at, line) in [(0, 2), (1, 3), (2, 4), (7, 11)] {
-            tally.refuse(line, Refused::of(&wrong_type(at), at));
+            tally.record_rejected(line, EventError::from_status(&invalid_type_status(at), at));
         }
         tally.accepted = 3;
 
-        let error = tally.end("cli-1").unwrap_err();
+        let error = tally.finish("cli-1").unwrap_err();
 
         assert_eq!(
-            error.text(),
+            error.render(),
             "error: cannot publish 4 of 7 events: lines 2-4, 11: event_type: an empty segment\n"
         );
-        assert_eq!(error.exit(), Exit::Partly);
+        assert_eq!(error.exit_kind(), ExitKind::PartialSuccess);
     }
 
     #[test]
-    fn where_nothing_was_accepted_the_errors_own_exit_code_stands_and_the_key_is_named() {
-        let mut tally = Tally::new("line");
-        let silent = CliError::failed("publish", "no response").exiting(Exit::Unavailable);
+    fn total_failure_keeps_exit_code_and_key() {
+        let mut tally = BatchTally::new("line");
+        let silent = CliError::new("publish", "no response").with_exit(ExitKind::Unavailable);
         let cause = ClientError::Unanswered {
             lost: Lost::Time,
             accepted: Some(Accepted::Unknown),
             tried: Vec::new(),
         };
-        tally.refuse(1, Refused::by(&silent, &cause));
-        tally.leave(2..=9);
+        tally.record_rejected(1, EventError::from_call_error(&silent, &cause));
+        tally.record_unsent(2..=9);
 
-        let error = tally.end("cli-1").unwrap_err();
+        let error = tally.finish("cli-1").unwrap_err();
 
         assert_eq!(
-            error.text(),
+            error.render(),
             "error: cannot publish 9 of 9 events: line 1: no response; the event may or may not have been accepted\n\
              \x20 lines 2-9: not sent\n\
              \x20 try: the same command with --idempotency-key cli-1: anything already accepted is not repeated\n"
         );
-        assert_eq!(error.exit(), Exit::Unavailable);
+        assert_eq!(error.exit_kind(), ExitKind::Unavailable);
     }
 }

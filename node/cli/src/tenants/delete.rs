@@ -3,17 +3,17 @@
 use clap::Args;
 use pushrail_api::v1::{DeleteTenantRequest, GetTenantRequest};
 
-use crate::change_args::{Confirm, Version, linearizable, removed, removed_saying};
-use crate::connection_args::{RequestId, text};
-use crate::error::{CliError, Exit};
-use crate::expunge::{DISKS, LOOK_EVERY};
-use crate::session::{Session, Trying as _};
+use crate::change_args::{ConfirmFlag, VersionFlag, linearizable, print_removed, print_removed_with_message};
+use crate::connection_args::{RequestIdFlag, parse_text};
+use crate::error::{CliError, ExitKind};
+use crate::expunge::{DISK_NOTICE, POLL_INTERVAL};
+use crate::session::{ErrorContext as _, Session};
 
 /// The arguments of `tenants delete`.
 #[derive(Debug, Args)]
 pub(crate) struct DeleteArgs {
     /// The tenant's ID
-    #[arg(value_parser = text)]
+    #[arg(value_parser = parse_text)]
     tenant: String,
     /// Also delete the tenant's API keys, routes and destinations, and cancel its jobs, scheduled deliveries and dead
     /// letters
@@ -23,20 +23,20 @@ pub(crate) struct DeleteArgs {
     #[arg(long, requires = "cascade")]
     erase_payloads: bool,
     #[command(flatten)]
-    version: Version,
+    version: VersionFlag,
     #[command(flatten)]
-    confirm: Confirm,
+    confirm: ConfirmFlag,
     #[command(flatten)]
-    request: RequestId,
+    request: RequestIdFlag,
 }
 
 pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliError> {
     let tenant = args.tenant.as_str();
-    let tried = match args.cascade {
+    let action = match args.cascade {
         true => format!("delete tenant {tenant} with everything in it"),
         false => format!("delete tenant {tenant}"),
     };
-    args.confirm.check(&tried)?;
+    args.confirm.require(&action)?;
     let delete = |request_id| {
         session.client.delete_tenant(DeleteTenantRequest {
             tenant: tenant.to_owned(),
@@ -46,28 +46,28 @@ pub(super) async fn run(session: &Session, args: DeleteArgs) -> Result<(), CliEr
             request_id,
         })
     };
-    let answer = session.change(|| tried, &args.request, delete).await?;
-    if args.erase_payloads && !answer.erases_payloads {
-        let why = format!(
+    let response = session.send_change(|| action, &args.request, delete).await?;
+    if args.erase_payloads && !response.erases_payloads {
+        let reason = format!(
             "the tenant was deleted, but the node is too old for --erase-payloads; run `pushrail tenants expunge \
              {tenant} --yes`"
         );
-        return Err(CliError::failed(format!("erase the payloads of {tenant}"), why));
+        return Err(CliError::new(format!("erase the payloads of {tenant}"), reason));
     }
-    if answer.running {
-        session.note(
+    if response.running {
+        session.print_note(
             "deleting the tenant; if you interrupt this command, the deletion continues in the background",
         );
         while is_deleting(session, tenant).await? {
-            tokio::time::sleep(LOOK_EVERY).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
     }
     if args.erase_payloads {
-        let text = format!("tenant {tenant} removed, and its payloads erased\n{DISKS}");
-        return removed_saying(session, text, tenant, &answer.token);
+        let text = format!("tenant {tenant} removed, and its payloads erased\n{DISK_NOTICE}");
+        return print_removed_with_message(session, text, tenant, &response.token);
     }
-    removed(session, "tenant", tenant, &answer.token)?;
-    session.note(&format!(
+    print_removed(session, "tenant", tenant, &response.token)?;
+    session.print_note(&format!(
         "the tenant's payloads stay on disk until their retention period ends; to erase them now, run `pushrail \
          tenants expunge {tenant} --yes`"
     ));
@@ -80,9 +80,11 @@ async fn is_deleting(session: &Session, tenant: &str) -> Result<bool, CliError> 
         consistency: linearizable(),
     };
     let found = session.client.get_tenant(request).await;
-    match found.trying(|| "check the progress of the deletion (it continues in the background)".to_owned()) {
+    match found
+        .with_action(|| "check the progress of the deletion (it continues in the background)".to_owned())
+    {
         Ok(found) => Ok(found.tenant.is_some_and(|tenant| tenant.deleting)),
-        Err(error) if error.exit() == Exit::NotFound => Ok(false),
+        Err(error) if error.exit_kind() == ExitKind::NotFound => Ok(false),
         Err(error) => Err(error),
     }
 }

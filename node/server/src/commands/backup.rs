@@ -7,10 +7,10 @@ use std::time::Duration;
 use clap::Args;
 use pushrail_api::Client;
 use pushrail_api::v1::{FinishBackupRequest, StartBackupRequest, StartBackupResponse};
-use pushrail_cli::error::{CliError, Exit};
+use pushrail_cli::error::{CliError, ExitKind};
 use pushrail_cli::format::disk_bytes;
-use pushrail_cli::session::{Output, Session, Trying as _};
-use pushrail_cli::table::pairs;
+use pushrail_cli::session::{CommandOutput, ErrorContext as _, Session};
+use pushrail_cli::table::format_pairs;
 use pushrail_core::serve::open_files;
 use pushrail_core::telemetry::chain;
 use pushrail_raft::supervisor::propagate_panic;
@@ -86,7 +86,7 @@ async fn to_bucket(session: &Session, args: &Backup, address: Address, tried: &s
     }
     // Systemd and Kubernetes stop a job with this signal. Its default action would leave the unencrypted copy behind.
     let mut terminate = signal(SignalKind::terminate())
-        .map_err(|error| CliError::failed("listen for signals", error.to_string()))?;
+        .map_err(|error| CliError::new("listen for signals", error.to_string()))?;
     let (client, started) = start(session, tried).await?;
     let id = GenerationId::after(&earlier, &started.cluster);
     let copy_and_upload = async {
@@ -94,23 +94,23 @@ async fn to_bucket(session: &Session, args: &Backup, address: Address, tried: &s
         // One file at a time also exists in encrypted form.
         let scratch = Scratch::create(sizes().sum::<u64>() + sizes().max().unwrap_or_default())?;
         let (stored, dir) = store(&client, &started, &scratch.path()).await?;
-        session.note(&format!("uploading generation {id}"));
+        session.print_note(&format!("uploading generation {id}"));
         upload(&bucket, &id, &dir, &stored.manifest, recipients.as_ref()).await?;
         Ok::<_, BackupError>(stored)
     };
     let stored = tokio::select! {
         stored = Box::pin(copy_and_upload) => stored.map_err(fail),
-        _ = terminate.recv() => Err(CliError::failed(tried, "the command was terminated")),
+        _ = terminate.recv() => Err(CliError::new(tried, "the command was terminated")),
     };
     finish(session, started, stored.is_ok()).await;
     stored?.show(session, args, Some(&id))?;
     let pruned = prune(&bucket, &id, args.keep.map_or(usize::MAX, usize::from)).await;
     let deleted = pruned.map_err(|error| {
         let wrong = format!("the new backup is complete, but {}", chain(&error));
-        CliError::failed("delete old generations", wrong).exiting(Exit::Partly)
+        CliError::new("delete old generations", wrong).with_exit(ExitKind::PartialSuccess)
     })?;
     for id in deleted {
-        session.note(&format!("deleted generation {id}"));
+        session.print_note(&format!("deleted generation {id}"));
     }
     Ok(())
 }
@@ -121,9 +121,9 @@ async fn start(session: &Session, tried: &str) -> Result<(Client, StartBackupRes
     let started = client
         .start_backup(StartBackupRequest {})
         .await
-        .trying(|| tried.to_owned())?;
+        .with_action(|| tried.to_owned())?;
     let bytes: u64 = started.files.iter().map(|file| file.bytes).sum();
-    session.note(&format!(
+    session.print_note(&format!(
         "copying and verifying {} from node {}",
         disk_bytes(bytes),
         started.node
@@ -209,13 +209,13 @@ impl Stored {
             json["generation"] = id.to_string().into();
             json["encrypted"] = is_encrypted.into();
         }
-        session.show(&Output {
-            text: pairs(&lines),
+        session.show(&CommandOutput {
+            text: format_pairs(&lines),
             json,
             names: vec![generation.map_or_else(|| args.to.display().to_string(), ToString::to_string)],
         })?;
         if !state.credential_keys.is_empty() {
-            session.note(
+            session.print_note(
                 "keep a copy of the key ring (credentials.keys_file, or secrets/credential-keys on a single node): a \
                  restore needs it to decrypt credentials, and it is not in the backup",
             );
@@ -227,19 +227,19 @@ impl Stored {
 /// Converts a backup error to a `CliError` with the appropriate exit code.
 pub(super) fn failed(tried: String, error: &BackupError) -> CliError {
     match error {
-        BackupError::Call(error) => match CliError::of(tried, error) {
+        BackupError::Call(error) => match CliError::from_client_error(tried, error) {
             // A "not found" error means that the node that started the backup is gone, and that another node responded
             // instead. Report it as "unavailable".
-            lost if lost.exit() == Exit::NotFound => lost.exiting(Exit::Unavailable),
+            lost if lost.exit_kind() == ExitKind::NotFound => lost.with_exit(ExitKind::Unavailable),
             other => other,
         },
-        BackupError::Refused(why) => CliError::failed(tried, why).exiting(Exit::Conflict),
+        BackupError::Refused(why) => CliError::new(tried, why).with_exit(ExitKind::Conflict),
         BackupError::Invalid(why) => CliError::usage(tried, why),
-        BackupError::Missing(why) => CliError::failed(tried, why).exiting(Exit::NotFound),
-        BackupError::Denied(why) => CliError::failed(tried, why).exiting(Exit::NotAllowed),
-        BackupError::Store(why) => CliError::failed(tried, why).exiting(Exit::Unavailable),
+        BackupError::Missing(why) => CliError::new(tried, why).with_exit(ExitKind::NotFound),
+        BackupError::Denied(why) => CliError::new(tried, why).with_exit(ExitKind::NotAllowed),
+        BackupError::Store(why) => CliError::new(tried, why).with_exit(ExitKind::Unavailable),
         BackupError::Io { .. } | BackupError::Damaged(_) | BackupError::State(_) => {
-            CliError::failed(tried, chain(error))
+            CliError::new(tried, chain(error))
         }
     }
 }

@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind, Write as _};
 use std::path::{Path, PathBuf, absolute};
 
 use clap::Args;
-use pushrail_cli::error::{CliError, Exit};
+use pushrail_cli::error::{CliError, ExitKind};
 use pushrail_cli::session::write;
 use pushrail_core::certificates::make::{self, Pair};
 use pushrail_core::certificates::trust::{Distrust, verify_issued};
@@ -103,7 +103,7 @@ struct Made {
 
 fn make_all(certs: &Certs) -> Result<Made, CliError> {
     let tried = || format!("create certificates in {}", certs.out.display());
-    let failed = |error: &dyn std::fmt::Display| CliError::failed(tried(), error.to_string());
+    let failed = |error: &dyn std::fmt::Display| CliError::new(tried(), error.to_string());
     let directory = absolute(&certs.out).map_err(|error| failed(&error))?;
     let nodes: Vec<(&Node, Files)> = certs
         .nodes
@@ -127,9 +127,9 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
             .find(|path| path.exists());
         if let Some(path) = there {
             return Err(
-                CliError::failed(tried(), format!("{} already exists", path.display()))
-                    .exiting(Exit::Conflict)
-                    .advising(
+                CliError::new(tried(), format!("{} already exists", path.display()))
+                    .with_exit(ExitKind::Conflict)
+                    .with_advice(
                         "nothing was changed: omit this node from the command, or move its files away if you \
                          want to renew its certificate",
                     ),
@@ -137,7 +137,7 @@ fn make_all(certs: &Certs) -> Result<Made, CliError> {
         }
     }
     let authority_files = Files::new(&directory, "ca");
-    let unusable = |why: String| CliError::failed(tried(), why).advising(RESTORE_AUTHORITY);
+    let unusable = |why: String| CliError::new(tried(), why).with_advice(RESTORE_AUTHORITY);
     let existing = read_authority(&directory, &authority_files).map_err(unusable)?;
     let mut new = NewFiles::default();
     let authority = match existing {
@@ -262,7 +262,7 @@ mod tests {
         let refused = certs(&out, &["2=localhost", "1=localhost"]).err().unwrap();
         certs(&out, &["2=localhost,127.0.0.1"]).unwrap();
 
-        assert_eq!(refused.exit(), Exit::Conflict);
+        assert_eq!(refused.exit_kind(), ExitKind::Conflict);
         assert_eq!(fs::read(out.join("node-1.crt")).unwrap(), first);
         assert_eq!(fs::read(out.join("ca.crt")).unwrap(), authority);
         for key in ["ca.key", "node-1.key", "node-2.key"] {

@@ -7,7 +7,7 @@ use std::path::Path;
 use clap::{Args, Subcommand, ValueEnum};
 use pushrail_cli::error::CliError;
 use pushrail_cli::session::write;
-use pushrail_cli::table::table;
+use pushrail_cli::table::format_table;
 use pushrail_core::certificates::{Certificates, Expiring};
 use pushrail_core::config::Config;
 use pushrail_core::config::keys::Effective;
@@ -165,14 +165,14 @@ fn directory(data_dir: &Path) -> Result<Option<String>, String> {
 
 fn load_with_sources(flags: &Flags) -> Result<(Config, Vec<Effective>), CliError> {
     load::load_with_sources(flags, std::env::vars_os())
-        .map_err(|error| CliError::usage_in_lines("read the configuration", &error.to_string()))
+        .map_err(|error| CliError::multiline_usage("read the configuration", &error.to_string()))
 }
 
 fn as_table(values: &[Effective]) -> String {
     let rows = values
         .iter()
         .map(|one| vec![one.key.to_owned(), one.value.clone(), one.source.to_string()]);
-    table(&["key", "value", "from"], rows)
+    format_table(&["key", "value", "from"], rows)
 }
 
 fn as_json(values: &[Effective]) -> String {

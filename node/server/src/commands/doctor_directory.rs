@@ -4,7 +4,7 @@
 use std::io::ErrorKind;
 use std::path::Path;
 
-use pushrail_cli::doctor::report::Report;
+use pushrail_cli::doctor::report::DoctorReport;
 use pushrail_cli::format::disk_bytes;
 use pushrail_core::serve::open_files;
 use pushrail_core::telemetry::chain;
@@ -21,9 +21,9 @@ const FREE_BYTES_MIN: u64 = 64 << 20;
 /// Less free disk space than this is reported as a warning. The value is the default of `disk.reserve`.
 const FREE_BYTES_LOW: u64 = 1 << 30;
 
-pub(super) fn examine(dir: &Path) -> Report {
+pub(super) fn examine(dir: &Path) -> DoctorReport {
     open_files::raise_limit();
-    let mut report = Report::default();
+    let mut report = DoctorReport::default();
     if !BackupDir::is_at(dir) {
         match StoppedNode::open(dir) {
             Ok(node) => stopped_node(&mut report, &node),
@@ -38,28 +38,28 @@ pub(super) fn examine(dir: &Path) -> Report {
         } else {
             "take a new backup with `pushrail cluster backup`, or use another backup"
         };
-        report.error(chain(&error), remedy);
+        report.add_error(chain(&error), remedy);
     }
     report
 }
 
-fn backup(report: &mut Report, dir: &Path) -> Result<(), BackupError> {
+fn backup(report: &mut DoctorReport, dir: &Path) -> Result<(), BackupError> {
     let (dir, manifest) = BackupDir::open(dir)?;
-    report.fact("cluster", &manifest.cluster);
+    report.add_fact("cluster", &manifest.cluster);
     state_facts(report, &manifest.state);
     dir.verify(&manifest)
 }
 
-fn stopped_node(report: &mut Report, node: &StoppedNode) {
-    report.fact("node", node.node().0);
-    report.fact("cluster", node.cluster().map(|cluster| format!("{cluster:032x}")));
+fn stopped_node(report: &mut DoctorReport, node: &StoppedNode) {
+    report.add_fact("node", node.node().0);
+    report.add_fact("cluster", node.cluster().map(|cluster| format!("{cluster:032x}")));
     let mut applied = (0, 0);
     match node.read_state(|view| Ok((Summary::of(view)?, query::restore_origin(view)?))) {
         Ok((state, restored)) => {
             applied = (state.term, state.index);
             state_facts(report, &state);
             if restored.is_some() {
-                report.warning(
+                report.add_warning(
                     "the data was restored, and the cluster has not been resumed yet",
                     "start the node, and run `pushrail cluster resume`",
                 );
@@ -72,40 +72,40 @@ fn stopped_node(report: &mut Report, node: &StoppedNode) {
             // Report the state's last applied entry or the log's last entry, whichever is later. The state can be ahead
             // of the log after the node has installed a snapshot.
             let (term, index) = applied.max((term, index.0));
-            report.fact("log_term", term);
-            report.fact("log_index", index);
+            report.add_fact("log_term", term);
+            report.add_fact("log_index", index);
         }
         Err(error) => unusable(report, &error),
     }
     if node.cluster().is_none() {
-        report.warning(
+        report.add_warning(
             "the node does not belong to a cluster",
             "start the node, and run `pushrail cluster init` or `pushrail cluster add`",
         );
     }
 }
 
-fn state_facts(report: &mut Report, state: &Summary) {
-    report.fact("format", state.format);
-    report.fact("applied_index", state.index);
-    report.fact("time", &state.time);
-    report.fact("digest", &state.digest);
-    report.fact("credential_keys", &state.credential_keys);
+fn state_facts(report: &mut DoctorReport, state: &Summary) {
+    report.add_fact("format", state.format);
+    report.add_fact("applied_index", state.index);
+    report.add_fact("time", &state.time);
+    report.add_fact("digest", &state.digest);
+    report.add_fact("credential_keys", &state.credential_keys);
 }
 
-fn free_space(report: &mut Report, dir: &Path) {
+fn free_space(report: &mut DoctorReport, dir: &Path) {
     let Some(free) = disk::free_bytes(dir) else { return };
-    report.fact("disk_free_bytes", free);
+    report.add_fact("disk_free_bytes", free);
     let problem = format!("the disk has only {} free", disk_bytes(free));
     let remedy = "enlarge the disk or delete files outside the data directory, then start the node";
     if free < FREE_BYTES_MIN {
-        report.error(problem, remedy);
+        report.add_error(problem, remedy);
     } else if free < FREE_BYTES_LOW {
-        report.warning(problem, remedy);
+        report.add_warning(problem, remedy);
     }
 }
 
-fn unusable(report: &mut Report, error: &StartError) {
+fn unusable(report: &mut DoctorReport, error: &StartError) {
     let remedy = match error {
         StartError::Damaged { .. } => {
             "move this directory aside and start the node on an empty one; it will copy the data from the other \
@@ -124,5 +124,5 @@ fn unusable(report: &mut Report, error: &StartError) {
         | StartError::Setting(_)
         | StartError::Core(_) => "run this command as the user that runs the node, and check the disk",
     };
-    report.error(chain(error).replace(&format!("; {RECOVERY_ADVICE}"), ""), remedy);
+    report.add_error(chain(error).replace(&format!("; {RECOVERY_ADVICE}"), ""), remedy);
 }

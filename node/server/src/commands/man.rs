@@ -26,11 +26,11 @@ pub(super) struct Man {
 pub(super) fn run(man: &Man) -> Result<(), CliError> {
     let directory = &man.directory;
     generate(directory).map_err(|error| {
-        CliError::failed(
+        CliError::new(
             format!("write the manual pages to {}", directory.display()),
             error.to_string(),
         )
-        .advising("choose a directory that you can write to")
+        .with_advice("choose a directory that you can write to")
     })?;
     write(format!("{}\n", directory.join("pushrail.1").display()).as_bytes())
 }

@@ -6,11 +6,11 @@ use std::path::PathBuf;
 use clap::Args;
 use pushrail_api::convert;
 use pushrail_api::v1::MemberAddresses;
-use pushrail_cli::cluster::member;
-use pushrail_cli::error::{CliError, Exit};
+use pushrail_cli::cluster::parse_member_arg;
+use pushrail_cli::error::{CliError, ExitKind};
 use pushrail_cli::format::disk_bytes;
-use pushrail_cli::session::{Output, Session};
-use pushrail_cli::table::{pairs, table};
+use pushrail_cli::session::{CommandOutput, Session};
+use pushrail_cli::table::{format_pairs, format_table};
 use pushrail_core::config::{CredentialsConfig, Hidden};
 use pushrail_core::grpc::parse_member;
 use pushrail_core::keyring::Keyring;
@@ -54,7 +54,7 @@ pub(super) struct RestoreArgs {
     data_dir: Option<PathBuf>,
     /// The new node's ID and the addresses at which others reach it. Add the other nodes later with `pushrail cluster
     /// add`
-    #[arg(long, value_name = "NODE=PEER,CLIENT,HTTP", value_parser = member, required_unless_present = "list")]
+    #[arg(long, value_name = "NODE=PEER,CLIENT,HTTP", value_parser = parse_member_arg, required_unless_present = "list")]
     member: Option<MemberAddresses>,
     /// File with the key ring that the new nodes will use. You can also set the keys in PUSHRAIL_CREDENTIALS__KEYS
     #[arg(long, value_name = "PATH", env = "PUSHRAIL_CREDENTIALS__KEYS_FILE")]
@@ -77,7 +77,7 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
             .await;
     };
     let (node, addresses) = parse_member("--member", member.clone())
-        .map_err(|status| CliError::of_status(args.tried(), &status))?;
+        .map_err(|status| CliError::from_status(args.tried(), &status))?;
     let keys = CredentialsConfig {
         keys_file: args.keys_file.clone(),
         keys: Hidden::new(std::env::var("PUSHRAIL_CREDENTIALS__KEYS").unwrap_or_default()),
@@ -98,8 +98,8 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
         .await
         .map_err(|error| args.failed(error))?;
     let (cluster, source) = (format!("{cluster:032x}"), format!("{:032x}", source.cluster));
-    session.show(&Output {
-        text: pairs(&[
+    session.show(&CommandOutput {
+        text: format_pairs(&[
             ("new cluster", cluster.clone()),
             ("from cluster", source.clone()),
             ("up to", format!("index {}, {}", state.index, state.time)),
@@ -130,7 +130,7 @@ pub(super) async fn run(session: &Session, args: RestoreArgs) -> Result<(), CliE
             state.time
         ));
     }
-    session.note(&format!(
+    session.print_note(&format!(
         "next: start node {node} on {} (set auth.bootstrap_key_file if it requires API keys), add the other nodes \
          with `pushrail cluster add`, then run `pushrail cluster resume`",
         data_dir.display()
@@ -162,7 +162,7 @@ impl RestoreArgs {
         let mut all = listed.map_err(|error| backup::failed(format!("read {}", bucket.address), &error))?;
         all.reverse();
         if all.is_empty() {
-            session.note(&format!(
+            session.print_note(&format!(
                 "there are no backups in {}; check the prefix",
                 bucket.address
             ));
@@ -193,8 +193,8 @@ impl RestoreArgs {
             })
         });
         let complete = all.iter().filter(|one| one.is_complete);
-        session.show(&Output {
-            text: table(
+        session.show(&CommandOutput {
+            text: format_table(
                 &[
                     "generation",
                     "cluster",
@@ -221,7 +221,7 @@ impl RestoreArgs {
         let failed = |error| {
             let failure = backup::failed(self.tried(), &error);
             if matches!(error, BackupError::Damaged(_)) {
-                return failure.advising("choose another generation with --generation; --list shows them");
+                return failure.with_advice("choose another generation with --generation; --list shows them");
             }
             failure
         };
@@ -229,7 +229,7 @@ impl RestoreArgs {
         let identities = identities.transpose().map_err(failed)?;
         let all = bucket.generations().await.map_err(failed)?;
         let generation = choose(&all, self.generation.as_ref()).map_err(failed)?;
-        session.note(&format!(
+        session.print_note(&format!(
             "downloading and verifying generation {} ({})",
             generation.id,
             disk_bytes(generation.bytes)
@@ -281,7 +281,7 @@ impl RestoreArgs {
             ),
             (None, _) => "the data comes from a node that never belonged to a cluster".to_owned(),
         };
-        Err(CliError::failed(self.tried(), wrong))
+        Err(CliError::new(self.tried(), wrong))
     }
 
     fn missing_keys(&self, keyring: &Keyring, state: &Summary) -> Result<Vec<String>, CliError> {
@@ -293,8 +293,8 @@ impl RestoreArgs {
             "credential keys are missing (listed as id.fingerprint): {}",
             missing.join(", ")
         );
-        let error = CliError::failed(self.tried(), wrong).exiting(Exit::Conflict);
-        Err(error.helping("the same command with a --keys-file that has these keys, or with --without-keys if they are lost"))
+        let error = CliError::new(self.tried(), wrong).with_exit(ExitKind::Conflict);
+        Err(error.with_suggested_command("the same command with a --keys-file that has these keys, or with --without-keys if they are lost"))
     }
 
     fn failed(&self, error: StartError) -> CliError {
@@ -305,7 +305,11 @@ impl RestoreArgs {
             "restore from another node or a backup, or use --without-log if only the log is damaged",
         );
         let is_refused = matches!(error, StartError::Rejected { .. });
-        CliError::failed(self.tried(), wrong).exiting(if is_refused { Exit::Conflict } else { Exit::Failed })
+        CliError::new(self.tried(), wrong).with_exit(if is_refused {
+            ExitKind::Conflict
+        } else {
+            ExitKind::Failed
+        })
     }
 
     fn tried(&self) -> String {

@@ -131,7 +131,7 @@ impl Directory {
 }
 
 fn free() -> Result<Ports, SandboxError> {
-    let found = ports::free(3 * NODES + 1)?;
+    let found = ports::find_free(3 * NODES + 1)?;
     let nodes = std::array::from_fn(|node| NodePorts {
         client: found[3 * node],
         peer: found[3 * node + 1],

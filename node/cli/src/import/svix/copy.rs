@@ -13,11 +13,11 @@ use pushrail_api::v1::{
 use pushrail_api::{Client, ClientError, failure, reasons};
 use pushrail_model::limits::ROUTES_PER_TENANT_MAX;
 
-use super::history::{self, Deleted, Inventory};
+use super::history::{self, DeletedObjectPolicy, TenantInventory};
 use super::objects::{Application, Endpoint, EventType};
-use super::plan::{self, ORIGIN_LABEL, Planner};
-use super::report::{Entry, Object, Outcome, Report};
-use super::source::Source;
+use super::plan::{self, EndpointPlanner, ORIGIN_LABEL};
+use super::report::{ImportReport, ObjectKind, ObjectOutcome, ReportEntry};
+use super::source::SvixClient;
 use crate::change_args::linearizable;
 use crate::error::CliError;
 
@@ -32,36 +32,45 @@ const REJECTIONS: [&str; 6] = [
 ];
 
 /// Copies objects from Svix to the cluster.
-pub(super) struct Copier<'a> {
+pub(super) struct SvixCopier<'a> {
     pub(super) client: &'a Client,
-    pub(super) source: Source,
-    pub(super) planner: Planner,
-    pub(super) deleted: Deleted,
+    pub(super) source: SvixClient,
+    pub(super) planner: EndpointPlanner,
+    pub(super) deleted: DeletedObjectPolicy,
     pub(super) dry_run: bool,
-    pub(super) report: Report,
+    pub(super) report: ImportReport,
 }
 
-impl Copier<'_> {
+impl SvixCopier<'_> {
     /// Registers the event types that are new.
-    pub(super) async fn event_types(&self, types: &[EventType], bar: &ProgressBar) -> Result<(), CliError> {
-        let existing = history::event_types(self.client).await?;
-        let deleted = match types.iter().all(|one| existing.contains(&one.name)) {
+    pub(super) async fn copy_event_types(
+        &self,
+        types: &[EventType],
+        bar: &ProgressBar,
+    ) -> Result<(), CliError> {
+        let existing = history::list_event_types(self.client).await?;
+        let deleted = match types.iter().all(|item| existing.contains(&item.name)) {
             true => BTreeSet::new(),
             false => history::deleted_event_types(self.client, self.deleted).await?,
         };
-        for one in types {
-            let mut entry = Entry::new(Object::EventType, &one.name, &one.name, Outcome::Created);
-            if existing.contains(&one.name) {
-                entry.outcome = Outcome::Existing;
-            } else if deleted.contains(&one.name) {
-                entry.outcome = Outcome::Deleted;
+        for item in types {
+            let mut entry = ReportEntry::new(
+                ObjectKind::EventType,
+                &item.name,
+                &item.name,
+                ObjectOutcome::Created,
+            );
+            if existing.contains(&item.name) {
+                entry.outcome = ObjectOutcome::Existing;
+            } else if deleted.contains(&item.name) {
+                entry.outcome = ObjectOutcome::Deleted;
             } else {
-                match plan::event_type(one, &mut entry.problems) {
+                match plan::convert_event_type(item, &mut entry.problems) {
                     Ok(request) => {
-                        self.create(&mut entry, self.client.create_event_type(request))
+                        self.create_unless_dry_run(&mut entry, self.client.create_event_type(request))
                             .await?
                     }
-                    Err(why) => entry.skip(why),
+                    Err(reason) => entry.mark_skipped(reason),
                 }
             }
             self.report.add(entry);
@@ -71,38 +80,38 @@ impl Copier<'_> {
     }
 
     /// Copies an application and its endpoints.
-    pub(super) async fn application(&self, application: &Application) -> Result<(), CliError> {
+    pub(super) async fn copy_application(&self, application: &Application) -> Result<(), CliError> {
         let mut problems = Vec::new();
-        let request = plan::tenant(application, &mut problems);
+        let request = plan::convert_application(application, &mut problems);
         let id = request.tenant.clone();
-        let mut entry = Entry::new(Object::Tenant, &id, &application.id, Outcome::Created);
-        let mut inventory = Inventory::default();
-        if let Some(tenant) = self.tenant(&id).await? {
+        let mut entry = ReportEntry::new(ObjectKind::Tenant, &id, &application.id, ObjectOutcome::Created);
+        let mut inventory = TenantInventory::default();
+        if let Some(tenant) = self.fetch_tenant(&id).await? {
             let origin = tenant.labels.get(ORIGIN_LABEL);
             if tenant.deleting {
-                entry.outcome = Outcome::Deleted;
+                entry.outcome = ObjectOutcome::Deleted;
             } else if let Some(other) = origin.filter(|origin| **origin != application.id) {
-                entry.skip(format!(
+                entry.mark_skipped(format!(
                     "a tenant with this ID was imported from another application, {other}"
                 ));
             } else {
-                entry.outcome = Outcome::Existing;
-                inventory = history::inventory(self.client, &tenant, self.deleted).await?;
+                entry.outcome = ObjectOutcome::Existing;
+                inventory = history::read_inventory(self.client, &tenant, self.deleted).await?;
             }
         } else if history::tenant_was_deleted(self.client, &id, self.deleted).await? {
-            entry.outcome = Outcome::Deleted;
+            entry.outcome = ObjectOutcome::Deleted;
         } else {
             entry.problems = problems;
-            self.create(&mut entry, self.client.create_tenant(request))
+            self.create_unless_dry_run(&mut entry, self.client.create_tenant(request))
                 .await?;
         }
-        let exists = matches!(entry.outcome, Outcome::Created | Outcome::Existing);
+        let exists = matches!(entry.outcome, ObjectOutcome::Created | ObjectOutcome::Existing);
         self.report.add(entry);
 
         if exists {
             let mut route_count = inventory.routes.len();
-            for endpoint in self.source.endpoints(&application.id).await? {
-                let copy = self.endpoint(application, &id, &endpoint, &inventory, &mut route_count);
+            for endpoint in self.source.list_endpoints(&application.id).await? {
+                let copy = self.copy_endpoint(application, &id, &endpoint, &inventory, &mut route_count);
                 let entry = Box::pin(copy).await?;
                 self.report.add(entry);
             }
@@ -110,59 +119,67 @@ impl Copier<'_> {
         Ok(())
     }
 
-    async fn tenant(&self, id: &str) -> Result<Option<Tenant>, CliError> {
+    async fn fetch_tenant(&self, id: &str) -> Result<Option<Tenant>, CliError> {
         let request = GetTenantRequest {
             tenant: id.to_owned(),
             consistency: linearizable(),
         };
         match self.client.get_tenant(request).await {
             Ok(response) => Ok(response.tenant),
-            Err(error) if reason(&error) == reasons::TENANT_NOT_FOUND.name => Ok(None),
-            Err(error) => Err(CliError::of(format!("read the tenant {id}"), &error)),
+            Err(error) if error_reason(&error) == reasons::TENANT_NOT_FOUND.name => Ok(None),
+            Err(error) => Err(CliError::from_client_error(
+                format!("read the tenant {id}"),
+                &error,
+            )),
         }
     }
 
     /// Copies an endpoint, and adds its new routes to `route_count`, which counts the routes of the tenant.
-    async fn endpoint(
+    async fn copy_endpoint(
         &self,
         application: &Application,
         tenant: &str,
         endpoint: &Endpoint,
-        inventory: &Inventory,
+        inventory: &TenantInventory,
         route_count: &mut usize,
-    ) -> Result<Entry, CliError> {
-        let (destination, progress) = progress(endpoint, inventory);
+    ) -> Result<ReportEntry, CliError> {
+        let (destination, progress) = endpoint_import_state(endpoint, inventory);
         let id = format!("{tenant}/{destination}");
-        let mut entry = Entry::new(Object::Destination, &id, &endpoint.id, Outcome::Created);
+        let mut entry = ReportEntry::new(ObjectKind::Destination, &id, &endpoint.id, ObjectOutcome::Created);
         match progress {
-            Progress::New | Progress::LacksRoute => {}
-            Progress::SwitchedOff => (entry.outcome, entry.switched_off) = (Outcome::Existing, true),
-            Progress::Done => {
-                return Ok(Entry {
-                    outcome: Outcome::Existing,
+            EndpointImportState::New | EndpointImportState::LacksRoute => {}
+            EndpointImportState::SwitchedOff => {
+                (entry.outcome, entry.switched_off) = (ObjectOutcome::Existing, true)
+            }
+            EndpointImportState::Done => {
+                return Ok(ReportEntry {
+                    outcome: ObjectOutcome::Existing,
                     ..entry
                 });
             }
-            Progress::Deleted => {
-                return Ok(Entry {
-                    outcome: Outcome::Deleted,
+            EndpointImportState::Deleted => {
+                return Ok(ReportEntry {
+                    outcome: ObjectOutcome::Deleted,
                     ..entry
                 });
             }
-            Progress::IdTaken => {
-                entry.skip("the tenant already has another destination with this ID".to_owned());
+            EndpointImportState::IdTaken => {
+                entry.mark_skipped("the tenant already has another destination with this ID".to_owned());
                 return Ok(entry);
             }
         }
 
-        let details = self.source.details(&application.id, &endpoint.id).await?;
-        let mut plan = self.planner.endpoint(application, endpoint, &details);
-        if let Some(why) = self.transform_rejection(&plan.destination).await? {
-            plan.remove_transform(&why);
+        let details = self
+            .source
+            .get_endpoint_details(&application.id, &endpoint.id)
+            .await?;
+        let mut plan = self.planner.plan_endpoint(application, endpoint, &details);
+        if let Some(reason) = self.transform_rejection(&plan.destination).await? {
+            plan.remove_transform(&reason);
         }
         entry.switched_off |= plan.routes.iter().all(|route| route.disabled);
         entry.problems = plan.blockers;
-        if progress == Progress::SwitchedOff {
+        if progress == EndpointImportState::SwitchedOff {
             // Each run lists the reasons again, until the user switches the route on.
             return Ok(entry);
         }
@@ -179,20 +196,21 @@ impl Copier<'_> {
                  would have {needed}"
             ));
         }
-        if progress == Progress::New {
-            self.create(&mut entry, self.client.create_destination(plan.destination))
+        if progress == EndpointImportState::New {
+            self.create_unless_dry_run(&mut entry, self.client.create_destination(plan.destination))
                 .await?;
         } else if plan.routes.is_empty() {
-            entry.outcome = Outcome::Existing;
+            entry.outcome = ObjectOutcome::Existing;
         }
         for route in plan.routes {
-            if entry.outcome == Outcome::Created {
+            if entry.outcome == ObjectOutcome::Created {
                 let route = CreateRouteRequest {
                     destination: destination.clone(),
                     ..route
                 };
-                self.create(&mut entry, self.client.create_route(route)).await?;
-                *route_count += usize::from(entry.outcome == Outcome::Created);
+                self.create_unless_dry_run(&mut entry, self.client.create_route(route))
+                    .await?;
+                *route_count += usize::from(entry.outcome == ObjectOutcome::Created);
             }
         }
         Ok(entry)
@@ -215,18 +233,18 @@ impl Copier<'_> {
         match Box::pin(self.client.preview_transform(request)).await {
             Ok(_) => Ok(None),
             // A dry run has not created the tenant that a preview needs.
-            Err(error) if self.dry_run && reason(&error) == reasons::TENANT_NOT_FOUND.name => Ok(None),
+            Err(error) if self.dry_run && error_reason(&error) == reasons::TENANT_NOT_FOUND.name => Ok(None),
             Err(error) => {
                 let id = format!("{}/{}", destination.tenant, destination.destination);
-                rejection(&id, &error).map(Some)
+                rejection_message(&id, &error).map(Some)
             }
         }
     }
 
     /// Runs a call, unless this is a dry run. If the cluster rejects the object, the entry records the reason.
-    fn create<T>(
+    fn create_unless_dry_run<T>(
         &self,
-        entry: &mut Entry,
+        entry: &mut ReportEntry,
         call: impl Future<Output = Result<T, ClientError>>,
     ) -> impl Future<Output = Result<(), CliError>> {
         let call = Box::pin(call);
@@ -235,8 +253,8 @@ impl Copier<'_> {
                 return Ok(());
             }
             if let Err(error) = call.await {
-                let why = rejection(&entry.id, &error)?;
-                entry.skip(why);
+                let reason = rejection_message(&entry.id, &error)?;
+                entry.mark_skipped(reason);
             }
             Ok(())
         }
@@ -245,7 +263,7 @@ impl Copier<'_> {
 
 /// How far earlier imports got with an endpoint.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Progress {
+enum EndpointImportState {
     New,
     /// The destination was created, but its main route was not.
     LacksRoute,
@@ -259,12 +277,12 @@ enum Progress {
 
 /// Returns the ID of the endpoint's destination, and how far earlier imports got with it. The route and the label
 /// identify the destination even if the endpoint's UID has changed since.
-fn progress(endpoint: &Endpoint, inventory: &Inventory) -> (String, Progress) {
+fn endpoint_import_state(endpoint: &Endpoint, inventory: &TenantInventory) -> (String, EndpointImportState) {
     if let Some(route) = inventory.routes.iter().find(|route| route.route == endpoint.id) {
         let progress = if route.disabled {
-            Progress::SwitchedOff
+            EndpointImportState::SwitchedOff
         } else {
-            Progress::Done
+            EndpointImportState::Done
         };
         return (route.destination.clone(), progress);
     }
@@ -274,39 +292,39 @@ fn progress(endpoint: &Endpoint, inventory: &Inventory) -> (String, Progress) {
         let mut routes = inventory.routes.iter().filter(|route| route.destination == *id);
         let has_users_route = routes.any(|route| !route.route.starts_with(&endpoint.id));
         let progress = if had_route || has_users_route {
-            Progress::Done
+            EndpointImportState::Done
         } else {
-            Progress::LacksRoute
+            EndpointImportState::LacksRoute
         };
         return (id.clone(), progress);
     }
-    let id = plan::id(endpoint.uid.as_deref(), &endpoint.id);
+    let id = plan::imported_id(endpoint.uid.as_deref(), &endpoint.id);
     let progress = match (inventory.destinations.contains_key(id), had_route) {
-        (true, true) => Progress::Done,
-        (true, false) => Progress::IdTaken,
-        (false, _) if had_route || inventory.known_destinations.contains(id) => Progress::Deleted,
-        (false, _) => Progress::New,
+        (true, true) => EndpointImportState::Done,
+        (true, false) => EndpointImportState::IdTaken,
+        (false, _) if had_route || inventory.known_destinations.contains(id) => EndpointImportState::Deleted,
+        (false, _) => EndpointImportState::New,
     };
     (id.to_owned(), progress)
 }
 
 /// Returns why the cluster rejected an object. Fails if the error does not concern only that object.
-fn rejection(id: &str, error: &ClientError) -> Result<String, CliError> {
-    let failed = CliError::of(format!("import {id}"), error);
-    if !matches!(error, ClientError::TooLarge { .. }) && !REJECTIONS.contains(&reason(error).as_str()) {
+fn rejection_message(id: &str, error: &ClientError) -> Result<String, CliError> {
+    let failed = CliError::from_client_error(format!("import {id}"), error);
+    if !matches!(error, ClientError::TooLarge { .. }) && !REJECTIONS.contains(&error_reason(error).as_str()) {
         return Err(failed);
     }
     // If several fields are invalid, the error's message only counts them.
     let violations = error.status().map(failure::violations).unwrap_or_default();
     if violations.len() < 2 {
-        return Ok(failed.wrong().to_owned());
+        return Ok(failed.message().to_owned());
     }
     let fields = violations
         .iter()
-        .map(|one| format!("{}: {}", one.field, one.description));
+        .map(|item| format!("{}: {}", item.field, item.description));
     Ok(fields.collect::<Vec<_>>().join("; "))
 }
 
-fn reason(error: &ClientError) -> String {
+fn error_reason(error: &ClientError) -> String {
     error.status().and_then(failure::reason).unwrap_or_default()
 }

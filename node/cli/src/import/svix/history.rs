@@ -11,38 +11,38 @@ use pushrail_api::v1::{
 
 use crate::change_args::linearizable;
 use crate::error::CliError;
-use crate::session::Trying as _;
+use crate::session::ErrorContext as _;
 
 /// The largest page that the API returns.
 const PAGE_SIZE: u32 = 1000;
 
 /// What the import does with objects that were deleted in Pushrail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Deleted {
+pub(super) enum DeletedObjectPolicy {
     Skip,
     Recreate,
 }
 
 /// The destinations and routes of one tenant.
 #[derive(Debug, Default)]
-pub(super) struct Inventory {
+pub(super) struct TenantInventory {
     /// The labels of each destination, by its ID.
     pub(super) destinations: BTreeMap<String, BTreeMap<String, String>>,
     pub(super) routes: Vec<Route>,
-    /// The IDs of all destinations that the tenant has ever had. Empty with [`Deleted::Recreate`].
+    /// The IDs of all destinations that the tenant has ever had. Empty with [`DeletedObjectPolicy::Recreate`].
     pub(super) known_destinations: BTreeSet<String>,
-    /// The IDs of the current routes and, with [`Deleted::Skip`], of the deleted routes.
+    /// The IDs of the current routes and, with [`DeletedObjectPolicy::Skip`], of the deleted routes.
     pub(super) known_routes: BTreeSet<String>,
 }
 
 /// Reads a tenant's destinations and routes.
-pub(super) async fn inventory(
+pub(super) async fn read_inventory(
     client: &Client,
     tenant: &Tenant,
-    deleted: Deleted,
-) -> Result<Inventory, CliError> {
-    let tried = || format!("read the settings of the tenant {}", tenant.tenant);
-    let mut inventory = Inventory::default();
+    deleted: DeletedObjectPolicy,
+) -> Result<TenantInventory, CliError> {
+    let action = || format!("read the settings of the tenant {}", tenant.tenant);
+    let mut inventory = TenantInventory::default();
     let mut request = ListDestinationsRequest {
         tenant: tenant.tenant.clone(),
         page_size: PAGE_SIZE,
@@ -50,11 +50,14 @@ pub(super) async fn inventory(
         ..ListDestinationsRequest::default()
     };
     loop {
-        let page = client.list_destinations(request.clone()).await.trying(tried)?;
+        let page = client
+            .list_destinations(request.clone())
+            .await
+            .with_action(action)?;
         let labels = page
             .destinations
             .into_iter()
-            .map(|one| (one.destination, one.labels));
+            .map(|item| (item.destination, item.labels));
         inventory.destinations.extend(labels);
         if page.next_page_token.is_empty() {
             break;
@@ -68,14 +71,14 @@ pub(super) async fn inventory(
         ..ListRoutesRequest::default()
     };
     loop {
-        let page = client.list_routes(request.clone()).await.trying(tried)?;
+        let page = client.list_routes(request.clone()).await.with_action(action)?;
         inventory.routes.extend(page.routes);
         if page.next_page_token.is_empty() {
             break;
         }
         request.page_token = page.next_page_token;
     }
-    inventory.known_routes = inventory.routes.iter().map(|one| one.route.clone()).collect();
+    inventory.known_routes = inventory.routes.iter().map(|item| item.route.clone()).collect();
 
     // Earlier changes belong to a deleted tenant that had the same ID.
     let own = ListChangesRequest {
@@ -84,7 +87,7 @@ pub(super) async fn inventory(
         ..ListChangesRequest::default()
     };
     let facts = [ChangeFact::DestinationCreated, ChangeFact::RouteCreated];
-    for change in changes(client, own, &facts, deleted).await? {
+    for change in list_changes(client, own, &facts, deleted).await? {
         if change.fact() == ChangeFact::RouteCreated {
             inventory.known_routes.insert(change.route);
         } else {
@@ -98,19 +101,19 @@ pub(super) async fn inventory(
 pub(super) async fn tenant_was_deleted(
     client: &Client,
     tenant: &str,
-    deleted: Deleted,
+    deleted: DeletedObjectPolicy,
 ) -> Result<bool, CliError> {
     let request = ListChangesRequest {
         tenant: tenant.to_owned(),
         ..ListChangesRequest::default()
     };
-    let removals = changes(client, request, &[ChangeFact::TenantRemoved], deleted).await?;
+    let removals = list_changes(client, request, &[ChangeFact::TenantRemoved], deleted).await?;
     Ok(!removals.is_empty())
 }
 
 /// Returns the names of the event types in the catalogue.
-pub(super) async fn event_types(client: &Client) -> Result<BTreeSet<String>, CliError> {
-    let tried = || "list the event types".to_owned();
+pub(super) async fn list_event_types(client: &Client) -> Result<BTreeSet<String>, CliError> {
+    let action = || "list the event types".to_owned();
     let mut request = ListEventTypesRequest {
         brief: true,
         page_size: PAGE_SIZE,
@@ -119,8 +122,11 @@ pub(super) async fn event_types(client: &Client) -> Result<BTreeSet<String>, Cli
     };
     let mut names = BTreeSet::new();
     loop {
-        let page = client.list_event_types(request.clone()).await.trying(tried)?;
-        names.extend(page.event_types.into_iter().map(|one| one.event_type));
+        let page = client
+            .list_event_types(request.clone())
+            .await
+            .with_action(action)?;
+        names.extend(page.event_types.into_iter().map(|item| item.event_type));
         if page.next_page_token.is_empty() {
             return Ok(names);
         }
@@ -131,30 +137,34 @@ pub(super) async fn event_types(client: &Client) -> Result<BTreeSet<String>, Cli
 /// Returns the event types that the import must skip because they were deleted. This reads the whole change log.
 pub(super) async fn deleted_event_types(
     client: &Client,
-    deleted: Deleted,
+    deleted: DeletedObjectPolicy,
 ) -> Result<BTreeSet<String>, CliError> {
     let all = ListChangesRequest::default();
-    let removals = changes(client, all, &[ChangeFact::EventTypeRemoved], deleted).await?;
+    let removals = list_changes(client, all, &[ChangeFact::EventTypeRemoved], deleted).await?;
     Ok(removals.into_iter().map(|change| change.event_type).collect())
 }
 
-/// Returns the changes that have one of these facts. With [`Deleted::Recreate`], the change log is ignored.
-async fn changes(
+/// Returns the changes that have one of these facts. With [`DeletedObjectPolicy::Recreate`], the change log is ignored.
+async fn list_changes(
     client: &Client,
     mut request: ListChangesRequest,
     facts: &[ChangeFact],
-    deleted: Deleted,
+    deleted: DeletedObjectPolicy,
 ) -> Result<Vec<Change>, CliError> {
     let mut found = Vec::new();
-    if deleted == Deleted::Recreate {
+    if deleted == DeletedObjectPolicy::Recreate {
         return Ok(found);
     }
-    let tried = || "read the change log".to_owned();
+    let action = || "read the change log".to_owned();
     request.page_size = PAGE_SIZE;
     request.consistency = linearizable();
     loop {
-        let page = client.list_changes(request.clone()).await.trying(tried)?;
-        found.extend(page.changes.into_iter().filter(|one| facts.contains(&one.fact())));
+        let page = client.list_changes(request.clone()).await.with_action(action)?;
+        found.extend(
+            page.changes
+                .into_iter()
+                .filter(|item| facts.contains(&item.fact())),
+        );
         if page.next_page_token.is_empty() {
             return Ok(found);
         }

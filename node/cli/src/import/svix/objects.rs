@@ -27,7 +27,7 @@ pub(super) struct EventType {
     #[serde(default)]
     pub(super) deprecated: bool,
     /// The JSON Schemas, keyed by their version numbers.
-    #[serde(default, deserialize_with = "schemas")]
+    #[serde(default, deserialize_with = "deserialize_schemas")]
     pub(super) schemas: Value,
     pub(super) feature_flag: Option<String>,
     pub(super) feature_flags: Option<Vec<String>>,
@@ -71,13 +71,13 @@ pub(super) struct Endpoint {
 
 /// An endpoint's signing secret. For an asymmetric key, Svix returns only the public key.
 #[derive(Deserialize)]
-pub(super) struct Secret {
+pub(super) struct EndpointSecret {
     pub(super) key: String,
 }
 
 /// An endpoint's custom headers.
 #[derive(Default, Deserialize)]
-pub(super) struct Headers {
+pub(super) struct EndpointHeaders {
     pub(super) headers: BTreeMap<String, String>,
     /// The names of the headers whose values Svix withholds.
     pub(super) sensitive: BTreeSet<String>,
@@ -94,14 +94,14 @@ pub(super) struct Transformation {
 
 /// The parts of an endpoint that Svix returns in separate responses.
 #[derive(Default)]
-pub(super) struct Details {
+pub(super) struct EndpointDetails {
     pub(super) secret: String,
-    pub(super) headers: Headers,
+    pub(super) headers: EndpointHeaders,
     pub(super) transformation: Transformation,
     pub(super) uses_oauth: bool,
     pub(super) uses_mtls: bool,
 }
 
-fn schemas<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
+fn deserialize_schemas<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Value, D::Error> {
     json::deserialize_up_to(deserializer, SCHEMA_VALUES_MAX)
 }

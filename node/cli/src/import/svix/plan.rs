@@ -18,7 +18,7 @@ use pushrail_model::{event, limits};
 use reqwest::Url;
 use serde_json::{Map, Value, json};
 
-use super::objects::{Application, Details, Endpoint, EventType};
+use super::objects::{Application, Endpoint, EndpointDetails, EventType};
 use crate::error::CliError;
 
 /// The label that holds the Svix ID of an imported tenant or destination.
@@ -30,7 +30,7 @@ const RETRY_STATUSES: &str = "300-999";
 const PLACEHOLDER_SECRET: &str = "plain:placeholder";
 
 /// Converts endpoints, and validates the result with the webhook adapter.
-pub(super) struct Planner {
+pub(super) struct EndpointPlanner {
     header_prefix: String,
     net: OutboundNetwork,
 }
@@ -48,10 +48,10 @@ pub(super) struct EndpointPlan {
 
 impl EndpointPlan {
     /// Removes a transform that the cluster rejects, and switches the routes off.
-    pub(super) fn remove_transform(&mut self, why: &str) {
+    pub(super) fn remove_transform(&mut self, reason: &str) {
         self.destination.transform.clear();
         self.blockers
-            .push(format!("the transformation was not copied: {why}"));
+            .push(format!("the transformation was not copied: {reason}"));
         for route in &mut self.routes {
             route.disabled = true;
         }
@@ -59,7 +59,7 @@ impl EndpointPlan {
 }
 
 /// Converts an event type, or returns why it cannot be imported.
-pub(super) fn event_type(
+pub(super) fn convert_event_type(
     from: &EventType,
     problems: &mut Vec<String>,
 ) -> Result<CreateEventTypeRequest, String> {
@@ -78,7 +78,7 @@ pub(super) fn event_type(
     let bytes_max = limits::EVENT_TYPE_DESCRIPTION_BYTES_MAX;
     Ok(CreateEventTypeRequest {
         event_type: from.name.clone(),
-        description: shortened("description", &from.description, bytes_max, problems),
+        description: truncate_field("description", &from.description, bytes_max, problems),
         schema: schema.map(Value::to_string).unwrap_or_default(),
         example: example.map(Value::to_string).unwrap_or_default(),
         deprecated: from.deprecated,
@@ -87,7 +87,7 @@ pub(super) fn event_type(
 }
 
 /// Converts an application.
-pub(super) fn tenant(from: &Application, problems: &mut Vec<String>) -> CreateTenantRequest {
+pub(super) fn convert_application(from: &Application, problems: &mut Vec<String>) -> CreateTenantRequest {
     problems.extend(uid_problem("the UID", from.uid.as_deref(), &from.id));
     if let Some(rate) = from.throttle_rate.or(from.rate_limit) {
         problems.push(format!(
@@ -96,40 +96,40 @@ pub(super) fn tenant(from: &Application, problems: &mut Vec<String>) -> CreateTe
     }
     let name = from.name.replace(char::is_control, " ");
     CreateTenantRequest {
-        tenant: id(from.uid.as_deref(), &from.id).to_owned(),
-        display_name: shortened("name", &name, limits::DISPLAY_NAME_BYTES_MAX, problems),
-        labels: Some(labels(&from.id, &from.metadata, problems)),
+        tenant: imported_id(from.uid.as_deref(), &from.id).to_owned(),
+        display_name: truncate_field("name", &name, limits::DISPLAY_NAME_BYTES_MAX, problems),
+        labels: Some(convert_metadata(&from.id, &from.metadata, problems)),
         ..CreateTenantRequest::default()
     }
 }
 
 /// Returns an object's ID in Pushrail: its UID if that is a valid ID, and otherwise its ID in Svix.
-pub(super) fn id<'a>(uid: Option<&'a str>, svix_id: &'a str) -> &'a str {
+pub(super) fn imported_id<'a>(uid: Option<&'a str>, svix_id: &'a str) -> &'a str {
     uid.filter(|uid| uid.parse::<TenantId>().is_ok())
         .unwrap_or(svix_id)
 }
 
-impl Planner {
+impl EndpointPlanner {
     /// Creates a planner. Fails if the header prefix is invalid.
     pub(super) fn new(header_prefix: &str) -> Result<Self, CliError> {
         let net = OutboundNetwork::new(NetConfig::default())
-            .map_err(|error| CliError::failed("import from Svix", error.to_string()))?;
+            .map_err(|error| CliError::new("import from Svix", error.to_string()))?;
         let planner = Self {
             header_prefix: header_prefix.to_owned(),
             net,
         };
-        match planner.rejection(PLACEHOLDER_SECRET, &Map::new()) {
-            Some(why) => Err(CliError::usage("use --header-prefix", why)),
+        match planner.validation_error(PLACEHOLDER_SECRET, &Map::new()) {
+            Some(reason) => Err(CliError::usage("use --header-prefix", reason)),
             None => Ok(planner),
         }
     }
 
     /// Converts an endpoint.
-    pub(super) fn endpoint(
+    pub(super) fn plan_endpoint(
         &self,
         application: &Application,
         from: &Endpoint,
-        details: &Details,
+        details: &EndpointDetails,
     ) -> EndpointPlan {
         let (mut blockers, mut omissions) = (Vec::new(), Vec::new());
         blockers.extend(uid_problem(
@@ -138,7 +138,7 @@ impl Planner {
             &application.id,
         ));
         blockers.extend(uid_problem("the UID", from.uid.as_deref(), &from.id));
-        let (settings, credential) = self.connection(from, details, &mut blockers);
+        let (settings, credential) = self.settings_and_credential(from, details, &mut blockers);
         let rates = [
             from.throttle_rate,
             from.rate_limit,
@@ -146,20 +146,20 @@ impl Planner {
             application.rate_limit,
         ];
         let destination = CreateDestinationRequest {
-            tenant: id(application.uid.as_deref(), &application.id).to_owned(),
-            destination: id(from.uid.as_deref(), &from.id).to_owned(),
+            tenant: imported_id(application.uid.as_deref(), &application.id).to_owned(),
+            destination: imported_id(from.uid.as_deref(), &from.id).to_owned(),
             kind: KIND.to_owned(),
             settings: settings.to_string(),
             credential: credential.to_string(),
-            description: shortened(
+            description: truncate_field(
                 "description",
                 &from.description,
                 limits::DESCRIPTION_BYTES_MAX,
                 &mut omissions,
             ),
-            labels: Some(labels(&from.id, &from.metadata, &mut omissions)),
+            labels: Some(convert_metadata(&from.id, &from.metadata, &mut omissions)),
             rate_limit: rates.into_iter().flatten().min().unwrap_or_default(),
-            transform: transform(details, &mut blockers),
+            transform: convert_transform(details, &mut blockers),
             ..CreateDestinationRequest::default()
         };
 
@@ -186,17 +186,22 @@ impl Planner {
     }
 
     /// Returns the destination's settings and credential.
-    fn connection(&self, from: &Endpoint, details: &Details, blockers: &mut Vec<String>) -> (Value, Value) {
+    fn settings_and_credential(
+        &self,
+        from: &Endpoint,
+        details: &EndpointDetails,
+        blockers: &mut Vec<String>,
+    ) -> (Value, Value) {
         let (url, login) = split_login(&from.url);
-        let mut wanted = BTreeMap::from_iter(login.map(|login| ("authorization".to_owned(), login)));
+        let mut requested = BTreeMap::from_iter(login.map(|login| ("authorization".to_owned(), login)));
         for (name, value) in &details.headers.headers {
-            wanted.insert(name.to_lowercase(), value.trim().to_owned());
+            requested.insert(name.to_lowercase(), value.trim().to_owned());
         }
         let mut accepted = Map::new();
-        for (name, value) in wanted {
+        for (name, value) in requested {
             accepted.insert(name.clone(), Value::String(value));
-            if let Some(why) = self.rejection(PLACEHOLDER_SECRET, &accepted) {
-                blockers.push(format!("the header `{name}` was not copied: {why}"));
+            if let Some(reason) = self.validation_error(PLACEHOLDER_SECRET, &accepted) {
+                blockers.push(format!("the header `{name}` was not copied: {reason}"));
                 accepted.remove(&name);
             }
         }
@@ -219,8 +224,8 @@ impl Planner {
             .any(|prefix| details.secret.starts_with(prefix))
         {
             blockers.push("the signing key is an Ed25519 key, which Pushrail does not support".to_owned());
-        } else if let Some(why) = self.rejection(&details.secret, &Map::new()) {
-            blockers.push(format!("the signing secret was not copied: {why}"));
+        } else if let Some(reason) = self.validation_error(&details.secret, &Map::new()) {
+            blockers.push(format!("the signing secret was not copied: {reason}"));
         } else {
             credential["secret"] = json!(details.secret);
         }
@@ -234,7 +239,7 @@ impl Planner {
     }
 
     /// Returns why the webhook adapter rejects the header prefix, this secret or these headers, if it does.
-    fn rejection(&self, secret: &str, headers: &Map<String, Value>) -> Option<String> {
+    fn validation_error(&self, secret: &str, headers: &Map<String, Value>) -> Option<String> {
         let settings = json!({ "url": "https://example.com/", "header_prefix": self.header_prefix });
         let spec = DestinationSpec {
             kind: KIND.to_owned(),
@@ -275,7 +280,7 @@ fn split_login(text: &str) -> (String, Option<String>) {
     (url.into(), Some(format!("Basic {}", STANDARD.encode(login))))
 }
 
-fn transform(details: &Details, blockers: &mut Vec<String>) -> String {
+fn convert_transform(details: &EndpointDetails, blockers: &mut Vec<String>) -> String {
     let from = &details.transformation;
     let Some(code) = from.code.as_ref().filter(|_| from.enabled) else {
         return String::new();
@@ -322,7 +327,11 @@ fn channel_filter(channels: &BTreeSet<String>) -> String {
 }
 
 /// Converts metadata to labels, and adds [`ORIGIN_LABEL`].
-fn labels(svix_id: &str, metadata: &BTreeMap<String, String>, problems: &mut Vec<String>) -> Labels {
+fn convert_metadata(
+    svix_id: &str,
+    metadata: &BTreeMap<String, String>,
+    problems: &mut Vec<String>,
+) -> Labels {
     let mut labels = BTreeMap::from([(ORIGIN_LABEL.to_owned(), svix_id.to_owned())]);
     let mut bytes = ORIGIN_LABEL.len() + svix_id.len();
     for (name, value) in metadata {
@@ -346,7 +355,7 @@ fn labels(svix_id: &str, metadata: &BTreeMap<String, String>, problems: &mut Vec
     Labels { labels }
 }
 
-fn shortened(field: &str, text: &str, bytes_max: usize, problems: &mut Vec<String>) -> String {
+fn truncate_field(field: &str, text: &str, bytes_max: usize, problems: &mut Vec<String>) -> String {
     if text.len() > bytes_max {
         problems.push(format!(
             "the {field} was shortened from {} to {bytes_max} bytes",

@@ -10,11 +10,13 @@ use reqwest::redirect::Policy;
 use reqwest::{Client, StatusCode, Url};
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use super::objects::{Application, Details, Endpoint, EventType, Headers, Page, Secret, Transformation};
-use crate::error::{CliError, Exit};
+use super::objects::{
+    Application, Endpoint, EndpointDetails, EndpointHeaders, EndpointSecret, EventType, Page, Transformation,
+};
+use crate::error::{CliError, ExitKind};
 
 /// The time limit for one request, including its response body.
-const REQUEST_TIME: Duration = Duration::from_secs(30);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// The maximum size of a response body. It is larger than a page of endpoints with the longest URLs that Svix allows.
 const RESPONSE_BYTES_MAX: usize = 32 << 20;
 /// The maximum number of objects in a list, which stops a server that returns pages without end.
@@ -27,33 +29,33 @@ const DELAY_FIRST: Duration = Duration::from_millis(250);
 const DELAY_MAX: Duration = Duration::from_secs(60);
 
 /// A client of one Svix server.
-pub(super) struct Source {
+pub(super) struct SvixClient {
     client: Client,
     base: Url,
     authorization: HeaderValue,
 }
 
-struct Response {
+struct SvixResponse {
     status: StatusCode,
     retry_after: Option<Duration>,
     /// The body, or `None` if it exceeds [`RESPONSE_BYTES_MAX`].
     body: Option<Vec<u8>>,
 }
 
-impl Source {
+impl SvixClient {
     /// Validates the URL and the token, without connecting.
-    pub(super) fn open(from: &str, token: &str) -> Result<Self, CliError> {
+    pub(super) fn new(from: &str, token: &str) -> Result<Self, CliError> {
         let is_server = |url: &Url| {
             matches!(url.scheme(), "http" | "https") && url.username().is_empty() && url.password().is_none()
         };
         let base = Url::parse(from).ok().filter(is_server).ok_or_else(|| {
-            let why =
+            let reason =
                 "--from must be an http or https URL without a user name, such as https://api.eu.svix.com";
-            CliError::usage("import from Svix", why)
+            CliError::usage("import from Svix", reason)
         })?;
         if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
-            let why = "--token-file must contain only the token, without `Bearer` or other text";
-            return Err(CliError::usage("import from Svix", why));
+            let reason = "--token-file must contain only the token, without `Bearer` or other text";
+            return Err(CliError::usage("import from Svix", reason));
         }
         let mut authorization = HeaderValue::from_str(&format!("Bearer {token}"))
             .map_err(|error| CliError::usage("use the Svix token", error.to_string()))?;
@@ -63,7 +65,7 @@ impl Source {
         drop(rustls::crypto::ring::default_provider().install_default());
         let mut builder = Client::builder()
             .redirect(Policy::none())
-            .timeout(REQUEST_TIME)
+            .timeout(REQUEST_TIMEOUT)
             .user_agent(concat!("Pushrail/", env!("CARGO_PKG_VERSION")));
         if base.scheme() == "http" {
             // Do not load the system's certificate authorities, because that fails on a system that has none.
@@ -71,7 +73,7 @@ impl Source {
         }
         let client = builder
             .build()
-            .map_err(|error| CliError::failed("connect to Svix", cause(&error)))?;
+            .map_err(|error| CliError::new("connect to Svix", root_cause(&error)))?;
         Ok(Self {
             client,
             base,
@@ -80,37 +82,42 @@ impl Source {
     }
 
     /// Returns the event types that are not archived.
-    pub(super) async fn event_types(&self) -> Result<Vec<EventType>, CliError> {
+    pub(super) async fn list_event_types(&self) -> Result<Vec<EventType>, CliError> {
         // The pages are short, because they include the schemas.
-        self.list(&["event-type"], &[("limit", "25"), ("with_content", "true")])
+        self.list_all(&["event-type"], &[("limit", "25"), ("with_content", "true")])
             .await
     }
 
     /// Returns all applications.
-    pub(super) async fn applications(&self) -> Result<Vec<Application>, CliError> {
-        self.list(&["app"], &[("limit", "250")]).await
+    pub(super) async fn list_applications(&self) -> Result<Vec<Application>, CliError> {
+        self.list_all(&["app"], &[("limit", "250")]).await
     }
 
     /// Returns the application with this UID or ID.
-    pub(super) async fn application(&self, name: &str) -> Result<Application, CliError> {
+    pub(super) async fn get_application(&self, name: &str) -> Result<Application, CliError> {
         self.get(&self.url(&["app", name])).await
     }
 
     /// Returns the endpoints of an application.
-    pub(super) async fn endpoints(&self, application: &str) -> Result<Vec<Endpoint>, CliError> {
-        self.list(&["app", application, "endpoint"], &[("limit", "250")])
+    pub(super) async fn list_endpoints(&self, application: &str) -> Result<Vec<Endpoint>, CliError> {
+        self.list_all(&["app", application, "endpoint"], &[("limit", "250")])
             .await
     }
 
     /// Returns an endpoint's secret, headers and other details.
-    pub(super) async fn details(&self, application: &str, endpoint: &str) -> Result<Details, CliError> {
+    pub(super) async fn get_endpoint_details(
+        &self,
+        application: &str,
+        endpoint: &str,
+    ) -> Result<EndpointDetails, CliError> {
         let url = |part: &str| self.url(&["app", application, "endpoint", endpoint, part]);
-        let secret: Secret = self.get(&url("secret")).await?;
-        let headers: Headers = self.get(&url("headers")).await?;
-        let transformation: Option<Transformation> = self.feature(&url("transformation")).await?;
-        let oauth: Option<IgnoredAny> = self.feature(&url("oauth")).await?;
-        let mtls: Option<IgnoredAny> = self.feature(&url("mtls")).await?;
-        Ok(Details {
+        let secret: EndpointSecret = self.get(&url("secret")).await?;
+        let headers: EndpointHeaders = self.get(&url("headers")).await?;
+        let transformation: Option<Transformation> =
+            self.get_optional_feature(&url("transformation")).await?;
+        let oauth: Option<IgnoredAny> = self.get_optional_feature(&url("oauth")).await?;
+        let mtls: Option<IgnoredAny> = self.get_optional_feature(&url("mtls")).await?;
+        Ok(EndpointDetails {
             secret: secret.key,
             headers,
             transformation: transformation.unwrap_or_default(),
@@ -119,7 +126,7 @@ impl Source {
         })
     }
 
-    async fn list<T: DeserializeOwned>(
+    async fn list_all<T: DeserializeOwned>(
         &self,
         path: &[&str],
         query: &[(&str, &str)],
@@ -133,14 +140,14 @@ impl Source {
             let page: Page<T> = self.get(&url).await?;
             objects.extend(page.data);
             if objects.len().max(iterators.len()) > OBJECTS_MAX {
-                let why = format!("the list has more than {OBJECTS_MAX} entries");
-                return Err(failed(&url, why));
+                let reason = format!("the list has more than {OBJECTS_MAX} entries");
+                return Err(read_error(&url, reason));
             }
             if page.done {
                 return Ok(objects);
             }
             let Some(iterator) = page.iterator.filter(|next| iterators.insert(next.clone())) else {
-                return Err(failed(&url, "the list is incomplete, but has no next page"));
+                return Err(read_error(&url, "the list is incomplete, but has no next page"));
             };
             url.clone_from(&first);
             url.query_pairs_mut().append_pair("iterator", &iterator);
@@ -148,20 +155,20 @@ impl Source {
     }
 
     async fn get<T: DeserializeOwned>(&self, url: &Url) -> Result<T, CliError> {
-        parse(url, self.send(url).await?)
+        parse_response(url, self.send(url).await?)
     }
 
     /// Reads the settings of an optional feature. Returns `None` if the server, the plan or the endpoint lacks it.
-    async fn feature<T: DeserializeOwned>(&self, url: &Url) -> Result<Option<T>, CliError> {
+    async fn get_optional_feature<T: DeserializeOwned>(&self, url: &Url) -> Result<Option<T>, CliError> {
         let response = self.send(url).await?;
         if matches!(response.status.as_u16(), 403..=405 | 501) {
             return Ok(None);
         }
-        parse(url, response).map(Some)
+        parse_response(url, response).map(Some)
     }
 
     /// Sends a request, and retries it after transient failures.
-    async fn send(&self, url: &Url) -> Result<Response, CliError> {
+    async fn send(&self, url: &Url) -> Result<SvixResponse, CliError> {
         for retry in 0..RETRIES {
             let requested = match self.send_once(url).await {
                 Ok(response) if !is_transient(response.status) => return Ok(response),
@@ -172,10 +179,10 @@ impl Source {
             tokio::time::sleep(delay.min(DELAY_MAX)).await;
         }
         let last = self.send_once(url).await;
-        last.map_err(|error| failed(url, cause(&error)).exiting(Exit::Unavailable))
+        last.map_err(|error| read_error(url, root_cause(&error)).with_exit(ExitKind::Unavailable))
     }
 
-    async fn send_once(&self, url: &Url) -> Result<Response, reqwest::Error> {
+    async fn send_once(&self, url: &Url) -> Result<SvixResponse, reqwest::Error> {
         let request = self.client.get(url.clone());
         let mut response = request
             .header(AUTHORIZATION, self.authorization.clone())
@@ -189,7 +196,7 @@ impl Source {
         {
             body.extend_from_slice(&chunk);
         }
-        Ok(Response {
+        Ok(SvixResponse {
             status: response.status(),
             retry_after: seconds.map(Duration::from_secs),
             body: (body.len() <= RESPONSE_BYTES_MAX).then_some(body),
@@ -209,41 +216,41 @@ fn is_transient(status: StatusCode) -> bool {
     matches!(status.as_u16(), 429 | 500 | 502..=599)
 }
 
-fn parse<T: DeserializeOwned>(url: &Url, response: Response) -> Result<T, CliError> {
+fn parse_response<T: DeserializeOwned>(url: &Url, response: SvixResponse) -> Result<T, CliError> {
     let status = response.status;
     if !status.is_success() {
-        let error = failed(url, format!("the server responded with {status}"));
+        let error = read_error(url, format!("the server responded with {status}"));
         return Err(match status.as_u16() {
             401 | 403 => error
-                .exiting(Exit::NotAllowed)
-                .advising("use an API token of the Svix environment, and the URL of its region"),
-            404 => error.exiting(Exit::NotFound).advising(
+                .with_exit(ExitKind::NotAllowed)
+                .with_advice("use an API token of the Svix environment, and the URL of its region"),
+            404 => error.with_exit(ExitKind::NotFound).with_advice(
                 "check that the object exists, and that --from is the server's URL without /api/v1",
             ),
-            _ if is_transient(status) => error.exiting(Exit::Unavailable),
+            _ if is_transient(status) => error.with_exit(ExitKind::Unavailable),
             _ => error,
         });
     }
     let Some(body) = response.body else {
-        let why = format!("the response exceeds {} MiB", RESPONSE_BYTES_MAX >> 20);
-        return Err(failed(url, why));
+        let reason = format!("the response exceeds {} MiB", RESPONSE_BYTES_MAX >> 20);
+        return Err(read_error(url, reason));
     };
     // The parser's message is not shown, because it can quote a secret from the response.
     serde_json::from_slice(&body).map_err(|error| {
-        let place = format!("line {}, column {}", error.line(), error.column());
-        failed(
+        let position = format!("line {}, column {}", error.line(), error.column());
+        read_error(
             url,
-            format!("the response is not in the format of Svix's API ({place})"),
+            format!("the response is not in the format of Svix's API ({position})"),
         )
     })
 }
 
-fn failed(url: &Url, why: impl Into<String>) -> CliError {
-    CliError::failed(format!("read {} from Svix", url.path()), why)
+fn read_error(url: &Url, reason: impl Into<String>) -> CliError {
+    CliError::new(format!("read {} from Svix", url.path()), reason)
 }
 
 /// Returns the innermost cause of an error, such as "Connection refused".
-fn cause(error: &reqwest::Error) -> String {
+fn root_cause(error: &reqwest::Error) -> String {
     let mut innermost: &dyn std::error::Error = error;
     while let Some(source) = innermost.source() {
         innermost = source;

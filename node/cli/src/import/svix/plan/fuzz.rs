@@ -6,7 +6,7 @@ use super::*;
 use crate::import::svix::objects::Page;
 
 #[test]
-fn any_page_from_svix_is_converted_within_limits() {
+fn any_svix_page_converts_within_limits() {
     let samples = [
         r#"{"done":true,"data":[{"name":"a.b","schemas":{"1":{"examples":[{"a":1}]}}}]}"#,
         r#"{"done":true,"data":[{"id":"app_1","uid":"acme","name":"Acmé","metadata":{"a":"b"}}]}"#,
@@ -15,17 +15,21 @@ fn any_page_from_svix_is_converted_within_limits() {
     Fuzzer::new(samples).memory(1 << 20, 512).run(|bytes| {
         let problems = &mut Vec::new();
         if let Ok(page) = serde_json::from_slice::<Page<EventType>>(bytes) {
-            page.data.iter().for_each(|one| drop(event_type(one, problems)));
+            page.data
+                .iter()
+                .for_each(|item| drop(convert_event_type(item, problems)));
         }
         if let Ok(page) = serde_json::from_slice::<Page<Application>>(bytes) {
-            for one in &page.data {
-                assert!(tenant(one, problems).display_name.len() <= limits::DISPLAY_NAME_BYTES_MAX);
+            for item in &page.data {
+                assert!(
+                    convert_application(item, problems).display_name.len() <= limits::DISPLAY_NAME_BYTES_MAX
+                );
             }
         }
         if let Ok(page) = serde_json::from_slice::<Page<Endpoint>>(bytes) {
-            for one in &page.data {
-                drop(split_login(&one.url));
-                let lists = pattern_lists(one, problems);
+            for item in &page.data {
+                drop(split_login(&item.url));
+                let lists = pattern_lists(item, problems);
                 assert!(lists.iter().all(|list| list.len() <= limits::ROUTE_PATTERNS_MAX));
             }
         }

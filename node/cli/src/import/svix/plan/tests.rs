@@ -1,26 +1,26 @@
 //! Tests the conversion of Svix's objects.
 
 use super::*;
-use crate::import::svix::objects::{Headers, Transformation};
+use crate::import::svix::objects::{EndpointHeaders, Transformation};
 
 const SECRET: &str = "whsec_AAECAwQFBgcICQoLDA0ODxAREhMUFRYX";
 
-fn details() -> Details {
-    Details {
+fn default_details() -> EndpointDetails {
+    EndpointDetails {
         secret: SECRET.to_owned(),
-        ..Details::default()
+        ..EndpointDetails::default()
     }
 }
 
 /// Plans an endpoint that has these fields in addition to an ID and a URL.
-fn planned(fields: &Value, details: &Details) -> EndpointPlan {
+fn plan_with_fields(fields: &Value, details: &EndpointDetails) -> EndpointPlan {
     let application = json!({ "id": "app_1", "uid": "acme", "name": "Acme" });
     let mut endpoint = json!({ "id": "ep_1", "url": "https://example.com/hook" });
     endpoint
         .as_object_mut()
         .unwrap()
         .extend(fields.as_object().unwrap().clone());
-    Planner::new("svix-").unwrap().endpoint(
+    EndpointPlanner::new("svix-").unwrap().plan_endpoint(
         &serde_json::from_value(application).unwrap(),
         &serde_json::from_value(endpoint).unwrap(),
         details,
@@ -28,10 +28,10 @@ fn planned(fields: &Value, details: &Details) -> EndpointPlan {
 }
 
 #[tokio::test]
-async fn a_login_in_the_url_becomes_a_secret_header() {
-    let plan = planned(
+async fn url_login_becomes_secret_header() {
+    let plan = plan_with_fields(
         &json!({ "url": "https://ann:p%40ss@example.com/hook?a=1#top" }),
-        &details(),
+        &default_details(),
     );
 
     let settings = pushrail_model::json::parse(&plan.destination.settings).unwrap();
@@ -45,72 +45,76 @@ async fn a_login_in_the_url_becomes_a_secret_header() {
 }
 
 #[tokio::test]
-async fn whatever_changes_the_requests_switches_the_route_off() {
-    let reserved = Headers {
+async fn unsupported_request_feature_disables_route() {
+    let reserved = EndpointHeaders {
         headers: BTreeMap::from([("Host".to_owned(), "example.org".to_owned())]),
-        ..Headers::default()
+        ..EndpointHeaders::default()
     };
     let with_variables = Transformation {
         enabled: true,
         code: Some("function handler(webhook) { return webhook; }".to_owned()),
         variables: Some(BTreeMap::from([("a".to_owned(), "b".to_owned())])),
     };
-    for (fields, details, words) in [
+    for (fields, details, expected) in [
         (
             json!({}),
-            Details {
+            EndpointDetails {
                 headers: reserved,
-                ..details()
+                ..default_details()
             },
             "header `host`",
         ),
         (
             json!({}),
-            Details {
+            EndpointDetails {
                 transformation: with_variables,
-                ..details()
+                ..default_details()
             },
             "variables",
         ),
         (
             json!({}),
-            Details {
+            EndpointDetails {
                 uses_oauth: true,
-                ..details()
+                ..default_details()
             },
             "OAuth",
         ),
         (
             json!({}),
-            Details {
+            EndpointDetails {
                 uses_mtls: true,
-                ..details()
+                ..default_details()
             },
             "client certificate",
         ),
         (
             json!({}),
-            Details {
+            EndpointDetails {
                 secret: "whsec_AAAA".to_owned(),
-                ..details()
+                ..default_details()
             },
             "signing secret",
         ),
-        (json!({ "eventTypes": ["a.b", "a.*"] }), details(), "subscription"),
+        (
+            json!({ "eventTypes": ["a.b", "a.*"] }),
+            default_details(),
+            "subscription",
+        ),
     ] {
-        let plan = planned(&fields, &details);
+        let plan = plan_with_fields(&fields, &details);
 
-        assert!(plan.routes[0].disabled, "{words}");
+        assert!(plan.routes[0].disabled, "{expected}");
         assert_eq!(plan.blockers.len(), 1, "{:?}", plan.blockers);
-        assert!(plan.blockers[0].contains(words), "{:?}", plan.blockers);
+        assert!(plan.blockers[0].contains(expected), "{:?}", plan.blockers);
     }
 }
 
 #[tokio::test]
-async fn a_long_description_or_unfit_metadata_leaves_the_route_on() {
+async fn lossy_description_or_metadata_keeps_route() {
     let fields = json!({ "description": "€".repeat(400), "metadata": { "a b": "c", "plan": "pro" } });
 
-    let plan = planned(&fields, &details());
+    let plan = plan_with_fields(&fields, &default_details());
 
     assert_eq!(plan.destination.description, "€".repeat(341));
     assert_eq!(
@@ -122,10 +126,10 @@ async fn a_long_description_or_unfit_metadata_leaves_the_route_on() {
 }
 
 #[tokio::test]
-async fn a_large_subscription_is_divided_and_the_main_route_is_last() {
+async fn large_subscription_splits_main_route_last() {
     let names: Vec<String> = (0..300).map(|number| format!("type.{number}")).collect();
 
-    let plan = planned(&json!({ "filterTypes": names }), &details());
+    let plan = plan_with_fields(&json!({ "filterTypes": names }), &default_details());
 
     let routes = plan
         .routes
@@ -135,8 +139,8 @@ async fn a_large_subscription_is_divided_and_the_main_route_is_last() {
 }
 
 #[tokio::test]
-async fn a_subscription_without_a_valid_type_gets_no_route() {
-    let plan = planned(&json!({ "eventTypes": ["a..b"] }), &details());
+async fn no_valid_event_type_means_no_route() {
+    let plan = plan_with_fields(&json!({ "eventTypes": ["a..b"] }), &default_details());
 
     assert!(plan.routes.is_empty());
     assert_eq!(plan.blockers.len(), 1);
